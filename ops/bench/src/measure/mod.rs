@@ -5,6 +5,7 @@ mod cpu;
 pub(crate) mod disk;
 pub(crate) mod histogram;
 pub(crate) mod memory;
+pub(crate) mod paced;
 mod stream;
 pub(crate) mod tally;
 pub(crate) mod worker;

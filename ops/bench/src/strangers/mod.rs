@@ -4,7 +4,6 @@
 //! half messages and refused calls as fast as the rest of the machine allows, then alone again. The strangers get the time that nobody else
 //! wants, as if they had a machine of their own. They know no other addresses than those of the servers that this run has started.
 
-mod callers;
 pub(crate) mod noise;
 mod report;
 
@@ -15,16 +14,17 @@ use proto_client::{Client, v1};
 
 use crate::{
     fault::Fault,
-    measure::{memory::Watched, seconds_of},
+    measure::{
+        memory::Watched,
+        paced::{self, Answers, ENVIRONMENT},
+        seconds_of,
+    },
     say,
     stage::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
-use callers::Answers;
 use noise::Noise;
 use report::Report;
 
-/// The environment of the secrets.
-const ENVIRONMENT: &str = "development";
 /// For how long callers are measured alone before the strangers, and after them, in shares of the strangers' time.
 const BEFORE: f64 = 0.5;
 const AFTER: f64 = 0.2;
@@ -68,7 +68,7 @@ pub(crate) async fn run(plan: &StrangersPlan, processes: &mut Processes) -> Resu
     let length = Duration::from_secs(plan.seconds);
 
     say("callers with a token, alone");
-    callers::ask(&nodes, Duration::from_secs(2)).await?;
+    paced::ask(&nodes, Duration::from_secs(2)).await?;
     let servers = processes.servers();
     let before = measured(&nodes, &servers, length.mul_f64(BEFORE)).await?;
 
@@ -80,7 +80,7 @@ pub(crate) async fn run(plan: &StrangersPlan, processes: &mut Processes) -> Resu
     let records = record(&client).await?.saturating_sub(records + beside.answers.made());
 
     say("callers with a token, alone again");
-    let after = callers::ask(&nodes, length.mul_f64(AFTER)).await?;
+    let after = paced::ask(&nodes, length.mul_f64(AFTER)).await?;
     processes.all_run()?;
     let report = Report::new(plan, noise, (&before, &after), &beside, records);
     report.show(plan.json.as_deref())?;
@@ -103,7 +103,7 @@ struct Measured {
 async fn measured(nodes: &Nodes, servers: &[u32], length: Duration) -> Result<Measured, Fault> {
     let watched = Watched::start(servers)?;
     let (memory, worked) = (watched.each()?, seconds_of(servers)?);
-    let (answers, grown) = tokio::join!(callers::ask(nodes, length), growth(&watched, &memory, length));
+    let (answers, grown) = tokio::join!(paced::ask(nodes, length), growth(&watched, &memory, length));
     let busy = (seconds_of(servers)? - worked) / length.as_secs_f64();
     Ok(Measured { answers: answers?, grown_mib: grown?, busy })
 }

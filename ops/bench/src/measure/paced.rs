@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 use proto_client::v1;
 use tokio::task::JoinSet;
 
-use super::ENVIRONMENT;
 use crate::{
     fault::Fault,
     measure::{calls::described, histogram::Histogram},
     stage::{Connection, Dice, Nodes, read_path, value, write_path},
 };
 
+/// The environment of the secrets.
+pub(crate) const ENVIRONMENT: &str = "development";
 /// Callers, spread over the nodes.
 const CALLERS: usize = 12;
 /// Between two calls of one caller: the machine is to have time left.
@@ -23,35 +24,35 @@ const LATE_MAX: Duration = Duration::from_secs(20);
 
 /// How long answers took, from when the call was due.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Answers {
-    pub(super) reads: Histogram,
-    pub(super) writes: Histogram,
-    pub(super) failed: u64,
-    pub(super) first_failure: Option<String>,
+pub(crate) struct Answers {
+    pub(crate) reads: Histogram,
+    pub(crate) writes: Histogram,
+    pub(crate) failed: u64,
+    pub(crate) first_failure: Option<String>,
 }
 
 impl Answers {
-    pub(super) fn add(&mut self, other: &Answers) {
+    pub(crate) fn add(&mut self, other: &Answers) {
         self.reads.add(&other.reads);
         self.writes.add(&other.writes);
         self.failed += other.failed;
         self.first_failure = self.first_failure.take().or_else(|| other.first_failure.clone());
     }
 
-    pub(super) fn all(&self) -> Histogram {
+    pub(crate) fn all(&self) -> Histogram {
         let mut all = self.reads.clone();
         all.add(&self.writes);
         all
     }
 
     /// Calls that were made: each is one record.
-    pub(super) fn made(&self) -> u64 {
+    pub(crate) fn made(&self) -> u64 {
         self.reads.count() + self.writes.count() + self.failed
     }
 }
 
 /// Has all callers ask for so long.
-pub(super) async fn ask(nodes: &Nodes, length: Duration) -> Result<Answers, Fault> {
+pub(crate) async fn ask(nodes: &Nodes, length: Duration) -> Result<Answers, Fault> {
     let (begin, mut callers) = (Instant::now(), JoinSet::new());
     for caller in 0..CALLERS {
         let (_, connection) = nodes.route(caller, CALLERS).remove(0);
