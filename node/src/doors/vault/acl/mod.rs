@@ -13,6 +13,7 @@ mod namespaces;
 mod patterns;
 mod reach;
 mod regions;
+mod syntax;
 mod system;
 mod text;
 

@@ -1,4 +1,4 @@
-//! The text of an ACL policy, as HCL or JSON.
+//! The text of an ACL policy, as HCL 1 or JSON.
 
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
@@ -30,9 +30,7 @@ fn parts(text: &str) -> Result<Vec<Value>, String> {
     if text.trim_start().starts_with('{') {
         return serde_json::from_str(text).map(|Unique(whole)| vec![whole]).map_err(|error| error.to_string());
     }
-    let told = |error: hcl::Error| error.to_string().lines().take(4).collect::<Vec<_>>().join(" ");
-    let body = hcl::parse(text).map_err(told)?;
-    body.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).map_err(told)).collect()
+    super::syntax::items(text)
 }
 
 /// JSON in which no name stands twice. Vault joins what both say, and here the last one would count alone.
