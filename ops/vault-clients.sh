@@ -89,6 +89,7 @@ timeout 60 bao agent -config="$home/agent.hcl" > "$home/agent.log" 2>&1 || { tai
 expect "$(cat "$home/rendered")" key=s3cret "the template"
 
 say "cluster"
+bao operator key-status
 bao operator raft list-peers
 bao operator raft snapshot save "$home/snapshot.gz"
 tar -tzf "$home/snapshot.gz"

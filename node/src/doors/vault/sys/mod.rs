@@ -74,7 +74,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("key-status", "", Verb::Read) => {
             let status = client!(call.asker(), keys_client::KeysClient).status(v1::KeyStatusRequest {}).await?;
             let term = status.into_inner().root_version;
-            Ok(Answer::open(serde_json::json!({ "term": term, "install_time": "", "encryptions": 0 })))
+            // The state does not say when the root key was made. Clients need a valid time, and this is Go's zero time.
+            Ok(Answer::open(serde_json::json!({ "term": term, "install_time": "0001-01-01T00:00:00Z", "encryptions": 0 })))
         }
         ("generate-root", operation, _) => shares::answer(vault, call, false, operation).await,
         ("rekey", operation, _) => shares::answer(vault, call, true, operation).await,
