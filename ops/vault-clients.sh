@@ -31,6 +31,12 @@ refused bao kv get -field=password secret/db
 bao kv undelete -versions=4 secret/db
 bao kv destroy -versions=2 secret/db
 bao kv list secret/
+bao secrets enable -path=flat -version=1 kv
+for mount in secret flat; do
+    bao kv put "$mount/tree/a/b" x=1
+    expect "$(bao kv scan -format=json "$mount/tree" | tr -d ' \n')" '["a/b"]' "a scan of $mount"
+done
+refused bao scan sys/policies/acl
 expect "$(bao kv get -namespace=staging -field=x secret/none 2>&1 | grep -c 'No value found')" 1 "another environment"
 bao kv put -mount=development app/db password=dev
 expect "$(bao kv get -namespace=development -field=password secret/app/db)" dev "a mount for each environment"

@@ -33,7 +33,7 @@ impl Verb {
             "POST" | "PUT" => Some(Verb::Write),
             "PATCH" => Some(Verb::Patch),
             "DELETE" => Some(Verb::Delete),
-            "LIST" => Some(Verb::List),
+            "LIST" | "SCAN" => Some(Verb::List),
             _ => None,
         }
     }
@@ -42,6 +42,8 @@ impl Verb {
 /// The request.
 pub(super) struct Call {
     pub(super) verb: Verb,
+    /// Whether the client asks for a list of all depths. Invariant: then the verb is `List`.
+    pub(super) is_scan: bool,
     /// The environment that the client names.
     pub(super) namespace: Option<String>,
     /// What follows `/v1/`.
@@ -65,8 +67,12 @@ impl Call {
         let path = percent_decode_str(raw).decode_utf8().map_err(|_| Refusal::bad("the path is not UTF-8"))?.into_owned();
         let query: BTreeMap<_, _> =
             url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-        let is_listing = query.get("list").is_some_and(|word| flag(word) == Some(true));
-        let verb = Verb::of(parts.method.as_str(), is_listing);
+        let is_on = |name: &str| query.get(name).is_some_and(|word| flag(word) == Some(true));
+        let is_scan = parts.method.as_str() == "SCAN" || (parts.method.as_str() == "GET" && is_on("scan"));
+        if is_scan && is_on("list") {
+            return Err(Refusal::bad("a request asks for a list or for a scan, not for both"));
+        }
+        let verb = Verb::of(parts.method.as_str(), is_scan || is_on("list"));
         let verb = verb.ok_or_else(|| Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Vec::new()))?;
         let content_type = header(&parts.headers, CONTENT_TYPE.as_str());
         if verb == Verb::Patch && content_type.is_none() {
@@ -79,6 +85,7 @@ impl Call {
         let token = header(&parts.headers, AUTHORIZATION.as_str()).and_then(|shown| shown.strip_prefix("Bearer "));
         Ok(Call {
             verb,
+            is_scan,
             namespace: single_header(&parts.headers, "x-vault-namespace")?
                 .map(|name| name.trim_matches('/'))
                 .filter(|name| !name.is_empty() && *name != "root")
@@ -114,6 +121,7 @@ impl Call {
     pub(super) fn with_body(&self, body: Map<String, Value>) -> Call {
         Call {
             verb: self.verb,
+            is_scan: self.is_scan,
             namespace: self.namespace.clone(),
             path: self.path.clone(),
             body,
@@ -341,6 +349,22 @@ mod tests {
             let request = Request::get(format!("/v1/secret/app?{query}")).body(axum::body::Body::empty()).unwrap();
             let call = Call::read(&Inside::new(tonic::service::Routes::default()), request, Stamp(1)).await.unwrap();
             assert!(call.verb == verb, "{query}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_scan_is_a_list_of_all_depths() {
+        for (method, query, meant) in [
+            ("SCAN", "", Some((Verb::List, true))),
+            ("GET", "scan=true", Some((Verb::List, true))),
+            ("GET", "scan=false", Some((Verb::Read, false))),
+            ("PUT", "scan=true", Some((Verb::Write, false))),
+            ("GET", "scan=true&list=true", None),
+        ] {
+            let request = Request::builder().method(method).uri(format!("/v1/secret/app?{query}"));
+            let request = request.body(axum::body::Body::empty()).unwrap();
+            let call = Call::read(&Inside::new(tonic::service::Routes::default()), request, Stamp(1)).await;
+            assert_eq!(call.ok().map(|call| (call.verb, call.is_scan)), meant, "{method} {query}");
         }
     }
 

@@ -211,7 +211,7 @@ pub(super) async fn list_in_detail(vault: &Vault, call: &Call, place: &Place, pa
     Ok(Answer::data(json!({ "keys": names, "key_info": info })))
 }
 
-/// The names that clients of Vault see in a folder, each with what `tell` says of its secret.
+/// The names that clients of Vault see in a folder, each with what `tell` says of its secret. A scan has those of all depths.
 async fn listed(
     vault: &Vault,
     call: &Call,
@@ -225,12 +225,16 @@ async fn listed(
         environment: place.environment.clone(),
         prefix: folder.clone(),
         limit: u32::try_from(PAGE_ENTRIES_MAX).unwrap_or(u32::MAX),
+        recursive: call.is_scan,
         include_deleted: true,
         names_only: true,
         ..Default::default()
     };
     let entries = list_all(call, asked).await;
-    let entries = entries.map_err(|status| if is_of_state(&status) { Refusal::missing() } else { status.into() })?;
+    let mut entries = entries.map_err(|status| if is_of_state(&status) { Refusal::missing() } else { status.into() })?;
+    if call.is_scan {
+        drop_denied_folders(vault, call, place, &folder, &mut entries);
+    }
     let home = vault.environment(&place.environment);
     let named = |entry: &v1::ListEntry| {
         let told = visible(home.as_ref()?, &entry.path, tell)?;
@@ -240,6 +244,18 @@ async fn listed(
     let after = call.text("after")?.unwrap_or_default();
     let limit = call.number("limit")?.filter(|limit| *limit > 0).and_then(|limit| usize::try_from(limit).ok());
     Ok(names.into_iter().filter(|(name, _)| *name > after || after.is_empty()).take(limit.unwrap_or(usize::MAX)).collect())
+}
+
+/// A scan of `folder` leaves out each folder below it that [`check_not_denied`] keeps the caller from listing.
+fn drop_denied_folders(vault: &Vault, call: &Call, place: &Place, folder: &str, entries: &mut Vec<v1::ListEntry>) {
+    let mut judged: BTreeMap<String, bool> = BTreeMap::new();
+    let mut is_denied = |path: &str| {
+        *judged.entry(path.to_owned()).or_insert_with(|| vault.is_denied(call, &place.environment, &[("list", path.to_owned())]))
+    };
+    entries.retain(|entry| {
+        let mut slashes = entry.path.match_indices('/').map(|(at, _)| at).filter(|at| *at >= folder.len());
+        !slashes.any(|at| is_denied(&entry.path[..at]) || is_denied(&entry.path[..=at]))
+    });
 }
 
 /// What `tell` says of the secret at a path, if clients of Vault see it. They see a folder as long as they see anything in it.

@@ -78,6 +78,25 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
     }
 }
 
+/// Refuses a scan of anything but key-value secrets. Other parts would take it for a list.
+pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
+    if !call.is_scan {
+        return Ok(());
+    }
+    let is_other = match call.path.split('/').next().unwrap_or_default() {
+        "sys" | "auth" | "cubbyhole" => true,
+        first => match vault.mount_of(call, &call.path) {
+            Some((mount, _)) => mount.engine().is_some(),
+            None => matches!(first, "database" | "identity"),
+        },
+    };
+    if is_other {
+        let why = "unsupported operation: only key-value secrets can be scanned, so list this path instead";
+        return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, vec![why.to_owned()]));
+    }
+    Ok(())
+}
+
 /// Refuses callers who may list nothing in this place. Either way their request is on the journal.
 async fn check_may_list(call: &Call, place: &Place) -> Result<(), Refusal> {
     let (environment, prefix) = (place.environment.clone(), place.folder.clone());
