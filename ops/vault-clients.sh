@@ -99,6 +99,9 @@ bao operator key-status
 bao operator raft list-peers
 bao operator raft snapshot save "$home/snapshot.gz"
 tar -tzf "$home/snapshot.gz"
+expect "$(bao operator raft snapshot restore "$home/snapshot.gz" 2>&1 | grep -c 'holdfastd restore')" 1 "the way to restore"
+expect "$(bao operator members 2>&1 | grep -c 'holdfast cluster status')" 1 "the way to see members"
+expect "$(bao plugin list 2>&1 | grep -c 'there are no plugins')" 1 "plugins"
 
 say "hvac"
 VAULT_ADDR=$BAO_ADDR VAULT_CACERT=$BAO_CACERT VAULT_TOKEN=$BAO_TOKEN "$venv/bin/python" ops/compat/everyday.py hvac

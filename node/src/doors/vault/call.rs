@@ -4,6 +4,7 @@ use super::answer::Refusal;
 use super::times;
 use crate::doors::http::body;
 use crate::doors::inside::{Asker, Inside};
+use axum::body::Bytes;
 use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
@@ -79,8 +80,11 @@ impl Call {
             return Err(Refusal::bad("mime: no media type"));
         }
         let is_sent_as = |kind: &str| content_type.is_some_and(|said| said.starts_with(kind));
-        let sent =
-            body::read(sent).await.map_err(|unread| Refusal::new(unread.code, vec![unread.status.message().to_owned()]))?;
+        let sent = match body::read(sent).await {
+            // A snapshot is no JSON and may be too large. Its sender is told how to restore instead.
+            _ if path.starts_with("sys/storage/raft/snapshot") => Bytes::new(),
+            sent => sent.map_err(|unread| Refusal::new(unread.code, vec![unread.status.message().to_owned()]))?,
+        };
         let body = fields(&sent, is_sent_as("application/x-www-form-urlencoded"))?;
         let token = header(&parts.headers, AUTHORIZATION.as_str()).and_then(|shown| shown.strip_prefix("Bearer "));
         Ok(Call {

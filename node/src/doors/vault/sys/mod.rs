@@ -20,10 +20,12 @@ use super::{Vault, client, transit};
 use proto::v1;
 
 /// Parts of Vault's system that have no equal, and what there is instead.
-const WITHOUT_EQUAL: [(&str, &str); 4] = [
+const WITHOUT_EQUAL: [(&str, &str); 6] = [
     ("config", "settings of the server stand in holdfast.toml"),
+    ("ha-status", "`holdfast cluster status` and `vault operator raft list-peers` show the members"),
+    ("metrics", "each node serves metrics for Prometheus at /metrics"),
     ("mfa", "a second factor belongs to a user: `holdfast user totp`"),
-    ("plugins", "there are no plugins"),
+    ("plugins", "there are no plugins, and the engines kv, transit, ssh, pki and database are built in"),
     ("replication", "every node holds everything: `holdfast cluster status`"),
 ];
 
@@ -96,10 +98,21 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("step-down", "", Verb::Write) => raft::step_down(call).await,
         ("audit", ..) => audits::answer(vault, call, path).await,
         ("audit-hash", path, Verb::Write) => audits::hash(vault, call, path).await,
-        _ => match WITHOUT_EQUAL.iter().find(|(name, _)| *name == area) {
-            Some((name, instead)) => Err(Refusal::bad(format!("sys/{name} has no equal in Holdfast: {instead}"))),
-            None => Err(Refusal::unsupported_path()),
-        },
+        // `plugin list` shows an error only if the answer has a second field.
+        ("plugins", "catalog", Verb::Read | Verb::List) => {
+            vault.recognize(call).await?;
+            let Refusal { code, errors, .. } = without_equal(area);
+            Ok(Answer::Bare(code, serde_json::json!({ "errors": errors, "data": null })))
+        }
+        _ => Err(without_equal(area)),
+    }
+}
+
+/// Refuses a part of the system that Holdfast does not have, and names what it has instead.
+fn without_equal(area: &str) -> Refusal {
+    match WITHOUT_EQUAL.iter().find(|(name, _)| *name == area) {
+        Some((name, instead)) => Refusal::bad(format!("sys/{name} has no equal in Holdfast: {instead}")),
+        None => Refusal::unsupported_path(),
     }
 }
 

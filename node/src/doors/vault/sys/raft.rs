@@ -14,6 +14,9 @@ pub(super) async fn answer(call: &Call, path: &str) -> Result<Answer, Refusal> {
             Ok(Answer::data(members(&status.into_inner())))
         }
         ("raft/snapshot", Verb::Read) => super::snapshots::save(call).await,
+        ("raft/snapshot" | "raft/snapshot-force", Verb::Write) => Err(Refusal::bad(
+            "this API restores no snapshot: `holdfast snapshot restore` brings back secrets, and `holdfastd restore` a lost cluster",
+        )),
         ("raft/remove-peer", Verb::Write) => {
             let node_id = call.number("server_id")?.ok_or_else(|| Refusal::bad("no server id provided"))?;
             let asked = v1::MemberRequest { node_id, ..Default::default() };
