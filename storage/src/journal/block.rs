@@ -5,7 +5,7 @@
 //! ```
 //! How many leaves there are, and the number of the first, stand in the frame's header.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use proto_record::chain::{self, Link};
 
 use crate::segment::NUMBER_MAX;
@@ -106,7 +106,7 @@ impl Block {
         let mut leaves = Vec::with_capacity((count as usize).min(rest.len() / 4));
         while let Some(prefix) = rest.first_chunk() {
             let leaf_len = u32::from_be_bytes(*prefix) as usize;
-            drop(rest.split_to(4));
+            rest.advance(4);
             if leaf_len > rest.len() {
                 return Err(damaged("a leaf of its block is cut short"));
             }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// Bytes of a segment between two landmarks.
-const SPACING: u64 = 64 * 1024;
+const SPACING: u64 = 32 * 1024;
 
 /// Where a block stands. Records near it are found without reading their whole segment. A landmark that is wrong costs time, and no more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use super::{
     index::{self, BlockAt, Index, JournalSegment, Located, Lookup, Start},
 };
 use crate::{
-    disk::Disk,
+    disk::{Disk, DiskFile},
     segment::{
         SegmentError,
         frame::{Frame, FrameCodec, Header},
@@ -167,7 +167,7 @@ impl Shared {
         let file = self.disk.open(&segment.path).ok().filter(|_| near.segment == segment.id)?;
         let Header { first, count, offset, .. } = recovery::seek(&*file, near.offset, seq)?;
         let block = BlockAt { first_seq: first, count, offset };
-        read_block(&*self.disk, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block }).ok()
+        read_block_in(&*file, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block }).ok()
     }
 
     /// A block goes on from the link of the record before. It may start earlier than that record: blocks that were appended by
@@ -203,10 +203,14 @@ impl Shared {
 
 /// Reads one block from where the index says it stands.
 pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
+    let file = disk.open(&located.path).map_err(SegmentError::io("opening", &located.path))?;
+    read_block_in(&*file, codec, located)
+}
+
+fn read_block_in(file: &dyn DiskFile, codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
     let Located { segment, path, block: BlockAt { first_seq, count, offset } } = located;
-    let file = disk.open(path).map_err(SegmentError::io("opening", path))?;
     let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} does not read"));
-    let bytes = recovery::read_frame(&*file, path, *offset)?.ok_or_else(damaged)?;
+    let bytes = recovery::read_frame(file, path, *offset)?.ok_or_else(damaged)?;
     let frame = Frame::in_front_of(&bytes, *segment, *offset).ok_or_else(damaged)?;
     if (frame.header.first, frame.header.count) != (*first_seq, *count) {
         return Err(damaged().into());

@@ -27,8 +27,8 @@ impl Drop for Ending {
     }
 }
 
-/// A frame is cut at the block that takes its leaves to this length.
-const FRAME_BYTES: usize = 1024 * 1024;
+/// A frame is cut at the block that takes its leaves to this length. To read one record, a search opens its whole frame.
+const FRAME_BYTES: usize = 8 * 1024;
 
 /// The same tasks, with blocks that follow one another as one: compressed, sealed and written once.
 fn gathered(tasks: Vec<Task>) -> Vec<Task> {
