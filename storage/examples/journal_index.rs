@@ -26,6 +26,10 @@ const PAGE: usize = 1000;
 /// Maximum time until the first page of an answer is there.
 const FIRST_PAGE: Duration = Duration::from_millis(100);
 
+fn stamp_us(seq: u64) -> u64 {
+    1_800_000_000_000_000 + seq * 77
+}
+
 /// What a record is about, by its number: a few programs read a few secrets again and again, others read many seldom.
 fn leaf(seq: u64, chance: &SeededEntropy) -> Bytes {
     let [draw, more]: [u64; 2] = [u64::from_be_bytes(random(chance)), u64::from_be_bytes(random(chance))];
@@ -35,7 +39,7 @@ fn leaf(seq: u64, chance: &SeededEntropy) -> Bytes {
         cluster: OWNER.cluster,
         epoch: 1,
         seq,
-        stamp_us: 1_800_000_000_000_000 + seq * 77,
+        stamp_us: stamp_us(seq),
         operation: if draw % 50 == 0 { 10 } else { 12 },
         outcome: if is_refused { Outcome::Denied } else { Outcome::Done },
         version: 1 + more % 3,
@@ -128,26 +132,42 @@ fn ask(when: &str, index: &Arc<JournalIndex>, journal: &Journal, request: [u8; 1
     ];
     let (next, mut slowest) = (journal.head().next_seq, Duration::ZERO);
     for (what, wanted) in questions {
+        let mut pages = Vec::new();
         for oldest_first in [false, true] {
             let began = Instant::now();
-            let mut search = Search::new(index.clone(), wanted.clone(), 0..next, oldest_first);
-            let mut found = 0;
-            while let Some(records) = search.next(PAGE - found).unwrap() {
-                found += records.len();
-                if found == PAGE {
-                    break;
-                }
-            }
+            let found = first_page(Search::new(index.clone(), wanted.clone(), 0..next, oldest_first));
             let (took, order) = (began.elapsed(), if oldest_first { "oldest" } else { "newest" });
             println!("  {:7.1} ms  {found} records of {what}, {order} first", took.as_secs_f64() * 1e3);
             slowest = slowest.max(took);
+            pages.push(found);
         }
         let began = Instant::now();
         let mut count = 0;
-        index.count(&Wanted { request: None, ..wanted }, 0, |_, times| count += times.count).unwrap();
-        println!("  {:7.1} ms  counted all {count}", began.elapsed().as_secs_f64() * 1e3);
+        if wanted.request.is_some() {
+            count = 1;
+        } else {
+            index.count(&wanted, 0, |_, times| count += times.count).unwrap();
+            println!("  {:7.1} ms  counted all {count}", began.elapsed().as_secs_f64() * 1e3);
+        }
+        assert_eq!(pages, [PAGE.min(count as usize); 2], "a page of {what} holds what was counted");
     }
-    slowest
+    let began = Instant::now();
+    let first = index.first_since(stamp_us(next / 3)).unwrap();
+    let found = first_page(Search::new(index.clone(), Wanted::default(), first..next, true));
+    println!("  {:7.1} ms  {found} records since a time", began.elapsed().as_secs_f64() * 1e3);
+    assert_eq!(first, next / 3);
+    slowest.max(began.elapsed())
+}
+
+/// Reads the first page, and returns how many records it has.
+fn first_page(mut search: Search) -> usize {
+    let mut found = 0;
+    while found < PAGE
+        && let Some(records) = search.next(PAGE - found).unwrap()
+    {
+        found += records.len();
+    }
+    found
 }
 
 /// What this thread has used.

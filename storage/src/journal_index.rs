@@ -2,7 +2,7 @@
 //!
 //! Records are gathered by *chapters* of 65,536 that follow one another. A chapter lists its [deeds](Deed): who did what to what, by which
 //! token, with which outcome. Behind each deed stand the places of its records. The newest chapter is in memory and follows the journal;
-//! older ones are rows in sled, about a hundred for each chapter, sealed as all rows are.
+//! older ones are rows in sled, a few hundred for each chapter, sealed as all rows are.
 //!
 //! The journal is the truth. Whatever the index lacks is read there: chapters that are not built yet, or whose rows are lost or damaged. A
 //! chapter counts only while its first and last link are those of the journal, and every row of it has to be there. What the index finds
@@ -11,9 +11,11 @@
 mod chapter;
 mod counting;
 mod deed;
+mod deed_row;
 mod forgetting;
 mod gathered;
 mod keeping;
+mod postings;
 mod rows;
 mod search;
 mod shelf;
@@ -26,7 +28,8 @@ pub use search::Search;
 use crate::journal::{Journal, JournalError, JournalHead};
 use crate::segment::Owner;
 use chapter::Chapter;
-use gathered::{Entry, Gathered};
+use deed::Done;
+use gathered::Gathered;
 use keeping::Building;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use proto_record::leaf::LeafError;
@@ -210,7 +213,7 @@ impl JournalIndex {
 
 impl Source<'_> {
     /// Visits each deed that fits, unless rows are not what they should be: then it visits none.
-    fn each(&self, wanted: &Wanted, visit: impl FnMut(&Entry)) -> Result<(), String> {
+    fn each(&self, wanted: &Wanted, visit: impl FnMut(Done<'_>)) -> Result<(), String> {
         match self {
             Source::Newest(newest) => newest.gathered.each(wanted, visit),
             Source::Gathered(gathered) => gathered.each(wanted, visit),

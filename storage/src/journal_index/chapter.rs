@@ -4,21 +4,24 @@
 //! h | number                                  Head and Contents
 //! d | number | first | link, 8 bytes | row    deeds with the places of their records, in the order of subjects
 //! t | …                                       terms, each with the rows of deeds that it stands in
+//! p | …                                       terms, each with the places of its records
 //! r | …                                       requests, each with the place of a record
 //! ```
 //! What is missing is damage: a question that finds no row never takes it for an empty one. Rows of a chapter that was built from other
 //! records have other keys.
 
-use super::deed::{Subject, Wanted, request_term};
+use super::deed::{Done, Subject, Wanted, request_term};
+use super::deed_row::DeedRow;
 use super::gathered::{Entry, Gathered};
-use super::rows::{compress, cut, decode, decompress, encode, holding, steps, sums};
+use super::postings::{Postings, intersect};
+use super::rows::{Texts, compress, cut, decode, decompress, encode, holding, steps, sums};
 use crate::journal::Landmark;
 use crate::materialized::{Database, RowOp};
 use proto_record::chain::Link;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -26,11 +29,11 @@ use std::sync::Arc;
 pub(super) const HEADS: u8 = b'h';
 const DEEDS: u8 = b'd';
 const TERMS: u8 = b't';
+const PLACES: u8 = b'p';
 const REQUESTS: u8 = b'r';
 
 /// Bytes of a row of deeds, before it is compressed.
-const DEEDS_BYTES: usize = 16 * 1024;
-const TERMS_IN_ROW: usize = 1024;
+const DEEDS_BYTES: usize = 8 * 1024;
 const REQUESTS_IN_ROW: usize = 2048;
 
 /// Which records a chapter was built from.
@@ -49,8 +52,9 @@ pub(super) struct Head {
 /// With what the rows of each list begin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Contents {
-    subjects: Vec<String>,
+    subjects: Texts,
     terms: Vec<u32>,
+    places: Vec<u32>,
     requests: Vec<u32>,
     landmarks: Vec<Landmark>,
 }
@@ -61,8 +65,20 @@ pub(super) struct Laid {
     pub(super) rows: Vec<RowOp>,
 }
 
-/// A row of deeds as it is stored: places as steps.
-type StoredEntry = (super::Deed<String>, u64, Vec<u32>);
+/// A row of requests: the steps between what stands for them, and the place of each.
+type RequestRow = (Vec<u32>, Vec<u16>);
+
+impl Contents {
+    /// Each table with its number of rows, in the order of the digest.
+    fn tables(&self) -> [(u8, usize); 4] {
+        [
+            (DEEDS, self.subjects.iter().count()),
+            (TERMS, self.terms.len()),
+            (PLACES, self.places.len()),
+            (REQUESTS, self.requests.len()),
+        ]
+    }
+}
 
 impl Head {
     fn key(&self, table: u8, row: usize) -> Vec<u8> {
@@ -91,21 +107,25 @@ pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Land
         deed.subject.len() + deed.environment.len() + deed.actor.len() + 40 + entry.places.len()
     };
     let deeds = cut(order, DEEDS_BYTES, weigh);
-    let mut rows_of = BTreeMap::<u32, BTreeSet<u16>>::new();
+    let mut rows_of = BTreeMap::<u32, Vec<u16>>::new();
     for (row, entries) in (0..).zip(&deeds) {
         let terms = entries.iter().flat_map(|entry| entry.deed.as_ref().terms());
         for term in terms {
-            rows_of.entry(term).or_default().insert(row);
+            let rows = rows_of.entry(term).or_default();
+            if rows.last() != Some(&row) {
+                rows.push(row);
+            }
         }
     }
-    let terms = cut(rows_of, TERMS_IN_ROW, |_| 1);
-    let mut requests: Vec<(u32, u32)> = gathered.requests.iter().copied().zip(gathered.first_place().into()..).collect();
+    let (terms, places) = (Postings::rows(rows_of), Postings::rows(gathered.places_by_term()));
+    let mut requests: Vec<(u32, u16)> = gathered.requests.iter().copied().zip(gathered.first_place()..=u16::MAX).collect();
     requests.sort_unstable();
     let requests = cut(requests, REQUESTS_IN_ROW, |_| 1);
 
     let contents = Contents {
-        subjects: deeds.iter().map(|row| row[0].deed.subject.clone()).collect(),
-        terms: terms.iter().map(|row| row[0].0).collect(),
+        subjects: deeds.iter().map(|row| row[0].deed.subject.as_str()).collect(),
+        terms: terms.iter().map(Postings::first).collect(),
+        places: places.iter().map(Postings::first).collect(),
         requests: requests.iter().map(|row| row[0].0).collect(),
         landmarks,
     };
@@ -114,13 +134,14 @@ pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Land
         laid: Laid { head: Head { number, span, stamps_us, links, digest: [0; 32] }, rows: Vec::new() },
         hasher: blake3::Hasher::new(),
     };
-    let stored =
-        |entry: &&Entry| (entry.deed.clone(), entry.last_us, steps(entry.places.iter().copied().map(u32::from)).collect());
-    laying.add(DEEDS, deeds.iter().map(|row| encode(&row.iter().map(stored).collect::<Vec<StoredEntry>>())));
+    laying.add(DEEDS, deeds.iter().map(|row| encode(&DeedRow::of(row))));
     laying.add(TERMS, terms.iter().map(encode));
-    let stepped =
-        |row: &Vec<(u32, u32)>| steps(row.iter().map(|(term, _)| *term)).zip(row.iter().map(|(_, place)| *place)).collect();
-    laying.add(REQUESTS, requests.iter().map(|row| encode::<Vec<(u32, u32)>>(&stepped(row))));
+    laying.add(PLACES, places.iter().map(encode));
+    let stepped = |row: Vec<(u32, u16)>| {
+        let (terms, places): RequestRow = row.into_iter().unzip();
+        encode::<RequestRow>(&(steps(&terms).collect(), places))
+    };
+    laying.add(REQUESTS, requests.into_iter().map(stepped));
     laying.finish(&contents)
 }
 
@@ -150,11 +171,12 @@ pub(super) struct Chapter {
     database: Arc<Database>,
     pub(super) head: Head,
     contents: Contents,
-    deeds: Read<Vec<Entry>>,
-    terms: Read<Vec<(u32, BTreeSet<u16>)>>,
+    deeds: Read<DeedRow>,
+    postings: Read<Postings>,
 }
 
-type Read<T> = RefCell<BTreeMap<usize, Rc<T>>>;
+/// Rows by their table and their number.
+type Read<T> = RefCell<BTreeMap<(u8, usize), Rc<T>>>;
 
 impl Chapter {
     /// Opens a chapter. `expected` is what is known of it.
@@ -164,7 +186,7 @@ impl Chapter {
         if head != *expected {
             return Err("its first row is another's".to_owned());
         }
-        Ok(Chapter { database, head, contents, deeds: Read::default(), terms: Read::default() })
+        Ok(Chapter { database, head, contents, deeds: Read::default(), postings: Read::default() })
     }
 
     pub(super) fn landmarks(&self) -> &[Landmark] {
@@ -172,17 +194,31 @@ impl Chapter {
     }
 
     /// Visits each deed that fits.
-    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(&Entry)) -> Result<(), String> {
-        let mut rows: BTreeSet<u16> = self.rows_by_subject(wanted).filter_map(|row| row.try_into().ok()).collect();
+    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(Done<'_>)) -> Result<(), String> {
+        let mut rows: Vec<u16> = self.rows_by_subject(wanted).filter_map(|row| row.try_into().ok()).collect();
         for term in wanted.terms() {
-            let with_term = self.rows_by_term(term)?;
-            rows.retain(|row| with_term.contains(row));
+            intersect(&mut rows, &self.list(TERMS, &self.contents.terms, term)?);
         }
         // All of them before the first visit: whoever counts must not count what is then read once more from the journal.
         let rows = rows.into_iter().map(|row| self.deeds(row.into())).collect::<Result<Vec<_>, _>>()?;
-        let entries = rows.iter().flat_map(|row| row.iter());
-        entries.filter(|entry| wanted.fits_deed(&entry.deed.as_ref())).for_each(&mut visit);
+        rows.iter().for_each(|row| row.each(|deed| wanted.fits_deed(deed), &mut visit));
         Ok(())
+    }
+
+    /// Places of the records that have all terms of a question, ascending. `None` where its subject leads to them by reading less, or it has
+    /// no terms.
+    pub(super) fn with_terms(&self, wanted: &Wanted) -> Result<Option<Vec<u16>>, String> {
+        let (terms, rows) = (wanted.terms(), self.rows_by_subject(wanted).len());
+        let has_subject = wanted.subject.is_some();
+        let Some((first, others)) = terms.split_first().filter(|_| !has_subject || rows > terms.len()) else { return Ok(None) };
+        let mut places = self.list(PLACES, &self.contents.places, *first)?;
+        for term in others {
+            if !places.is_empty() {
+                intersect(&mut places, &self.list(PLACES, &self.contents.places, *term)?);
+            }
+        }
+        // To read a record costs about as much as to read a row.
+        Ok(Some(places).filter(|places| !has_subject || places.len() <= rows))
     }
 
     /// Places of the records that may be of this request.
@@ -190,9 +226,8 @@ impl Chapter {
         let wanted = request_term(request);
         let mut places = Vec::new();
         for row in holding(&self.contents.requests, |first| *first < wanted, |first| *first > wanted) {
-            let row: Vec<(u32, u32)> = self.row(REQUESTS, row)?;
-            let terms = sums(row.iter().map(|(step, _)| *step)).zip(&row);
-            places.extend(terms.filter(|(term, _)| *term == wanted).filter_map(|(_, (_, place))| u16::try_from(*place).ok()));
+            let (terms, theirs): RequestRow = self.row(REQUESTS, row)?;
+            places.extend(sums(&terms).zip(theirs).filter(|(term, _)| *term == wanted).map(|(_, place)| place));
         }
         Ok(places)
     }
@@ -200,8 +235,7 @@ impl Chapter {
     /// BLAKE3 over all rows as they are stored.
     pub(super) fn digest(&self) -> Result<[u8; 32], String> {
         let mut hasher = blake3::Hasher::new();
-        let Contents { subjects, terms, requests, .. } = &self.contents;
-        for (table, rows) in [(DEEDS, subjects.len()), (TERMS, terms.len()), (REQUESTS, requests.len())] {
+        for (table, rows) in self.contents.tables() {
             for row in 0..rows {
                 let row = self.encoded(table, row)?;
                 hasher.update(&(row.len() as u64).to_be_bytes()).update(&row);
@@ -212,40 +246,29 @@ impl Chapter {
 
     /// Keys of all its rows.
     pub(super) fn keys(&self) -> Vec<Vec<u8>> {
-        let Contents { subjects, terms, requests, .. } = &self.contents;
-        let tables = [(DEEDS, subjects.len()), (TERMS, terms.len()), (REQUESTS, requests.len())];
-        let rows = tables.into_iter().flat_map(|(table, rows)| (0..rows).map(move |row| (table, row)));
+        let rows = self.contents.tables().into_iter().flat_map(|(table, rows)| (0..rows).map(move |row| (table, row)));
         rows.map(|(table, row)| self.head.key(table, row)).chain([head_key(self.head.number)]).collect()
     }
 
     fn rows_by_subject(&self, wanted: &Wanted) -> Range<usize> {
-        let subjects = &self.contents.subjects;
+        let subjects: Vec<&str> = self.contents.subjects.iter().collect();
         match &wanted.subject {
             None => 0..subjects.len(),
-            Some(Subject::Is(subject)) => holding(subjects, |first| first < subject, |first| first > subject),
+            Some(Subject::Is(subject)) => holding(&subjects, |first| *first < &**subject, |first| *first > &**subject),
             Some(Subject::Begins(with)) => {
-                holding(subjects, |first| first < with, |first| first > with && !first.starts_with(with.as_str()))
+                holding(&subjects, |first| *first < &**with, |first| *first > &**with && !first.starts_with(&**with))
             }
         }
     }
 
-    /// The rows of deeds with this term.
-    fn rows_by_term(&self, wanted: u32) -> Result<BTreeSet<u16>, String> {
-        for row in holding(&self.contents.terms, |first| *first < wanted, |first| *first > wanted) {
-            let terms = kept(&self.terms, row, || self.row(TERMS, row))?;
-            if let Ok(at) = terms.binary_search_by_key(&wanted, |(term, _)| *term) {
-                return Ok(terms[at].1.clone());
-            }
-        }
-        Ok(BTreeSet::new())
+    /// The posting list of a term in a table whose rows begin with `firsts`.
+    fn list(&self, table: u8, firsts: &[u32], term: u32) -> Result<Vec<u16>, String> {
+        let Some(row) = firsts.partition_point(|first| *first <= term).checked_sub(1) else { return Ok(Vec::new()) };
+        kept(&self.postings, (table, row), || self.row(table, row))?.list(term)
     }
 
-    fn deeds(&self, row: usize) -> Result<Rc<Vec<Entry>>, String> {
-        let entry = |(deed, last_us, places): StoredEntry| {
-            let places = sums(places.into_iter()).map(|place| place as u16).collect();
-            Entry { deed, last_us, places }
-        };
-        kept(&self.deeds, row, || Ok(self.row::<Vec<StoredEntry>>(DEEDS, row)?.into_iter().map(entry).collect()))
+    fn deeds(&self, row: usize) -> Result<Rc<DeedRow>, String> {
+        kept(&self.deeds, (DEEDS, row), || self.row::<DeedRow>(DEEDS, row)?.checked())
     }
 
     fn row<T: DeserializeOwned>(&self, table: u8, row: usize) -> Result<T, String> {
@@ -259,7 +282,7 @@ impl Chapter {
     }
 }
 
-fn kept<T>(read: &Read<T>, row: usize, fetch: impl FnOnce() -> Result<T, String>) -> Result<Rc<T>, String> {
+fn kept<T>(read: &Read<T>, row: (u8, usize), fetch: impl FnOnce() -> Result<T, String>) -> Result<Rc<T>, String> {
     if let Some(known) = read.borrow().get(&row) {
         return Ok(known.clone());
     }

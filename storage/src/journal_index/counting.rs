@@ -1,8 +1,7 @@
 //! Questions that are answered without reading records: how often something was done, and when last.
 
 use super::chapter::Head;
-use super::deed::{Deed, Wanted};
-use super::gathered::Entry;
+use super::deed::{Deed, Done, Wanted};
 use super::{JournalIndex, Source};
 use crate::journal::{JournalError, Landmark};
 use proto_record::leaf::Leaf;
@@ -110,8 +109,8 @@ impl JournalIndex {
         let first = self.place(number, part.start);
         if let Some(source) = self.source(number) {
             let found = sought.iter().try_for_each(|at| {
-                source.each(&wanted[*at], |entry| {
-                    last[*at] = last[*at].max(times_since(entry, first).map(|times| times.last_us));
+                source.each(&wanted[*at], |done| {
+                    last[*at] = last[*at].max(times_since(done, first).map(|times| times.last_us));
                 })
             });
             drop(source);
@@ -136,9 +135,9 @@ impl JournalIndex {
     ) -> Result<(), JournalError> {
         let first = self.place(number, part.start);
         if let Some(source) = self.source(number) {
-            let counted = source.each(wanted, |entry| {
-                if let Some(times) = times_since(entry, first) {
-                    visit(entry.deed.as_ref(), times);
+            let counted = source.each(wanted, |done| {
+                if let Some(times) = times_since(done, first) {
+                    visit(done.deed, times);
                 }
             });
             drop(source);
@@ -161,7 +160,7 @@ impl JournalIndex {
 }
 
 /// How often a deed was done from a place on.
-fn times_since(entry: &Entry, first: u16) -> Option<Times> {
-    let count = entry.places.len() - entry.places.partition_point(|place| *place < first);
-    (count > 0).then_some(Times { count: count as u64, last_us: entry.last_us })
+fn times_since(done: Done<'_>, first: u16) -> Option<Times> {
+    let count = done.places.len() - done.places.partition_point(|place| *place < first);
+    (count > 0).then_some(Times { count: count as u64, last_us: done.last_us })
 }

@@ -24,6 +24,16 @@ pub struct Deed<T> {
     pub accessor: [u8; 12],
 }
 
+/// A deed, and when it was done in one chapter.
+#[derive(Clone, Copy)]
+pub(super) struct Done<'a> {
+    pub(super) deed: Deed<&'a str>,
+    /// The stamp of its last record.
+    pub(super) last_us: u64,
+    /// Its records, counted from the first that the chapter can have, ascending.
+    pub(super) places: &'a [u16],
+}
+
 /// What records are asked for. What is left out fits every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
@@ -63,6 +73,14 @@ impl Subject {
     }
 }
 
+impl<T> Deed<T> {
+    /// The same with this subject, environment and actor.
+    pub(super) fn with<U>(&self, [subject, environment, actor]: [U; 3]) -> Deed<U> {
+        let Deed { secret, version, operation, outcome, accessor, .. } = *self;
+        Deed { subject, environment, secret, version, operation, outcome, actor, accessor }
+    }
+}
+
 impl<'a> Deed<&'a str> {
     /// What a record says.
     #[must_use]
@@ -74,9 +92,7 @@ impl<'a> Deed<&'a str> {
     /// The same, to keep.
     #[must_use]
     pub fn owned(self) -> Deed<String> {
-        let Deed { subject, environment, secret, version, operation, outcome, actor, accessor } = self;
-        let [subject, environment, actor] = [subject, environment, actor].map(str::to_owned);
-        Deed { subject, environment, secret, version, operation, outcome, actor, accessor }
+        self.with([self.subject, self.environment, self.actor].map(str::to_owned))
     }
 
     /// Short numbers that stand for what most deeds are looked for by. Two texts may have the same.
@@ -96,9 +112,7 @@ impl Deed<String> {
     /// The same, to look at.
     #[must_use]
     pub fn as_ref(&self) -> Deed<&str> {
-        let Deed { subject, environment, secret, version, operation, outcome, actor, accessor } = self;
-        let (secret, version, operation, outcome, accessor) = (*secret, *version, *operation, *outcome, *accessor);
-        Deed { subject, environment, secret, version, operation, outcome, actor, accessor }
+        self.with([&self.subject, &self.environment, &self.actor].map(String::as_str))
     }
 }
 
@@ -118,6 +132,12 @@ impl Wanted {
             && self.outcome.is_none_or(|outcome| outcome == deed.outcome)
             && self.actor.as_ref().is_none_or(|actor| actor == deed.actor)
             && self.accessor.is_none_or(|accessor| accessor == deed.accessor)
+    }
+
+    /// Whether a record has all [terms](Wanted::terms) of the question. It need not fit for that.
+    pub(super) fn shares_terms_with(&self, leaf: &Leaf<'_>) -> bool {
+        let terms = Deed::of(leaf).terms();
+        self.terms().iter().all(|term| terms.contains(term))
     }
 
     /// The [terms](Deed::terms) that every deed has which fits.

@@ -1,16 +1,14 @@
 //! A chapter in memory: its deeds, each with the places of its records.
 
-use super::deed::{Deed, Wanted, request_term};
+use super::deed::{Deed, Done, Wanted, request_term};
 use bytes::Bytes;
 use proto_record::leaf::{Leaf, LeafError};
-use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
 use std::collections::hash_map::{Entry as Slot, RandomState};
+use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::ops::Range;
 
 /// A deed and when it was done.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) deed: Deed<String>,
     /// The stamp of its last record.
@@ -104,11 +102,24 @@ impl Gathered {
         places.filter(|(_, term)| **term == wanted).map(|(place, _)| place).collect()
     }
 
+    /// The places of the records with each term, ascending.
+    pub(super) fn places_by_term(&self) -> BTreeMap<u32, Vec<u16>> {
+        let places = |entries: &[usize]| {
+            let mut places: Vec<u16> = entries.iter().flat_map(|at| self.entries[*at].places.iter().copied()).collect();
+            places.sort_unstable();
+            // Two fields of a deed may have the same term.
+            places.dedup();
+            places
+        };
+        self.terms.iter().map(|(term, entries)| (*term, places(entries))).collect()
+    }
+
     /// Visits each deed that fits.
-    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(&Entry)) {
+    pub(super) fn each(&self, wanted: &Wanted, mut visit: impl FnMut(Done<'_>)) {
         let mut fitting = |entry: &Entry| {
-            if wanted.fits_deed(&entry.deed.as_ref()) {
-                visit(entry);
+            let deed = entry.deed.as_ref();
+            if wanted.fits_deed(&deed) {
+                visit(Done { deed, last_us: entry.last_us, places: &entry.places });
             }
         };
         let with_term = |term: u32| self.terms.get(&term).map_or(&[][..], Vec::as_slice);

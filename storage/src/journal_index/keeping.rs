@@ -13,7 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 /// Bound into every row: rows of another format do not open, and the index is built anew.
-const NAME: &str = "journal index 1";
+const NAME: &str = "journal index 2";
 /// Bytes of sled's page cache.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 /// Blocks that are followed, and records of an older chapter that are gathered, before it is looked whether the node stops.

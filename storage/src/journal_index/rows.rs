@@ -2,9 +2,10 @@
 
 use lz4_flex::block::{compress_prepend_size, decompress_size_prepended, uncompressed_size};
 use proto_record::codec::{self, Kind};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::ops::Range;
+use serde::{Deserialize, Serialize};
+use std::num::Wrapping;
+use std::ops::{AddAssign, Range, Sub};
 
 /// No row decompresses to more: a chapter has no more to say.
 const ROW_BYTES_MAX: usize = 64 << 20;
@@ -53,16 +54,51 @@ pub(super) fn holding<T>(firsts: &[T], before: impl Fn(&T) -> bool, behind: impl
 }
 
 /// Ascending numbers as the steps between them, which are shorter.
-pub(super) fn steps(numbers: impl Iterator<Item = u32>) -> impl Iterator<Item = u32> {
-    numbers.scan(0, |before, number| Some(number - std::mem::replace(before, number)))
+pub(super) fn steps<N: Copy + Default>(numbers: &[N]) -> impl Iterator<Item = N>
+where
+    Wrapping<N>: Sub<Output = Wrapping<N>>,
+{
+    numbers.iter().scan(N::default(), |before, number| Some((Wrapping(*number) - Wrapping(std::mem::replace(before, *number))).0))
 }
 
 /// The numbers that [`steps`] were made of.
-pub(super) fn sums(steps: impl Iterator<Item = u32>) -> impl Iterator<Item = u32> {
-    steps.scan(0, |sum: &mut u32, step| {
-        *sum = sum.wrapping_add(step);
-        Some(*sum)
+pub(super) fn sums<N: Copy + Default>(steps: &[N]) -> impl Iterator<Item = N>
+where
+    Wrapping<N>: AddAssign<N>,
+{
+    steps.iter().scan(Wrapping(N::default()), |sum, step| {
+        *sum += *step;
+        Some(sum.0)
     })
+}
+
+/// Many texts in one allocation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Texts {
+    joined: String,
+    lengths: Vec<u32>,
+}
+
+impl Texts {
+    /// The texts in their order. It ends early at a length that does not fit.
+    pub(super) fn iter(&self) -> impl Iterator<Item = &str> {
+        self.lengths.iter().scan(self.joined.as_str(), |rest, length| {
+            let text;
+            (text, *rest) = rest.split_at_checked(*length as usize)?;
+            Some(text)
+        })
+    }
+}
+
+impl<'a> FromIterator<&'a str> for Texts {
+    fn from_iter<I: IntoIterator<Item = &'a str>>(all: I) -> Texts {
+        let mut texts = Texts::default();
+        for text in all {
+            texts.joined.push_str(text);
+            texts.lengths.push(text.len() as u32);
+        }
+        texts
+    }
 }
 
 #[cfg(test)]
@@ -91,8 +127,17 @@ mod tests {
 
     #[test]
     fn steps_lead_back_to_their_numbers() {
-        let numbers = [0, 0, 7, 300, 65_535];
-        assert_eq!(steps(numbers.into_iter()).collect::<Vec<_>>(), [0, 0, 7, 293, 65_235]);
-        assert_eq!(sums(steps(numbers.into_iter())).collect::<Vec<_>>(), numbers);
+        let numbers = [0_u16, 0, 7, 300, 65_535];
+        let stepped: Vec<_> = steps(&numbers).collect();
+        assert_eq!(stepped, [0, 0, 7, 293, 65_235]);
+        assert_eq!(sums(&stepped).collect::<Vec<_>>(), numbers);
+    }
+
+    #[test]
+    fn texts_read_back_and_end_at_a_length_that_cuts_a_letter() {
+        let mut texts: Texts = ["db", "", "zoë"].into_iter().collect();
+        assert_eq!(texts.iter().collect::<Vec<_>>(), ["db", "", "zoë"]);
+        texts.lengths[2] = 3;
+        assert_eq!(texts.iter().count(), 2);
     }
 }

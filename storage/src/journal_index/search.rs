@@ -31,8 +31,23 @@ pub struct Search {
 #[derive(Default)]
 struct Hits {
     number: u64,
+    /// The records that were looked through.
+    part: Range<u64>,
     seqs: VecDeque<u64>,
+    /// What they were found by.
+    by: FoundBy,
     landmarks: Vec<Landmark>,
+}
+
+/// What the index knew of the records that it names. Other texts may have the same term, and other requests the same short number.
+#[derive(Clone, Copy, Default)]
+enum FoundBy {
+    /// Their whole deeds: each record fits.
+    #[default]
+    Deeds,
+    /// Their terms: each record has those of the question.
+    Terms,
+    Request,
 }
 
 impl Search {
@@ -67,7 +82,7 @@ impl Search {
             let Some(hits) = self.index.hits(&self.wanted, self.hits.number, &chapter) else {
                 return self.walk(&chapter, most).map(Some);
             };
-            (self.hits.seqs, self.hits.landmarks) = hits;
+            self.hits = hits;
             if self.hits.seqs.is_empty() {
                 self.leave(&chapter);
             } else if !self.oldest_first {
@@ -99,17 +114,20 @@ impl Search {
         let seqs: Vec<u64> = self.hits.seqs.drain(..most.min(self.hits.seqs.len())).collect();
         let mut found = self.index.journal.pick(&seqs, &self.hits.landmarks)?;
         let fits = |(_, leaf): &Found| Leaf::decode(leaf).is_ok_and(|leaf| self.wanted.fits(&leaf));
-        // Requests are known by short numbers, which others have as well.
-        let wrong = if self.wanted.request.is_some() { None } else { found.iter().position(|record| !fits(record)) };
+        let wrong = found.iter().position(|record| match self.hits.by {
+            FoundBy::Deeds => !fits(record),
+            FoundBy::Terms => !fits(record) && !Leaf::decode(&record.1).is_ok_and(|leaf| self.wanted.shares_terms_with(&leaf)),
+            FoundBy::Request => false,
+        });
         if let Some(at) = wrong {
             self.index.distrust(self.hits.number, "a record is not what it says");
             self.hits.seqs.clear();
             found.truncate(at);
-        } else {
-            found.retain(fits);
         }
+        found.retain(fits);
         // The chapter may hold more behind the last hit, if the index is wrong: then it is read once more, from here on.
         match (wrong, seqs.last()) {
+            (None, _) if self.hits.seqs.is_empty() => self.leave(&self.hits.part.clone()),
             (None, Some(last)) => self.leave(&(*last..*last + 1)),
             (Some(_), _) => {
                 if let Some((last, _)) = found.last() {
@@ -149,33 +167,20 @@ impl Search {
 }
 
 impl JournalIndex {
-    /// The records of a part of a chapter that fit, ascending, and what leads to them; `None` where the index does not have the chapter, or
-    /// would be no help.
-    fn hits(&self, wanted: &Wanted, number: u64, part: &Range<u64>) -> Option<(VecDeque<u64>, Vec<Landmark>)> {
+    /// The records of a part of a chapter that may fit, ascending, and what leads to them; `None` where the index does not have the chapter,
+    /// or would be no help.
+    fn hits(&self, wanted: &Wanted, number: u64, part: &Range<u64>) -> Option<Hits> {
         if *wanted == Wanted::default() {
             return None;
         }
         let source = self.source(number)?;
-        let base = number * self.chapter_records;
-        let mut is_hit = vec![false; usize::try_from(self.chapter_records).expect("a chapter's places are numbers of 16 bits")];
-        let mut hit = |places: &[u16]| places.iter().for_each(|place| is_hit[usize::from(*place)] = true);
-        let found = match (&source, &wanted.request) {
-            (Source::Newest(newest), Some(request)) => {
-                hit(&newest.gathered.asked(request));
-                Ok(())
-            }
-            (Source::Gathered(gathered), Some(request)) => {
-                hit(&gathered.asked(request));
-                Ok(())
-            }
-            (Source::Stored(chapter), Some(request)) => chapter.asked(request).map(|places| hit(&places)),
-            (source, None) => source.each(wanted, |entry| hit(&entry.places)),
-        };
+        let found = source.places(wanted);
         let landmarks = if let Source::Stored(chapter) = &source { chapter.landmarks().to_vec() } else { Vec::new() };
         drop(source);
-        found.map_err(|why| self.distrust(number, &why)).ok()?;
-        let hits = (base..).zip(is_hit).filter(|(seq, is_hit)| *is_hit && part.contains(seq)).map(|(seq, _)| seq);
-        Some((hits.collect(), landmarks))
+        let (mut places, by) = found.map_err(|why| self.distrust(number, &why)).ok()?;
+        places.sort_unstable();
+        let seqs = places.into_iter().map(|place| number * self.chapter_records + u64::from(place));
+        Some(Hits { number, part: part.clone(), seqs: seqs.filter(|seq| part.contains(seq)).collect(), by, landmarks })
     }
 
     /// Visits records in their order, whatever the index knows of them.
@@ -189,5 +194,27 @@ impl JournalIndex {
             next = block.next_seq();
         }
         Ok(())
+    }
+}
+
+impl Source<'_> {
+    /// Places of the records that may fit, in any order.
+    fn places(&self, wanted: &Wanted) -> Result<(Vec<u16>, FoundBy), String> {
+        if let Some(request) = &wanted.request {
+            let places = match self {
+                Source::Newest(newest) => newest.gathered.asked(request),
+                Source::Gathered(gathered) => gathered.asked(request),
+                Source::Stored(chapter) => chapter.asked(request)?,
+            };
+            return Ok((places, FoundBy::Request));
+        }
+        if let Source::Stored(chapter) = self
+            && let Some(places) = chapter.with_terms(wanted)?
+        {
+            return Ok((places, FoundBy::Terms));
+        }
+        let mut places = Vec::new();
+        self.each(wanted, |done| places.extend(done.places))?;
+        Ok((places, FoundBy::Deeds))
     }
 }

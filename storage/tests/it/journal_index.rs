@@ -16,6 +16,8 @@ use crate::support::{OWNER, key};
 
 const CHAPTER: u64 = 64;
 const SUBJECTS: [&str; 9] = ["db", "db/", "db/password", "db/user", "dbx", "app/key", "app/key/old", "", "zoë"];
+/// The last two have the same CRC-32, and so the same term.
+const ACTORS: [&str; 4] = ["ana", "ci/build", "plumless", "buckeroo"];
 
 /// Numbers by chance, the same ones for a seed.
 struct Chance(SeededEntropy);
@@ -34,6 +36,8 @@ impl Chance {
     }
 
     fn leaf(&self, seq: u64) -> Bytes {
+        // Long subjects give even a short chapter several rows.
+        let subject = self.one_of(&SUBJECTS).to_owned() + &"x".repeat(if self.below(4) == 0 { 4000 } else { 0 });
         let leaf = Leaf {
             cluster: [1; 16],
             epoch: 1,
@@ -46,10 +50,10 @@ impl Chance {
             policies: 1,
             accessor: [self.below(4) as u8; 12],
             request: [self.below(200) as u8; 16],
-            actor: self.one_of(&["ana", "bob", "ci/build"]),
+            actor: self.one_of(&ACTORS),
             source: "1/127.0.0.1",
             environment: self.one_of(&["production", "staging", ""]),
-            subject: self.one_of(&SUBJECTS),
+            subject: &subject,
             reason: "",
             detail: b"detail",
         };
@@ -67,7 +71,7 @@ impl Chance {
             secret: is_asked().then(|| self.below(6)),
             operation: is_asked().then(|| 10 + self.below(4) as u16),
             outcome: is_asked().then(|| self.outcome()),
-            actor: is_asked().then(|| self.one_of(&["ana", "ci/build", "zoe"]).to_owned()),
+            actor: is_asked().then(|| self.one_of(&["ana", "plumless", "zoe"]).to_owned()),
             accessor: is_asked().then(|| [self.below(5) as u8; 12]),
             request: (self.below(8) == 0).then(|| [self.below(250) as u8; 16]),
         }
@@ -184,7 +188,7 @@ impl World {
     fn change_rows(&mut self, change: impl Fn(usize, Vec<u8>, Vec<u8>) -> Option<RowOp>) {
         self.restart();
         let path = self.directory.path().join("index");
-        let database = Database::open(&path, &key(), OWNER, "journal index 1", DatabaseOptions::default()).unwrap();
+        let database = Database::open(&path, &key(), OWNER, "journal index 2", DatabaseOptions::default()).unwrap();
         let rows = database.iter().collect::<Result<BTreeMap<_, _>, _>>().unwrap();
         let changes = rows.into_iter().enumerate().filter_map(|(at, (key, value))| change(at, key, value)).collect();
         database.apply(changes, 1).unwrap();
@@ -361,4 +365,20 @@ fn an_index_that_does_not_open_is_begun_anew() {
     world.work();
     world.ask_often();
     assert_eq!(world.unindexed(), 0);
+}
+
+#[test]
+fn an_index_in_the_format_of_an_earlier_release_is_removed_and_built_anew() {
+    let mut world = World::new(80);
+    world.append(3 * CHAPTER);
+    let path = world.directory.path().join("index");
+    let earlier = Database::open(&path, &key(), OWNER, "journal index 1", DatabaseOptions::default()).unwrap();
+    earlier.apply(vec![RowOp { key: b"h-earlier".to_vec(), value: Some(vec![1; 100]) }], 1).unwrap();
+    earlier.make_durable().unwrap();
+    drop(earlier);
+    world.work();
+    world.ask_often();
+    assert_eq!((world.unindexed(), world.index.reach().damages), (0, 0));
+    // Every row opens: none of the earlier format is left.
+    world.change_rows(|_, _, _| None);
 }
