@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use serde::Serialize;
 
-use crate::{failover::FailoverPlan, peers::PeersPlan, protocols::ProtocolsPlan, restore::RestorePlan, strangers::StrangersPlan};
+use crate::{
+    failover::FailoverPlan, peers::PeersPlan, protocols::ProtocolsPlan, restore::RestorePlan, scale::ScalePlan,
+    strangers::StrangersPlan,
+};
 
 /// Secrets in one `GetMany`.
 pub(crate) const MANY: usize = 32;
@@ -38,6 +41,7 @@ const EXAMPLES: &str = "Examples:
   ops-bench --only reads --policies 0                how much of a read is authorization: compare with 200
   ops-bench failover --secrets 1000 --rounds 3       the leader lost in every way that loopback allows
   ops-bench restore --secrets 20000                  everything lost, and brought back
+  ops-bench scale --secrets 100000                   how memory, start and p99 grow with a cluster
   ops-bench strangers --seconds 30                   what callers without a token cost
   ops-bench protocols                                what a read costs over HTTP, beside gRPC
   ops-bench peers --only reads --foreign-max 20      Holdfast beside OpenBao and etcd, on a machine that has other work
@@ -49,6 +53,8 @@ pub(crate) enum Other {
     Failover(FailoverPlan),
     /// Lose a whole cluster, bring it back from a snapshot, and measure time and memory
     Restore(RestorePlan),
+    /// Fill a cluster with secrets, policies, tokens and connections, and measure how memory, start and p99 grow
+    Scale(ScalePlan),
     /// Have strangers do what they can for five minutes, and measure what callers with a token notice
     Strangers(StrangersPlan),
     /// Measure a read over plain HTTP beside the same read over gRPC

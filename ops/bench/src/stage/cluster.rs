@@ -37,8 +37,13 @@ pub(crate) async fn start_at(
     directory: &Path,
     processes: &mut Processes,
 ) -> Result<ClientConfig, Fault> {
+    make_kit(binary, &directory.join("kit"), &ports.addresses(NODES)?).await?;
+    run(binary, directory, processes).await
+}
+
+/// Starts the nodes of the cluster that was made in `directory`, and waits until each has answered.
+pub(crate) async fn run(binary: &Path, directory: &Path, processes: &mut Processes) -> Result<ClientConfig, Fault> {
     let kit = directory.join("kit");
-    make_kit(binary, &kit, &ports.addresses(NODES)?).await?;
     for id in 1..=NODES {
         let mut command = Command::new(binary);
         command.args(["server", "--set", "log.level=warn", "--config"]).arg(kit.join(format!("node{id}/holdfast.toml")));

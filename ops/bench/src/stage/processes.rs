@@ -15,8 +15,8 @@ use tokio::{
 
 use crate::fault::Fault;
 
-/// How long servers may take until they answer, and the wait between two questions.
-const READY: Duration = Duration::from_secs(60);
+/// How long servers may take until they answer, with a million secrets too, and the wait between two questions.
+const READY: Duration = Duration::from_secs(300);
 const ASKED_AGAIN: Duration = Duration::from_millis(50);
 /// How long a child that was killed may take to be gone.
 const GONE: Duration = Duration::from_secs(5);

@@ -96,7 +96,7 @@ fn rule(path: &str, capabilities: &[&str]) -> v1::Rule {
 }
 
 /// What a team of a real organization may: its services by name, with wildcards inside and at the end, and a few denials.
-fn team(number: u64) -> v1::Policy {
+pub(crate) fn team(number: u64) -> v1::Policy {
     let rules = (0..RULES).map(|at| match at % 5 {
         0 => rule(&format!("team-{number}/service-{at}/*"), &["read", "list"]),
         1 => rule(&format!("team-{number}/+/database-{at}"), &["read", "update"]),
@@ -104,7 +104,12 @@ fn team(number: u64) -> v1::Policy {
         3 => rule(&format!("bench/team-{number}/{at}/*"), &["read"]),
         _ => v1::Rule { deny: true, ..rule(&format!("team-{number}/+/root-{at}"), &["read"]) },
     });
-    v1::Policy { name: format!("team-{number}"), rules: rules.collect(), ..v1::Policy::default() }
+    v1::Policy { name: team_name(number), rules: rules.collect(), ..v1::Policy::default() }
+}
+
+/// The name of the policy of a team.
+pub(crate) fn team_name(number: u64) -> String {
+    format!("team-{number}")
 }
 
 /// Puts all secrets, through whichever node answers.
@@ -127,11 +132,14 @@ async fn sow_each(config: &ClientConfig, environment: &str, value: impl Fn(&mut 
         let client = client.clone();
         async move { client.secrets().put(put).await.map(drop) }
     });
-    at_once(SOWN_AT_ONCE, puts.collect()).await.map_err(Fault::cluster("put the secrets"))
+    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put the secrets"))
 }
 
 /// Does all of it, `count` at a time, until something fails.
-pub(crate) async fn at_once<F: Future<Output = Result<(), E>>, E>(count: usize, all: Vec<F>) -> Result<(), E> {
+pub(crate) async fn at_once<F: Future<Output = Result<(), E>>, E>(
+    count: usize,
+    all: impl IntoIterator<Item = F>,
+) -> Result<(), E> {
     stream::iter(all).map(Ok).try_buffer_unordered(count).try_for_each(|()| futures::future::ready(Ok(()))).await
 }
 

@@ -57,7 +57,7 @@ impl Job {
     async fn read_each(&mut self, connection: &Grpc<Channel>) -> Outcome {
         let requests: Vec<_> = (0..MANY).map(|_| self.reads(1)).collect();
         let asked = Instant::now();
-        let answers = requests.into_iter().map(|request| found(connection.clone(), request)).collect();
+        let answers: Vec<_> = requests.into_iter().map(|request| found(connection.clone(), request)).collect();
         (asked, at_once(MANY_AT_ONCE, answers).await.map(|()| MANY as u64))
     }
 

@@ -65,7 +65,7 @@ impl Etcd {
             let member = member.clone();
             async move { store(member, &path, value).await }
         });
-        at_once(SOWN_AT_ONCE, puts.collect()).await.map_err(Fault::cluster("put secrets into etcd"))?;
+        at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into etcd"))?;
         let status: Result<StatusResponse, _> =
             ask(members[0].1.clone(), "/etcdserverpb.Maintenance/Status", StatusRequest {}).await;
         etcd.version = status.map_err(Fault::cluster("ask etcd for its version"))?.version;

@@ -79,7 +79,7 @@ impl Job {
     async fn read_each(&mut self, api: &Api) -> Outcome {
         let paths: Vec<_> = (0..MANY).map(|_| read_path(self.dice.secret())).collect();
         let asked = Instant::now();
-        let answers = paths.into_iter().map(|path| found(api.clone(), path)).collect();
+        let answers: Vec<_> = paths.into_iter().map(|path| found(api.clone(), path)).collect();
         (asked, at_once(MANY_AT_ONCE, answers).await.map(|()| MANY as u64))
     }
 

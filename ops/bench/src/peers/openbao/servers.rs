@@ -140,7 +140,7 @@ pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) 
         let (caller, value) = (caller.clone(), text(&mut dice));
         async move { store(&caller, &path, &value).await }
     });
-    at_once(SOWN_AT_ONCE, puts.collect()).await.map_err(Fault::cluster("put secrets into OpenBao"))?;
+    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into OpenBao"))?;
     Ok(credentials)
 }
 
