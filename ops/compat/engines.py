@@ -1,9 +1,10 @@
 """Requests about what signs for others and says who somebody is: SSH, certificate authorities, entities."""
 
+from servers import Json
 from steps import MERGE, Step, capabilities, names
 
 PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGBORyz3MZs+YVRhySibSoHHSRIX1K71THY5DdmOmWvg ana"
-PEOPLE = {
+PEOPLE: dict[str, Json] = {
     "key_type": "ca",
     "allow_user_certificates": True,
     "allowed_users": "ana,deploy",
@@ -13,7 +14,7 @@ PEOPLE = {
     "ttl": "10m",
     "max_ttl": "1h",
 }
-HOSTS = {"key_type": "ca", "allow_host_certificates": True, "allowed_domains": "example.com", "allow_subdomains": True}
+HOSTS: dict[str, Json] = {"key_type": "ca", "allow_host_certificates": True, "allowed_domains": "example.com", "allow_subdomains": True}
 
 SSH = [
     Step("POST", "sys/mounts/ssh", {"type": "ssh"}),
@@ -195,6 +196,7 @@ IDENTITIES = [
     Step("POST", "identity/group-alias", {"name": "x", "mount_accessor": "{userpass}", "canonical_id": "{theirs}"}, keep=("group_alias", "data/id")),
     Step("GET", "identity/group-alias/id/{group_alias}"),
     Step("LIST", "identity/group-alias/id"),
+    Step("POST", "identity/group-alias/id/{group_alias}", {"name": "y", "mount_accessor": "{userpass}", "canonical_id": "{theirs}"}),
     Step("POST", "identity/lookup/group", {"alias_id": "{group_alias}"}),
     Step("DELETE", "identity/group-alias/id/{group_alias}"),
     Step("DELETE", "identity/group/name/theirs"),
@@ -235,6 +237,11 @@ IDENTITIES = [
     Step("DELETE", "identity/oidc/role/ci"),
     Step("DELETE", "identity/oidc/key/team"),
     Step("GET", "identity/oidc/.well-known/keys", token=""),
+    Step("DELETE", "identity/entity-alias/id/{alias}"),
+    Step("GET", "identity/entity-alias/id/{alias}"),
+    Step("DELETE", "identity/entity/id/{ida_entity}"),
+    Step("GET", "identity/entity/id/{ida_entity}"),
+    Step("LIST", "identity/entity/name"),
     Step("POST", "identity/entity/batch-delete", {}),
     Step("POST", "identity/entity/batch-delete", {"entity_ids": ["{ana_entity}", "none"]}),
     Step("LIST", "identity/entity-alias/id"),

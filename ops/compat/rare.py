@@ -1,9 +1,10 @@
 """What clients ask rarely. It stands between other requests, which have left the mounts `two` and `one`."""
 
+from servers import Json
 from steps import MERGE, TEXT, Step, capabilities, names
 
 
-def setting(name: str, value: object, field: str | None = None) -> list[Step]:
+def setting(name: str, value: Json, field: str | None = None) -> list[Step]:
     """A setting of a role that has an address of its own: read, changed, taken away, and the same where there is no role."""
     at, field = f"auth/approle/role/rare/{name}", field or name.replace("-", "_")
     return [
@@ -106,6 +107,7 @@ KEYS = [
     Step("POST", "transit/verify/rare/sha2-256", {"input": TEXT, "signature": "{signature}"}),
     Step("POST", "transit/verify/rare/sha2-512", {"input": TEXT, "signature": "{signature}"}),
     Step("POST", "transit/hmac/rare/sha2-512", {"input": TEXT}),
+    Step("GET", "transit/wrapping_key"),
     Step("POST", "transit/random/16", {"format": "hex"}),
     Step("POST", "transit/random/platform", {"bytes": 8}),
     Step("POST", "transit/random/all/8"),

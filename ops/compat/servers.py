@@ -15,12 +15,12 @@ DRAWN = frozenset(
     "request_id accessor client_token token id uuid secret_id secret_id_accessor role_id wrapped_accessor created_time updated_time"
     " deletion_time creation_time issue_time expire_time expiration_time last_updated_time last_update_time modified description"
     " running_plugin_version display_name entity_id warnings errors ciphertext signature hmac public_key backup random_bytes migration_id"
-    " install_time canonical_id mount_accessor".split()
+    " install_time canonical_id mount_accessor root_token otp encoded_token encoded_root_token cluster_id cluster_name".split()
 )
 # What such an id looks like, where it is a name or stands in a list.
 ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
-# Seconds that are left, and how many of them may have gone by between two answers.
-COUNTED = frozenset({"ttl", "lease_duration"})
+# Seconds that are left or that a clock shows, and how many of them may have gone by between two answers.
+COUNTED = frozenset({"ttl", "lease_duration", "server_time_utc"})
 APART_SECONDS = 5
 
 
@@ -55,6 +55,14 @@ class Server:
         return Answer(answer.status, json.loads(text) if text else None)
 
 
+class Reconnecting(Server):
+    """Gets a new connection for each request: a node closes its connections when it is sealed or unsealed."""
+
+    def ask(self, method: str, path: str, body: Json = None, headers: dict[str, str] | None = None, token: str | None = None) -> Answer:
+        self.connection.close()
+        return super().ask(method, path, body, headers, token)
+
+
 def leaves(value: Json, at: str = "") -> dict[str, Json]:
     """Every value in an answer by where it stands, with what no two servers have alike taken out."""
     key = at.rsplit("/", 1)[-1]
@@ -62,6 +70,9 @@ def leaves(value: Json, at: str = "") -> dict[str, Json]:
         return {at: "some" if value else "none"}
     if isinstance(value, str):
         return {at: ID.sub("ID", value)}
+    if isinstance(value, dict) and isinstance(shares := value.get("keys_base64"), list) and isinstance(keys := value.get("keys"), list):
+        # Shares of a seal are drawn, so only their number is compared.
+        value = {**value, "keys": len(keys), "keys_base64": len(shares)}
     if isinstance(value, dict) and value:
         return {name: leaf for key, inner in value.items() for name, leaf in leaves(inner, f"{at}/{ID.sub('ID', key)}").items()}
     if isinstance(value, list) and value:

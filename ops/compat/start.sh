@@ -34,3 +34,32 @@ start_holdfast() {
     start 'Three nodes are running' holdfast "$bin/holdfastd" dev --data "$home/dev" --port "$1"
     address=$(grep -om1 'https://[0-9.:]*' "$home/holdfast.log")
 }
+
+# start_new_bao PORT: one server with Raft that nobody has initialized. It takes the next port, too.
+start_new_bao() {
+    mkdir "$home/new-bao"
+    cat > "$home/new-bao.hcl" << END
+api_addr = "http://127.0.0.1:$1"
+cluster_addr = "https://127.0.0.1:$(($1 + 1))"
+unsafe_allow_api_audit_creation = true
+storage "raft" {
+  path = "$home/new-bao"
+  performance_multiplier = 1
+}
+listener "tcp" {
+  address = "127.0.0.1:$1"
+  tls_disable = true
+  disable_unauthed_rekey_endpoints = false
+  disable_unauthed_generate_root_endpoints = false
+}
+END
+    start 'server started' new-bao bao server -config="$home/new-bao.hcl"
+}
+
+# start_new_holdfast PORT: one node without keys, whose certificate is in $home/kit. It takes the next port, too.
+start_new_holdfast() {
+    "$bin/holdfastd" kit --out "$home/kit" --seal none --node "id=1,zone=a,client=127.0.0.1:$1,peer=127.0.0.1:$(($1 + 1))" > /dev/null
+    # Clients of Vault know no setup code.
+    rm "$home/kit/node1/data/setup-code"
+    start 'is uninitialized' new-holdfast "$bin/holdfastd" server --config "$home/kit/node1/holdfast.toml" --set vault.unauthenticated_shares=true
+}

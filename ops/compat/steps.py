@@ -1,5 +1,6 @@
 """One request, as clients send it."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from servers import Json
@@ -19,6 +20,16 @@ class Step:
     keep: tuple[str, str] | None = None
     # The token to send, such as `{ana}` for a remembered one. None: the root token; empty: no token.
     token: str | None = None
+    # What to remember of an answer that `keep` cannot name. It gets the body, and what is remembered so far.
+    learn: Callable[[Json, dict[str, str]], None] | None = None
+    # The state of the server or the point of the request, where the same request is sent more than once.
+    case: str | None = None
+    # The request is repeated until a server answers 200, for half a minute at most.
+    is_awaited: bool = False
+
+    def __str__(self) -> str:
+        token, case = "" if self.token is None else f" as {self.token}", "" if self.case is None else f" ({self.case})"
+        return f"{self.method} {self.path}{token}{case}"
 
 
 def names(folder: str) -> list[Step]:

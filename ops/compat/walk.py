@@ -108,7 +108,7 @@ def policies(dice: random.Random) -> Step:
 def tokens(dice: random.Random) -> Step:
     name = dice.choice(TOKENS)
     token: Json = {"token": "{" + name + "}"}
-    about = {"policies": dice.sample(POLICIES, dice.randrange(1, 3)), "ttl": dice.choice(["1h", "90m", 7200]), **some(
+    about: Json = {"policies": [*dice.sample(POLICIES, dice.randrange(1, 3))], "ttl": dice.choice(["1h", "90m", 7200]), **some(
         dice, renewable=[True, False], explicit_max_ttl=["3h"], display_name=["ci"]
     )}
     return dice.choice([
@@ -138,7 +138,7 @@ def cubbyholes(dice: random.Random) -> Step:
 def machines(dice: random.Random) -> Step:
     role = dice.choice(ROLES)
     at, secret = f"auth/approle/role/{role}", "{secret-" + role + "}"
-    about = {"token_policies": dice.sample(POLICIES, dice.randrange(1, 3)), **some(
+    about: Json = {"token_policies": [*dice.sample(POLICIES, dice.randrange(1, 3))], **some(
         dice, token_ttl=["1h", 1200], token_max_ttl=["2h"], secret_id_num_uses=[0, 3], secret_id_ttl=["1h"]
     )}
     return dice.choice([
