@@ -235,13 +235,13 @@ impl Door {
     ///
     /// # Errors
     /// The refusal, or that there is no outcome.
-    pub(crate) async fn submit(
+    pub(crate) fn submit(
         &self,
         caller: &Caller,
         asked: &(dyn Asked + Sync),
         command: Result<Command, Rejection>,
-    ) -> Result<Done, Refused> {
-        Ok(self.decided(caller, asked, command).await??)
+    ) -> impl Future<Output = Result<Done, Refused>> + Send {
+        async move { Ok(self.decided(caller, asked, command).await??) }
     }
 
     /// As `submit`, for who goes on from a refusal: the outer error is that there is no outcome.
@@ -292,15 +292,17 @@ impl Door {
     }
 
     /// Brings a command to its outcome, unless its caller has no valid token and too many of those were refused.
-    pub(super) async fn submit_for(
+    pub(super) fn submit_for(
         &self,
         caller: &Caller,
         command: Command,
-    ) -> Result<Result<(Decided, Arc<View>), Lost>, Rejection> {
-        if caller.shown.is_known || self.knows(caller.ask.credential.as_ref(), caller.ask.address) {
-            return Ok(self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await);
+    ) -> impl Future<Output = Result<Result<(Decided, Arc<View>), Lost>, Rejection>> + Send {
+        async move {
+            if caller.shown.is_known || self.knows(caller.ask.credential.as_ref(), caller.ask.address) {
+                return Ok(self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await);
+            }
+            self.submit_unknown(caller, command).await
         }
-        self.submit_unknown(caller, command).await
     }
 
     /// As `submit`, for a command that carries values held against rules: where the rules moved meanwhile, it is made again.
@@ -338,12 +340,14 @@ impl Door {
     }
 
     /// A view that is not older than this call. It costs a record, though no use of a counted token, so it is asked for in doubt only.
-    pub(crate) async fn catch_up(&self, caller: &Caller) -> Arc<View> {
-        let mut caller = caller.clone().doing(Operation::CatchUp);
-        caller.ask.request = uuid::Uuid::new_v4().into_bytes();
-        match self.submit_for(&caller, Command::CatchUp).await {
-            Ok(Ok((_, view))) => view,
-            _ => self.view(),
+    pub(crate) fn catch_up(&self, caller: &Caller) -> impl Future<Output = Arc<View>> + Send {
+        async move {
+            let mut caller = caller.clone().doing(Operation::CatchUp);
+            caller.ask.request = uuid::Uuid::new_v4().into_bytes();
+            match self.submit_for(&caller, Command::CatchUp).await {
+                Ok(Ok((_, view))) => view,
+                _ => self.view(),
+            }
         }
     }
 

@@ -171,15 +171,17 @@ impl KeySets {
         }
     }
 
-    pub(super) async fn send(
+    pub(super) fn send(
         &self,
-        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder,
-    ) -> Result<reqwest::Response, String> {
-        // A new client for each request: the authorities that it trusts may have changed.
-        let outgoing = self.outgoing.clone();
-        let http = raft::offload(move || outgoing.client(|builder| builder.timeout(FETCH))).await;
-        let http = http.map_err(|error| error.to_string())??;
-        asking(&http).send().await.map_err(told)
+        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
+    ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
+        async move {
+            // A new client for each request: the authorities that it trusts may have changed.
+            let outgoing = self.outgoing.clone();
+            let http = raft::offload(move || outgoing.client(|builder| builder.timeout(FETCH))).await;
+            let http = http.map_err(|error| error.to_string())??;
+            asking(&http).send().await.map_err(told)
+        }
     }
 }
 

@@ -63,25 +63,34 @@ impl Conduit {
     }
 
     /// Brings a command to its outcome, and waits until this node has applied it.
-    pub(crate) async fn submit(&self, ask: Ask, command: Command, deadline: Instant) -> Result<(Decided, Arc<View>), Lost> {
-        let decided = self.decide(ask, command, (deadline, PATIENCE), None).await?;
-        self.applied(decided, deadline).await
+    pub(crate) fn submit(
+        &self,
+        ask: Ask,
+        command: Command,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+        async move {
+            let decided = self.decide(ask, command, (deadline, PATIENCE), None).await?;
+            self.applied(decided, deadline).await
+        }
     }
 
     /// As [`submit`](Conduit::submit), for a caller: where this node has lost its cluster, he is told so at once. Where no leader answers he
     /// is told so after `patience`.
-    pub(crate) async fn submit_for_caller(
+    pub(crate) fn submit_for_caller(
         &self,
         ask: Ask,
         command: Command,
         (deadline, patience): (Instant, Duration),
-    ) -> Result<(Decided, Arc<View>), Lost> {
-        // A bug that was put back is to be met.
-        if self.contact.is_lost() && !planted::is_back("lease-read") {
-            return Err(Lost::Unavailable(self.alone()));
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+        async move {
+            // A bug that was put back is to be met.
+            if self.contact.is_lost() && !planted::is_back("lease-read") {
+                return Err(Lost::Unavailable(self.alone()));
+            }
+            let decided = self.decide(ask, command, (deadline, patience), Some(&self.contact)).await?;
+            self.applied(decided, deadline).await
         }
-        let decided = self.decide(ask, command, (deadline, patience), Some(&self.contact)).await?;
-        self.applied(decided, deadline).await
     }
 
     async fn applied(&self, decided: Decided, deadline: Instant) -> Result<(Decided, Arc<View>), Lost> {
@@ -94,12 +103,19 @@ impl Conduit {
     }
 
     /// As [`submit`](Conduit::submit), while this node leads: it is tried once, and never brought to another leader.
-    pub(crate) async fn submit_here(&self, ask: Ask, command: Command, deadline: Instant) -> Result<(Decided, Arc<View>), Lost> {
-        match tokio::time::timeout_at(deadline, self.try_here(ask, command)).await {
-            Ok(Ok(decided)) => self.applied(decided, deadline).await,
-            Ok(Err(Undecided::NotHappened(why))) => Err(Lost::Unavailable(why)),
-            Ok(Err(Undecided::Unknown(why))) => Err(Lost::Unknown(why)),
-            Err(_) => Err(Lost::Unknown("no answer before the deadline".into())),
+    pub(crate) fn submit_here(
+        &self,
+        ask: Ask,
+        command: Command,
+        deadline: Instant,
+    ) -> impl Future<Output = Result<(Decided, Arc<View>), Lost>> + Send {
+        async move {
+            match tokio::time::timeout_at(deadline, self.try_here(ask, command)).await {
+                Ok(Ok(decided)) => self.applied(decided, deadline).await,
+                Ok(Err(Undecided::NotHappened(why))) => Err(Lost::Unavailable(why)),
+                Ok(Err(Undecided::Unknown(why))) => Err(Lost::Unknown(why)),
+                Err(_) => Err(Lost::Unknown("no answer before the deadline".into())),
+            }
         }
     }
 

@@ -38,6 +38,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::routing::any;
 use call::Call;
+use futures::FutureExt;
 use mounts::{DATABASE, Mount, PKI, SSH};
 use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName, Stamp};
@@ -139,18 +140,20 @@ impl Vault {
         }
     }
 
+    /// Each part is boxed: a request then takes the memory of its own part only, and the compiler looks at each part once.
     async fn route(&self, call: &Call) -> Result<Answer, Refusal> {
         sys::wrapping::check_ttl(call)?;
+        kv::check_scan(self, call)?;
         if call.asks_for_help() {
-            return help::answer(self, call).await;
+            return help::answer(self, call).boxed().await;
         }
         match call.path.split_once('/').unwrap_or((&call.path, "")) {
-            ("sys", rest) => sys::answer(self, call, rest).await,
-            ("auth", rest) => auth::answer(self, call, rest).await,
-            ("cubbyhole", rest) => cubbyhole::answer(self, call, rest).await,
+            ("sys", rest) => sys::answer(self, call, rest).boxed().await,
+            ("auth", rest) => auth::answer(self, call, rest).boxed().await,
+            ("cubbyhole", rest) => cubbyhole::answer(self, call, rest).boxed().await,
             // Somebody may have secrets under that name.
-            ("database", rest) if self.mount_of(call, &call.path).is_none() => database::answer(self, call, rest).await,
-            ("identity", rest) if self.mount_of(call, &call.path).is_none() => identity::answer(self, call, rest).await,
+            ("database", rest) if self.mount_of(call, &call.path).is_none() => database::answer(self, call, rest).boxed().await,
+            ("identity", rest) if self.mount_of(call, &call.path).is_none() => identity::answer(self, call, rest).boxed().await,
             _ => self.answer_mount(call).await,
         }
     }
@@ -159,11 +162,11 @@ impl Vault {
     async fn answer_mount(&self, call: &Call) -> Result<Answer, Refusal> {
         let (mount, rest) = self.asked_mount(call).await?;
         match mount.engine() {
-            Some(DATABASE) => database::answer_mount(self, call, &mount, &rest).await,
-            Some(SSH) => ssh::answer(self, call, &mount, &rest).await,
-            Some(PKI) => pki::answer(self, call, &mount, &rest).await,
-            Some(_) => transit::answer(self, call, &mount, &rest).await,
-            None => kv::answer(self, call, &mount, &rest).await,
+            Some(DATABASE) => database::answer_mount(self, call, &mount, &rest).boxed().await,
+            Some(SSH) => ssh::answer(self, call, &mount, &rest).boxed().await,
+            Some(PKI) => pki::answer(self, call, &mount, &rest).boxed().await,
+            Some(_) => transit::answer(self, call, &mount, &rest).boxed().await,
+            None => kv::answer(self, call, &mount, &rest).boxed().await,
         }
     }
 
@@ -175,18 +178,26 @@ impl Vault {
     }
 
     /// Refuses whoever may not do this, before anything is done that leads to it. No environment is the system.
-    async fn check_may(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Result<(), Refusal> {
-        let asked = v1::TestPolicyRequest {
-            capability: capability.to_owned(),
-            environment: environment.to_owned(),
-            path: path.to_owned(),
-            ..Default::default()
-        };
-        let answer = client!(call.asker(), policies_client::PoliciesClient).test(asked).await?.into_inner();
-        match answer.judgements.into_iter().find(|judgement| !judgement.allowed) {
-            None => Ok(()),
-            Some(denied) => {
-                Err(Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denied.why)]).recorded())
+    fn check_may(
+        &self,
+        call: &Call,
+        capability: &str,
+        environment: &str,
+        path: &str,
+    ) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async move {
+            let asked = v1::TestPolicyRequest {
+                capability: capability.to_owned(),
+                environment: environment.to_owned(),
+                path: path.to_owned(),
+                ..Default::default()
+            };
+            let answer = client!(call.asker(), policies_client::PoliciesClient).test(asked).await?.into_inner();
+            match answer.judgements.into_iter().find(|judgement| !judgement.allowed) {
+                None => Ok(()),
+                Some(denied) => {
+                    Err(Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denied.why)]).recorded())
+                }
             }
         }
     }
@@ -281,15 +292,17 @@ impl Vault {
     }
 
     /// The caller's token. Afterwards the journal says that he was here.
-    async fn recognize(&self, call: &Call) -> Result<v1::Token, Refusal> {
-        if self.bare(call).is_some() {
-            // This token may not look itself up. It may list environments, as every token, and that puts the caller on record.
-            client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
-            if let Some(token) = self.bare(call) {
-                return Ok(token);
+    fn recognize(&self, call: &Call) -> impl Future<Output = Result<v1::Token, Refusal>> + Send {
+        async move {
+            if self.bare(call).is_some() {
+                // This token may not look itself up. It may list environments, as every token, and that puts the caller on record.
+                client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+                if let Some(token) = self.bare(call) {
+                    return Ok(token);
+                }
             }
+            self.look_at_self(call).await
         }
-        self.look_at_self(call).await
     }
 
     /// The caller's token as this node knows it, if it was made without the default policy: such a token may not look itself up.

@@ -134,30 +134,33 @@ impl Vault {
     ///
     /// # Errors
     /// [A mismatch](Refusal::mismatched) where somebody else has kept something there since.
-    pub(super) async fn shelve_after(
+    pub(super) fn shelve_after(
         &self,
         call: &Call,
         (kind, name): (&str, &str),
         entry: Entry,
         text: &str,
         newest: Option<u64>,
-    ) -> Result<u64, Refusal> {
-        self.make_home(call).await?;
-        let json = [("text".to_owned(), serde_json::Value::from(text).to_string())].into();
-        let put = v1::PutRequest {
-            environment: HOME.to_owned(),
-            path: at(kind, name),
-            value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
-            expect: newest.map(|newest| v1::Expectation { kind: Some(v1::expectation::Kind::Version(newest)) }),
-            metadata: Some(v1::Metadata {
-                custom: Some(v1::Custom { entries: entry.into_iter().collect() }),
-                ..Default::default()
-            }),
-        };
-        let is_taken = |status: &Status| status.code() == Code::FailedPrecondition && http_status(status) == StatusCode::CONFLICT;
-        match client!(call.asker(), secrets_client::SecretsClient).put(put).await {
-            Err(status) if newest.is_some() && is_taken(&status) => Err(Refusal::mismatched()),
-            put => Ok(put?.into_inner().version),
+    ) -> impl Future<Output = Result<u64, Refusal>> + Send {
+        async move {
+            self.make_home(call).await?;
+            let json = [("text".to_owned(), serde_json::Value::from(text).to_string())].into();
+            let put = v1::PutRequest {
+                environment: HOME.to_owned(),
+                path: at(kind, name),
+                value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
+                expect: newest.map(|newest| v1::Expectation { kind: Some(v1::expectation::Kind::Version(newest)) }),
+                metadata: Some(v1::Metadata {
+                    custom: Some(v1::Custom { entries: entry.into_iter().collect() }),
+                    ..Default::default()
+                }),
+            };
+            let is_taken =
+                |status: &Status| status.code() == Code::FailedPrecondition && http_status(status) == StatusCode::CONFLICT;
+            match client!(call.asker(), secrets_client::SecretsClient).put(put).await {
+                Err(status) if newest.is_some() && is_taken(&status) => Err(Refusal::mismatched()),
+                put => Ok(put?.into_inner().version),
+            }
         }
     }
 
@@ -172,12 +175,14 @@ impl Vault {
         Ok(fields.json.get("text").and_then(|json| serde_json::from_str(json).ok()))
     }
 
-    pub(super) async fn unshelve(&self, call: &Call, kind: &str, name: &str) -> Result<(), Refusal> {
-        let asked = v1::VersionsRequest { environment: HOME.to_owned(), path: at(kind, name), ..Default::default() };
-        let deleted = client!(call.asker(), secrets_client::SecretsClient).delete(asked).await;
-        match deleted {
-            Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Err(status.into()),
-            _ => Ok(()),
+    pub(super) fn unshelve(&self, call: &Call, kind: &str, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async move {
+            let asked = v1::VersionsRequest { environment: HOME.to_owned(), path: at(kind, name), ..Default::default() };
+            let deleted = client!(call.asker(), secrets_client::SecretsClient).delete(asked).await;
+            match deleted {
+                Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Err(status.into()),
+                _ => Ok(()),
+            }
         }
     }
 
@@ -201,15 +206,20 @@ pub(super) async fn names_below(call: &Call, environment: &str, folder: &str) ->
 }
 
 /// The entries of a list of secrets, from its first page to the last.
-pub(super) async fn list_all(call: &Call, mut asked: v1::ListRequest) -> Result<Vec<v1::ListEntry>, Status> {
-    let mut entries = Vec::new();
-    loop {
-        let page = client!(call.asker(), secrets_client::SecretsClient).list(asked.clone()).await?.into_inner();
-        entries.extend(page.entries);
-        if page.next_cursor.is_empty() {
-            return Ok(entries);
+pub(super) fn list_all(
+    call: &Call,
+    mut asked: v1::ListRequest,
+) -> impl Future<Output = Result<Vec<v1::ListEntry>, Status>> + Send {
+    async move {
+        let mut entries = Vec::new();
+        loop {
+            let page = client!(call.asker(), secrets_client::SecretsClient).list(asked.clone()).await?.into_inner();
+            entries.extend(page.entries);
+            if page.next_cursor.is_empty() {
+                return Ok(entries);
+            }
+            asked.cursor = page.next_cursor;
         }
-        asked.cursor = page.next_cursor;
     }
 }
 

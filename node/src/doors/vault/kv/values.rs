@@ -64,57 +64,67 @@ fn fields<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> v1::Fi
 
 impl Target<'_> {
     /// Reads a version, by the number that clients of Vault know; 0 is the newest.
-    pub(super) async fn get(&self, number: u64) -> Result<Found, Refusal> {
-        let mut tries = TRIES;
-        loop {
-            tries -= 1;
-            let after = self.after();
-            let version = if number == 0 { 0 } else { number.saturating_add(after) };
-            let asked = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
-            let got = client!(self.call.asker(), secrets_client::SecretsClient).get(asked).await;
-            let known = self.known();
-            // It was removed and written anew while it was asked for.
-            if number > 0 && known.as_ref().map_or(0, |known| known.marks.after) != after && tries > 0 {
-                continue;
+    pub(super) fn get(&self, number: u64) -> impl Future<Output = Result<Found, Refusal>> + Send {
+        async move {
+            let mut tries = TRIES;
+            loop {
+                tries -= 1;
+                let after = self.after();
+                let version = if number == 0 { 0 } else { number.saturating_add(after) };
+                let asked = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
+                let got = client!(self.call.asker(), secrets_client::SecretsClient).get(asked).await;
+                let known = self.known();
+                // It was removed and written anew while it was asked for.
+                if number > 0 && known.as_ref().map_or(0, |known| known.marks.after) != after && tries > 0 {
+                    continue;
+                }
+                let got =
+                    got.map_err(|status| if is_of_state(&status) { unread(known.as_ref(), number) } else { status.into() })?;
+                let got = got.into_inner();
+                let found = got.version.as_ref().map_or(0, |version| version.version);
+                let known = known.ok_or_else(Refusal::missing)?;
+                // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
+                if found <= known.marks.after {
+                    return Err(Refusal::missing());
+                }
+                let beside = known.version(found.saturating_sub(known.marks.after)).map(|version| known.beside_value(version));
+                let of = EnvironmentName::parse(&self.environment).ok().map(|home| (home, known.secret.id, found));
+                return Ok(Found { data: shown(got.value)?, beside: beside.unwrap_or_default(), of });
             }
-            let got = got.map_err(|status| if is_of_state(&status) { unread(known.as_ref(), number) } else { status.into() })?;
-            let got = got.into_inner();
-            let found = got.version.as_ref().map_or(0, |version| version.version);
-            let known = known.ok_or_else(Refusal::missing)?;
-            // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
-            if found <= known.marks.after {
-                return Err(Refusal::missing());
-            }
-            let beside = known.version(found.saturating_sub(known.marks.after)).map(|version| known.beside_value(version));
-            let of = EnvironmentName::parse(&self.environment).ok().map(|home| (home, known.secret.id, found));
-            return Ok(Found { data: shown(got.value)?, beside: beside.unwrap_or_default(), of });
         }
     }
 
-    pub(super) async fn put(&self, data: &Map<String, Value>, cas: Option<u64>) -> Result<Answer, Refusal> {
-        let (mut tries, mut is_described) = (TRIES, true);
-        loop {
-            tries -= 1;
-            let known = self.known();
-            let after = known.as_ref().map_or(0, |known| known.marks.after);
-            let expect = cas.map(|cas| v1::Expectation { kind: Some(v1::expectation::Kind::Version(cas.saturating_add(after))) });
-            let metadata = self.of_mount(known.as_ref()).filter(|_| is_described);
-            let has_metadata = metadata.is_some();
-            let put = v1::PutRequest {
-                environment: self.environment.clone(),
-                path: self.path.clone(),
-                value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields(data))) }),
-                expect,
-                metadata,
-            };
-            match client!(self.call.asker(), secrets_client::SecretsClient).put(put).await {
-                Ok(put) => return self.written(put.into_inner().version),
-                // The value alone takes fewer rights.
-                Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
-                    (tries, is_described) = (tries + 1, false);
+    pub(super) fn put(
+        &self,
+        data: &Map<String, Value>,
+        cas: Option<u64>,
+    ) -> impl Future<Output = Result<Answer, Refusal>> + Send {
+        async move {
+            let (mut tries, mut is_described) = (TRIES, true);
+            loop {
+                tries -= 1;
+                let known = self.known();
+                let after = known.as_ref().map_or(0, |known| known.marks.after);
+                let expect =
+                    cas.map(|cas| v1::Expectation { kind: Some(v1::expectation::Kind::Version(cas.saturating_add(after))) });
+                let metadata = self.of_mount(known.as_ref()).filter(|_| is_described);
+                let has_metadata = metadata.is_some();
+                let put = v1::PutRequest {
+                    environment: self.environment.clone(),
+                    path: self.path.clone(),
+                    value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields(data))) }),
+                    expect,
+                    metadata,
+                };
+                match client!(self.call.asker(), secrets_client::SecretsClient).put(put).await {
+                    Ok(put) => return self.written(put.into_inner().version),
+                    // The value alone takes fewer rights.
+                    Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
+                        (tries, is_described) = (tries + 1, false);
+                    }
+                    Err(status) if cas.is_some() && is_of_state(&status) && self.after() != after && tries > 0 => {}
+                    Err(status) => return Err(mismatch(status, cas)),
                 }
-                Err(status) if cas.is_some() && is_of_state(&status) && self.after() != after && tries > 0 => {}
-                Err(status) => return Err(mismatch(status, cas)),
             }
         }
     }
