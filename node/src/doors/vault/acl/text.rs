@@ -30,7 +30,12 @@ fn parts(text: &str) -> Result<Vec<Value>, String> {
     if text.trim_start().starts_with('{') {
         return serde_json::from_str(text).map(|Unique(whole)| vec![whole]).map_err(|error| error.to_string());
     }
-    super::syntax::items(text)
+    super::syntax::items(text).or_else(|why| parts_of_hcl_2(text).ok_or(why))
+}
+
+/// Forms that only HCL 2 has, such as `path = { … }`. Vault refuses them, and stored policies may have them.
+fn parts_of_hcl_2(text: &str) -> Option<Vec<Value>> {
+    hcl::parse(text).ok()?.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
 }
 
 /// JSON in which no name stands twice. Vault joins what both say, and here the last one would count alone.
