@@ -17,7 +17,7 @@ use crate::strangers::known_networks::KnownNetworks;
 use crate::strangers::places::{Busy, Place, Places, Seat};
 use crate::strangers::seated::Seated;
 use crate::strangers::shares::Shares;
-use crate::strangers::{self, HANDSHAKES, threads};
+use crate::strangers::{self, CLOSED_HANDSHAKES, HANDSHAKES, UNKNOWN_MAX, threads};
 use futures::{Stream, stream};
 use parking_lot::Mutex;
 use std::io;
@@ -319,6 +319,11 @@ impl Visitor {
         self.seat.begin()
     }
 
+    /// Whether it is a stranger's, with more calls under way than a stranger needs.
+    pub(crate) fn has_many_calls(&self) -> bool {
+        !self.seat.is_known() && self.seat.under_way() > UNKNOWN_MAX
+    }
+
     /// Whether the connection was closed: its caller gets no more answers.
     pub(crate) fn is_closed(&self) -> bool {
         self.seat.is_over()
@@ -327,6 +332,14 @@ impl Visitor {
     /// Closes the connection.
     pub(crate) fn send_away(&self) {
         self.seat.end();
+    }
+
+    /// Closes the connection because of its calls. A stranger's network waits longer for its next handshakes, or it would be back at once.
+    pub(crate) fn send_away_for_its_calls(&self) {
+        if let Some(handshakes) = self.doorway.handshakes.as_ref().filter(|_| !self.seat.is_known() && !self.is_closed()) {
+            handshakes.lock().charge(self.network, CLOSED_HANDSHAKES, Instant::now());
+        }
+        self.send_away();
     }
 
     /// Closes the connection of somebody who is a stranger still.

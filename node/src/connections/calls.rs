@@ -172,7 +172,12 @@ where
 impl Desk {
     /// Counts one more call by a stranger; whether that is too much for one connection.
     fn is_asked_too_much(&self, visitor: &Visitor) -> bool {
-        visitor.is_unknown_still() >= UNKNOWN_MAX && self.answers.lock().take(visitor.network(), 1.0, Instant::now()).is_err()
+        visitor.is_unknown_still() >= UNKNOWN_MAX && !self.takes_answer(visitor)
+    }
+
+    /// Takes one from the measure of answers; whether there was one.
+    fn takes_answer(&self, visitor: &Visitor) -> bool {
+        self.answers.lock().take(visitor.network(), 1.0, Instant::now()).is_ok()
     }
 }
 
@@ -189,7 +194,7 @@ impl GivenUp {
 impl Drop for GivenUp {
     fn drop(&mut self) {
         if let Some((_, visitor)) = self.0.take().filter(|(desk, visitor)| desk.is_asked_too_much(visitor)) {
-            visitor.send_away();
+            visitor.send_away_for_its_calls();
         }
     }
 }
@@ -224,6 +229,11 @@ async fn answer<S>(desk: Arc<Desk>, mut services: S, call: Call, request: Reques
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
+    // Half messages are answered late, so many at once count when they come.
+    let is_counted = call.visitor.has_many_calls();
+    if is_counted && !desk.takes_answer(&call.visitor) {
+        call.visitor.send_away_for_its_calls();
+    }
     if call.visitor.is_closed() {
         // Other calls of this connection were too many, and had it closed after this one came in. Nobody would get the answer.
         return Ok(call.protocol.refusal(&displaced()));
@@ -252,13 +262,13 @@ where
     let Call { protocol, introduces, visitor, places, place, .. } = call;
     if introduces && is_success(&answer) {
         visitor.is_known_now();
-    } else if desk.is_asked_too_much(&visitor) {
+    } else if !is_counted && desk.is_asked_too_much(&visitor) {
         match protocol {
             // This one would not get its answer otherwise.
             Protocol::Http(version) if version < Version::HTTP_2 => {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            _ => visitor.send_away(),
+            _ => visitor.send_away_for_its_calls(),
         }
     }
     Ok(answer.map(|body| Answering { body, seated: (place, under_way), visitor, places }.into_body()))
@@ -328,7 +338,7 @@ mod tests {
     }
 
     /// Whether a call on this connection gets as far as the services.
-    async fn is_served(visitor: &Arc<Visitor>) -> bool {
+    async fn is_served(desk: &Arc<Desk>, visitor: &Arc<Visitor>) -> bool {
         let served = Arc::new(AtomicBool::new(false));
         let serving = served.clone();
         let services = tower::service_fn(move |_: Request<Body>| {
@@ -338,16 +348,25 @@ mod tests {
         let places = places(1);
         let (place, visitor, shown) = (places.enter(None), visitor.clone(), Shown::default());
         let call = Call { protocol: Protocol::Grpc, introduces: false, visitor, shown, address: None, places, place };
-        answer(Received::new((), None).desk, services, call, Request::new(Body::empty())).await.unwrap();
+        answer(desk.clone(), services, call, Request::new(Body::empty())).await.unwrap();
         served.load(Ordering::Relaxed)
     }
 
     #[tokio::test]
     async fn calls_on_a_connection_that_was_closed_are_not_worked_on() {
-        let visitor = Visitor::of_test();
-        assert!(is_served(&visitor).await);
+        let (desk, visitor) = (Received::new((), None).desk, Visitor::of_test());
+        assert!(is_served(&desk, &visitor).await);
         visitor.send_away();
-        assert!(!is_served(&visitor).await);
+        assert!(!is_served(&desk, &visitor).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn many_calls_at_once_close_a_connection_once_its_network_has_no_answers_left() {
+        let (desk, visitor) = (Received::new((), None).desk, Visitor::of_test());
+        let _halves: Vec<_> = (0..=UNKNOWN_MAX).map(|_| visitor.begin()).collect();
+        assert!(is_served(&desk, &visitor).await);
+        while desk.takes_answer(&visitor) {}
+        assert!(!is_served(&desk, &visitor).await && visitor.is_sent_away().await);
     }
 
     #[test]

@@ -38,7 +38,7 @@ pub(crate) const VALUES_MAX: usize = 256;
 pub(crate) const MESSAGE_TIME: Duration = Duration::from_secs(10);
 /// How long an answer may wait until its caller takes it.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(30);
-/// Calls in a row without a valid token after which a connection is closed, once its network has used up `ANSWERS`.
+/// Calls without a valid token, in a row or at the same time, after which a connection is closed, once its network has used up `ANSWERS`.
 pub(crate) const UNKNOWN_MAX: u32 = 16;
 
 /// Handshakes, each about 0.3 ms of processor time. A connection that shows a valid token gives its own back.
@@ -49,10 +49,13 @@ pub(crate) const HANDSHAKES: Plan = Plan {
     kept_each: Measure { most: 16.0, per_second: 1.0 },
 };
 
+/// Handshakes that a network loses for a connection that was closed because of its calls: they have cost about as much.
+pub(crate) const CLOSED_HANDSHAKES: f64 = 8.0;
+
 /// Answers to strangers, each about 0.05 ms of processor time. Beyond them the connections on which the calls come are closed.
 pub(crate) const ANSWERS: Plan = Plan {
     all: Measure { most: 4000.0, per_second: 250.0 },
-    each: Measure { most: 2000.0, per_second: 100.0 },
+    each: Measure { most: 2000.0, per_second: 30.0 },
     kept: Measure { most: 400.0, per_second: 100.0 },
     kept_each: Measure { most: 100.0, per_second: 1.0 },
 };

@@ -179,6 +179,11 @@ impl Seat {
         Busy(self.clone())
     }
 
+    /// How much is under way here.
+    pub(crate) fn under_way(&self) -> u32 {
+        self.busy.load(Ordering::Relaxed)
+    }
+
     /// Something is under way here until the end.
     pub(crate) fn stay_busy(&self) {
         self.busy.fetch_add(1, Ordering::Relaxed);

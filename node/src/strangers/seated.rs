@@ -10,8 +10,9 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Bytes of a stranger that are read before other tasks have a turn: those that refuse what it sends, so that it does not pile up.
-const TURN_BYTES: usize = 16 << 10;
+/// Bytes of a stranger that are read before other tasks have a turn: a few short calls. Those tasks refuse what it sends, and may close the
+/// connection before the rest is decoded.
+const TURN_BYTES: usize = 512;
 
 /// How long a stream that has said all it had to say reads on. It forgets what comes: to close while the other side sends would take the
 /// last answer from it.
@@ -66,7 +67,7 @@ impl<S, H> Seated<S, H> {
             self.preface = PREFACE[at..].starts_with(&bytes[..length]).then_some(at + length);
         }
         self.unanswered = self.unanswered.saturating_add(bytes.len());
-        self.preface.is_none() && self.unanswered > MESSAGE_BYTES_MAX && !self.seat.is_known() && !self.seat.is_busy()
+        self.preface.is_none() && self.unanswered > MESSAGE_BYTES_MAX && !self.seat.is_busy()
     }
 }
 
@@ -76,17 +77,22 @@ impl<S: AsyncRead + Unpin, H: Unpin> AsyncRead for Seated<S, H> {
             // As if the other side had closed it.
             return Poll::Ready(Ok(()));
         }
-        if self.read >= TURN_BYTES && !self.seat.is_known() {
+        if self.seat.is_known() {
+            return Pin::new(&mut self.stream).poll_read(context, buffer);
+        }
+        if self.read >= TURN_BYTES {
             self.read = 0;
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
-        let before = buffer.filled().len();
-        ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
-        self.read = self.read.saturating_add(buffer.filled().len() - before);
-        if self.is_too_much(&buffer.filled()[before..]) {
+        let mut turn = ReadBuf::new(buffer.initialize_unfilled_to(buffer.remaining().min(TURN_BYTES - self.read)));
+        ready!(Pin::new(&mut self.stream).poll_read(context, &mut turn))?;
+        let read = turn.filled().len();
+        self.read += read;
+        if self.is_too_much(turn.filled()) {
             self.seat.end();
-            buffer.set_filled(before);
+        } else {
+            buffer.advance(read);
         }
         Poll::Ready(Ok(()))
     }
@@ -190,6 +196,17 @@ mod tests {
         assert!(read_of(header).await <= MESSAGE_BYTES_MAX);
         let frames = [PREFACE.to_vec(), vec![0; 300 << 10]].concat();
         assert_eq!(read_of(frames.clone()).await, frames.len(), "frames of HTTP/2 have bounds of their own");
+    }
+
+    #[tokio::test]
+    async fn a_stranger_is_read_in_short_turns_and_a_caller_at_once() {
+        let place = places(1).enter(None);
+        let (mut far, near) = tokio::io::duplex(64 << 10);
+        let (mut near, mut buffer) = (Seated::new(near, place.seat().clone(), ()), [0; 8 << 10]);
+        far.write_all(&buffer).await.unwrap();
+        assert_eq!(near.read(&mut buffer).await.unwrap(), TURN_BYTES);
+        place.seat().becomes_known();
+        assert_eq!(near.read(&mut buffer).await.unwrap(), buffer.len() - TURN_BYTES);
     }
 
     #[tokio::test]

@@ -180,6 +180,14 @@ impl Shares {
         Ok(())
     }
 
+    /// Takes `weight` from the measure of this network alone, even if that is used up. The network then owes `weight` at most.
+    pub(crate) fn charge(&mut self, network: Network, weight: f64, now: Instant) {
+        self.each.put(&network, -weight, now);
+        if let Some(bucket) = self.each.buckets.get_mut(&network) {
+            bucket.left = bucket.left.max(-weight);
+        }
+    }
+
     /// Gives back what was taken: it was not needed.
     pub(crate) fn give_back(&mut self, network: Network, weight: f64, now: Instant) {
         self.all = self.plan.all.refill(self.all, now);
@@ -223,6 +231,15 @@ mod tests {
             buckets.take(&key, 1.0, later).unwrap();
             assert!(buckets.buckets.len() <= 100 && buckets.order.len() == buckets.buckets.len());
         }
+    }
+
+    #[test]
+    fn a_network_that_is_charged_waits_for_one_charge_at_most_and_others_do_not() {
+        let now = Instant::now();
+        let mut shares = Shares::new(Plan { all: MEASURE, each: MEASURE, kept: MEASURE, kept_each: MEASURE }, now);
+        (0..100).for_each(|_| shares.charge(None, 3.0, now));
+        assert_eq!(shares.take(None, 1.0, now), Err(UsedUp::Own(Duration::from_secs(4))));
+        assert_eq!(shares.take(Some([192, 0, 2, 1].into()), 1.0, now), Ok(()));
     }
 
     #[test]
