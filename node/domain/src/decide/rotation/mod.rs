@@ -341,7 +341,7 @@ impl State {
     /// Whether a secret can be changed now, whoever asks.
     ///
     /// # Errors
-    /// When there is no value or no schedule that says how, or its last change has not ended.
+    /// When there is no value or no schedule that says how, its last change has not ended, or an ordinary change would replace an emergency.
     pub fn may_rotate_now(
         &self,
         environment: &EnvironmentName,
@@ -352,6 +352,14 @@ impl State {
         secret.readable(None)?;
         let home = self.rotation.of(environment);
         home.schedule(secret).ok_or_else(|| Rejection::not_found("schedule that says how to change", path))?;
+        let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;
+        if !is_emergency && (home.is_urgent(secret.id) || home.runs.get(&secret.id).is_some_and(is_hurried)) {
+            return Err(Rejection::Conflict {
+                path: path.to_string(),
+                found: "an emergency".into(),
+                expected: "ready for an ordinary change: that would keep the old value for longer".into(),
+            });
+        }
         let run = home.runs.get(&secret.id).filter(|run| run.is_finished() && !is_emergency);
         match run {
             None => Ok(secret),

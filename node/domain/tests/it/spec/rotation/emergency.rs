@@ -134,6 +134,19 @@ fn programs_have_time_to_move_over_unless_it_is_an_emergency() {
 }
 
 #[test]
+fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
+    let at_leisure = || {
+        let (reason, paths) = (String::new(), vec![path("db/a")]);
+        ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
+    };
+    let words = "db/a is at an emergency, not ready for an ordinary change: that would keep the old value for longer";
+    let wished = given([added("db/a", 1), daily_outside("db/a")]).when("root", emergency("db/a")).then_is_done();
+    let refused = wished.when("root", at_leisure()).then_refuses(words);
+    let begun = refused.when("nobody", begin("db/a", "drawn")).then_is_done();
+    begun.when("root", at_leisure()).then_refuses(words);
+}
+
+#[test]
 fn an_emergency_is_shown_to_whom_it_concerns_and_not_to_who_knows_the_id_of_a_request() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*"), granted("eve", "update", "db/*")];
     let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
