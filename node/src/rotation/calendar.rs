@@ -82,6 +82,11 @@ impl Calendar {
         self.next_opening(window, at).unwrap_or(at)
     }
 
+    /// The first moment from `at` on at which a scheduled rotation that has failed may be tried again. `None`: the schedule wants none any more.
+    pub(crate) fn retry(&self, at: Stamp) -> Option<Stamp> {
+        (!matches!(self.when, When::Never)).then(|| self.opening(at))
+    }
+
     fn next_opening(&self, window: Window, at: Stamp) -> Option<Stamp> {
         let now = self.local(at)?;
         let minute = |minute: u16| Time::new(i8::try_from(minute / 60).ok()?, i8::try_from(minute % 60).ok()?, 0, 0).ok();
@@ -124,7 +129,7 @@ fn stamp(moment: &Zoned) -> Option<Stamp> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use node_domain::ids::{PrincipalName, Revision, SecretPath};
     use node_domain::rotation::{Generator, Strategy, Target};
@@ -135,8 +140,9 @@ mod tests {
         Stamp(text.parse::<Timestamp>().unwrap().as_microsecond().unsigned_abs())
     }
 
-    fn calendar(when: When, window: Option<Window>) -> Calendar {
-        let schedule = Schedule {
+    /// The first version of a schedule for the secret `a`.
+    pub(in crate::rotation) fn schedule(when: When, window: Option<Window>) -> Schedule {
+        Schedule {
             target: Target::Secret(SecretPath::parse("a").unwrap()),
             when,
             time_zone: "Europe/Berlin".into(),
@@ -149,8 +155,19 @@ mod tests {
             version: 1,
             updated: Stamp(0),
             updated_by: PrincipalName::parse("ana").unwrap(),
-        };
-        Calendar::of(&schedule).unwrap()
+        }
+    }
+
+    fn calendar(when: When, window: Option<Window>) -> Calendar {
+        Calendar::of(&schedule(when, window)).unwrap()
+    }
+
+    #[test]
+    fn a_change_that_failed_is_tried_again_within_its_window_and_while_its_schedule_wants_it() {
+        let (nights, noon) = (Some(Window { days: 0x7F, from: 22 * 60, to: 4 * 60 }), at("2026-01-05T12:00:00+01:00"));
+        assert_eq!(calendar(When::Monthly, None).retry(noon), Some(noon));
+        assert_eq!(calendar(When::Monthly, nights).retry(noon), Some(at("2026-01-05T22:00:00+01:00")));
+        assert_eq!(calendar(When::Never, None).retry(noon), None);
     }
 
     fn due(when: When, made: &str, expires: Option<&str>) -> Option<Stamp> {

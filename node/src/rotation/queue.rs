@@ -43,7 +43,8 @@ struct Line {
     due: BTreeSet<(Stamp, u64)>,
     /// Invariant: where each secret stands in `due`.
     places: HashMap<SecretId, Stamp>,
-    calendars: HashMap<Target, (u64, Option<Arc<Calendar>>)>,
+    /// Invariant: each was made from the schedule that `rotation` has for its target.
+    calendars: HashMap<Target, Option<Arc<Calendar>>>,
 }
 
 impl Queue {
@@ -106,6 +107,7 @@ impl Line {
         let mut changed: Vec<SecretId> = home.changed_since(&self.home).map(|secret| secret.id).collect();
         changed.extend(rotation.changed_since(&self.rotation));
         for target in rotation.rescheduled_since(&self.rotation) {
+            self.calendars.remove(target);
             changed.extend(about(home, target));
         }
         (self.home, self.rotation, self.is_open) = (home.clone(), rotation.clone(), is_open);
@@ -149,16 +151,14 @@ impl Line {
     /// The calendar of the schedule that counts for a secret: each is made once.
     fn calendar(&mut self, secret: &Secret) -> Option<Arc<Calendar>> {
         let schedule = self.rotation.schedule(secret)?;
-        if let Some((version, calendar)) = self.calendars.get(&schedule.target)
-            && *version == schedule.version
-        {
+        if let Some(calendar) = self.calendars.get(&schedule.target) {
             return calendar.clone();
         }
         let calendar = Calendar::of(schedule).map(Arc::new);
         if let Err(why) = &calendar {
             tracing::error!(schedule = %schedule.target, %why, "a schedule cannot be used on this node");
         }
-        self.calendars.insert(schedule.target.clone(), (schedule.version, calendar.clone().ok()));
+        self.calendars.insert(schedule.target.clone(), calendar.clone().ok());
         calendar.ok()
     }
 }
@@ -179,5 +179,29 @@ fn about(home: &Environment, target: &Target) -> Vec<SecretId> {
             home.under(&folder, "").map(|secret| secret.id).collect()
         }
         Target::Kind(kind) => home.secrets.values().filter(|secret| secret.about.kind == *kind).map(|secret| secret.id).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::sealing::tests::world;
+    use crate::rotation::calendar::tests::schedule;
+    use node_domain::rotation::When;
+
+    #[test]
+    fn a_schedule_that_is_made_again_counts_although_it_has_the_version_of_the_old_one() {
+        let mut world = world();
+        world.put("production", "a", "value");
+        let home = world.state.environment(&EnvironmentName::parse("production").unwrap()).unwrap();
+        let scheduled = |when| {
+            let (mut rotation, schedule) = (Home::default(), schedule(when, None));
+            rotation.schedules.insert(schedule.target.clone(), Arc::new(schedule));
+            rotation
+        };
+        let mut line = Line::new(home, &scheduled(When::Never), true);
+        assert!(line.due.is_empty());
+        line.follow(home, &scheduled(When::Monthly), true);
+        assert_eq!(line.due.len(), 1);
     }
 }
