@@ -1,5 +1,6 @@
 //! One secret at a time: what comes next for it, done, and recorded.
 
+use super::calendar::Calendar;
 use super::credential::Credential;
 use super::outside::{in_time, newest_value, read};
 use super::queue::Item;
@@ -249,6 +250,18 @@ impl Rotator {
             let why = "it has no value any more, or no schedule that says how to change it".to_owned();
             return self.step(job, run, RunStep::GivenUp { why }).await;
         };
+        // A scheduled change that is tried again obeys its schedule as it is now.
+        if run.beginning.asked.is_none() {
+            let now = self.clock.now();
+            match Calendar::of(schedule).map_or(Some(now), |calendar| calendar.retry(now)) {
+                Some(opens) if opens > now => return Moved::Rest(Some(opens)),
+                Some(_) => {}
+                None => {
+                    let why = "its schedule now changes it only on request".to_owned();
+                    return self.step(job, run, RunStep::GivenUp { why }).await;
+                }
+            }
+        }
         match self.prepare(job, schedule, newest).await {
             Ok((Some(account), sealed)) if run.beginning.account.is_some() => {
                 self.step(job, run, RunStep::Drawn { account, candidate: Box::new(sealed) }).await
