@@ -88,6 +88,11 @@ const NUMBERS: &[Number] = &[
     gauge("holdfast_open_alerts", "kind, severity", "Alerts of the cluster that nobody has acknowledged (`holdfast alert ack`)"),
     gauge("holdfast_secrets", "", "Secrets in all environments, deleted ones too"),
     gauge("holdfast_secrets_unchanged", "days", "Secrets that have had the same value for so many days: 30, 90 or 365"),
+    gauge(
+        "holdfast_oldest_secret_timestamp_seconds",
+        "",
+        "When the oldest current value of a secret was written; looked for once a minute, NaN without secrets",
+    ),
     gauge("holdfast_tokens", "", "Tokens that are remembered, ended ones too"),
     gauge("holdfast_term", "", "Term of the log: each election begins another"),
     gauge("holdfast_log_committed_index", "", "Newest entry of the log that a majority has, as far as this node knows"),

@@ -22,7 +22,7 @@ use crate::lost_log;
 use crate::managers::alerts::AlertManager;
 use crate::managers::{self, concerns, until};
 use crate::members::{self, greetings::Greetings, silence::Silence};
-use crate::rotation::{Rotator, daily};
+use crate::rotation::{Rotator, ages, daily};
 use raft::Replica;
 use raft::transport::Acknowledged;
 use std::sync::{Arc, Weak};
@@ -137,6 +137,7 @@ pub(super) fn start_managers(
     let (engine, clock, outgoing) = (door.engine.clone(), ambient.clock.clone(), door.outgoing.clone());
     until(stop, tasks, leases::Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
     until(stop, tasks, daily::tell(engine.clone(), replica.clone(), clock.clone()));
+    until(stop, tasks, ages::tell(engine.clone()));
     until(stop, tasks, Rotator::new(engine, replica.clone(), clock, outgoing, door.rotation.clone()).run());
     until(stop, tasks, journal_index::tell(door.index.clone()));
     until(stop, tasks, managers::transit::run(door.engine.clone(), replica.clone(), ambient.clock.clone()));
