@@ -165,7 +165,7 @@ pub(crate) async fn totals(
     let mut totals = BTreeMap::<String, Totals>::new();
     for ((path, operation, outcome, is_secret), times) in counted(engine, wanted, since, of).await? {
         let total = match outcome {
-            Outcome::Done if !is_secret => continue,
+            Outcome::Done if !is_secret || is_step_of_rotation(operation) => continue,
             Outcome::Done if operation == Operation::SecretRead as u16 => &mut totals.entry(path).or_default().read,
             Outcome::Done => &mut totals.entry(path).or_default().changed,
             _ if is_about_secrets(operation) => &mut totals.entry(path).or_default().refused,
@@ -174,6 +174,12 @@ pub(crate) async fn totals(
         *total += times.count;
     }
     Ok(totals)
+}
+
+/// Whether a record tells how a rotation goes. The secret changes once, by the record that gives it the new version.
+fn is_step_of_rotation(operation: u16) -> bool {
+    Operation::from_number(operation)
+        .is_some_and(|known| known.word().starts_with("rotation.") && known != Operation::RotationFinish)
 }
 
 /// Whether something is asked of a secret, rather than of a folder or the journal.
