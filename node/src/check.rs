@@ -12,14 +12,16 @@ use crate::files;
 use crate::health::{Grade, exposure, room::Room};
 use crate::network::{self, check_address};
 use crate::seal::desk::own_seal;
+use crate::seal::unsealing::open_by_key_file;
 use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 use std::fmt;
 use std::path::Path;
+use storage::identity::IdentityError;
 use storage::{DataDirLock, Disk, Identity};
-use storage_crypto::seal_file::SealKind;
+use storage_crypto::seal_file::{SealFile, SealKind};
 
 /// How something was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,8 +86,13 @@ impl fmt::Display for Finding {
 #[must_use]
 pub fn node(config: &Config, ambient: &Ambient) -> Vec<Finding> {
     let runs = DataDirLock::is_held(&config.node.data);
-    let mut found =
-        vec![data(config, &*ambient.disk, runs), room(&config.node.data), seal(config), rights(config), owner::files(config)];
+    let mut found = vec![
+        data(config, &*ambient.disk, runs),
+        room(&config.node.data),
+        seal(config, &*ambient.disk),
+        rights(config),
+        owner::files(config),
+    ];
     found.extend(certificates(config, ambient));
     found.extend(if runs { Vec::new() } else { ports(config) });
     found.extend(advertised(config).into_iter().chain(certificate_names(config)));
@@ -155,7 +162,7 @@ fn room(data: &Path) -> Finding {
     }
 }
 
-fn seal(config: &Config) -> Finding {
+fn seal(config: &Config, disk: &dyn Disk) -> Finding {
     let key = &config.seal.key_file;
     match own_seal(config) {
         Err(error) => Finding::wrong("seal", error, "put seal.json of another node there: all nodes have the same"),
@@ -170,9 +177,34 @@ fn seal(config: &Config) -> Finding {
                 let mend = mend(&says, "put the key file there, or open the node by holdfast operator unseal < seal.key");
                 Finding::wrong("seal", says, mend)
             }
-            (SealKind::KeyFile | SealKind::AwsKms, _) => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
+            (SealKind::KeyFile, Ok(_)) => seal_with_key(config, disk, &file),
+            (SealKind::AwsKms, _) => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
             _ => Finding::good("seal", format!("kind {}: the node waits for people after each start", file.kind())),
         },
+    }
+}
+
+/// Opens a seal by its key file, and the node's identity by that, as a start does.
+fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
+    let unsealed = match open_by_key_file(&config.seal.key_file, file) {
+        Ok(unsealed) => unsealed,
+        Err(why) => {
+            let mend =
+                "put the key of the current seal there: after holdfast operator rekey --key-file, every node needs the new one";
+            return Finding::wrong("seal", why.to_string(), mend);
+        }
+    };
+    let (data, id) = (&config.node.data, config.node.id);
+    match Identity::open(disk, data, unsealed.ring.identity(), Some(&file.cluster())) {
+        Ok(identity) if identity.node != id => {
+            let says = format!("{} is the data of node {}, not of node {id}", data.display(), identity.node);
+            Finding::wrong("seal", says, "put node.id or node.data right")
+        }
+        Err(error @ (IdentityError::OtherCluster { .. } | IdentityError::WrongKey { .. })) => {
+            Finding::wrong("seal", error.to_string(), "put seal.json and the key of another node of this cluster there")
+        }
+        // Data that is missing or does not read has a finding of its own.
+        _ => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
     }
 }
 
@@ -197,7 +229,7 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
         }
     };
     let judge = |(name, left): (&'static str, Left)| match left.days {
-        days if days < 0.0 => Finding::wrong(name, expires(days), renew),
+        days if days < 0.0 => Finding::wrong(name, expires(days), format!("if this machine's date is right: {renew}")),
         days if left.is_short() => Finding::warning(name, expires(days), renew),
         days => Finding::good(name, expires(days)),
     };
@@ -347,6 +379,25 @@ mod tests {
         let lost = found(&config, "seal");
         assert!(lost.verdict == Verdict::Wrong && lost.mend.contains("of another node"), "{lost}");
         assert!(SealDesk::new(&config, &Ambient::real(), None).is_err(), "data without its seal waits for no first keys");
+    }
+
+    #[test]
+    fn a_key_a_seal_or_data_of_another_is_named_before_a_start_finds_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let [own, other] = ["own", "other"].map(|name| {
+            let kit = directory.path().join(name);
+            kit::create(&kit, &NodePlan::local(1, 7000)).unwrap();
+            Config::load(&kit.join("node1/holdfast.toml"), std::iter::empty(), &[]).unwrap()
+        });
+        assert_eq!(found(&own, "seal").verdict, Verdict::Good);
+        let (mut with_key, mut with_seal, mut with_id) = (own.clone(), own.clone(), own);
+        with_key.seal.key_file.clone_from(&other.seal.key_file);
+        with_seal.seal = other.seal;
+        with_id.node.id = 2;
+        for (config, says) in [(with_key, "seal key"), (with_seal, "belongs to cluster"), (with_id, "is the data of node 1")] {
+            let finding = found(&config, "seal");
+            assert!(finding.verdict == Verdict::Wrong && finding.says.contains(says), "{finding}");
+        }
     }
 
     #[test]

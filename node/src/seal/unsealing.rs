@@ -65,7 +65,8 @@ pub(crate) async fn by_itself(config: &Config, keeper: &Keeper, file: &SealFile)
     }
 }
 
-fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
+/// The seal opened by the key in the file at `path`.
+pub(crate) fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
     let text = text::read(path).map_err(|error| {
         let why = format!("setting seal.key_file: read {}: {error}", path.display());
         if error.kind() == std::io::ErrorKind::NotFound { Hindrance::Missing(why) } else { Hindrance::Wrong(why) }
