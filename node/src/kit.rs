@@ -194,7 +194,8 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
         .map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?
         .filter_map(Result::ok)
         .map(|entry| entry.path())
-        .find(|path| path.join("seal.json").exists() && path.join("seal.key").exists());
+        .filter(|path| path.join("seal.json").exists() && path.join("seal.key").exists())
+        .max_by_key(|path| seal_generation(path));
     let own = settings(node);
     let own = adding::settings_there(directory).map_or(own.clone(), |other| adding::alike(own, other));
     lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
@@ -210,6 +211,11 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     let (cluster, ring) = (file.cluster(), file.open(&seal_key).map_err(unusable)?);
     let keys = Keys { cluster, seal_text: &seal_text, identity_key: ring.identity(), seal_file: &seal_file, entropy: &OsEntropy };
     seal_node(directory, node, &keys)
+}
+
+/// How often the seal in a node's directory has changed. After new keys, an operator may have brought only one of them up to date.
+fn seal_generation(home: &Path) -> Option<u64> {
+    Some(SealFile::parse(&read(home.join("seal.json")).ok()?).ok()?.generation())
 }
 
 /// What the nodes of a kit with keys share.

@@ -17,8 +17,9 @@ pub(super) fn settings_there(directory: &Path) -> Option<Config> {
 /// named when it starts.
 pub(super) fn alike(own: Config, other: Config) -> Config {
     let host = |config: &Config| config.member().client_address.rsplit_once(':').map(|(host, _)| host.to_owned());
-    // On one machine each node needs a port of its own.
-    let health = other.listen.health.clone().filter(|_| host(&own) != host(&other));
+    // On one machine each node needs a port of its own, unless it takes the place of the other.
+    let is_replacement = own.member().client_address == other.member().client_address;
+    let health = other.listen.health.clone().filter(|_| is_replacement || host(&own) != host(&other));
     let (client_ca, client_crl) = (other.tls.client_ca.clone(), other.tls.client_crl.clone());
     let (kms_region, kms_endpoint) = (other.seal.kms_region.clone(), other.seal.kms_endpoint.clone());
     Config {
@@ -63,8 +64,10 @@ mod tests {
             toml::from_str::<Config>(&text).unwrap()
         };
         let (here, elsewhere) = (added(2, "127.0.0.1"), added(3, "10.0.0.3"));
-        assert_eq!((here.node.id, here.listen.client.as_str(), here.backup.to), (2, "127.0.0.1:7109", first.backup.to));
-        assert_eq!((here.listen.health, elsewhere.listen.health), (None, first.listen.health));
+        assert_eq!((here.node.id, here.listen.client.as_str(), here.backup.to), (2, "127.0.0.1:7109", first.backup.to.clone()));
+        assert_eq!((here.listen.health, elsewhere.listen.health), (None, first.listen.health.clone()));
+        let replacement = Config { listen: ListenConfig { health: None, ..first.listen.clone() }, ..first.clone() };
+        assert_eq!(alike(replacement, first.clone()).listen.health, first.listen.health);
         let client = std::fs::read_to_string(kit.join("client.toml")).unwrap();
         assert!(
             client.contains("[\"https://127.0.0.1:7001\", \"https://127.0.0.1:7109\", \"https://10.0.0.3:7109\"]\n"),
