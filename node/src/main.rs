@@ -344,7 +344,12 @@ fn offline(path: &Path, unseal_stdin: bool) -> Result<(Config, Vec<zeroize::Zero
 
 fn tell_moved(path: &Path, nodes: Vec<(u64, String)>) -> Result<(), Failure> {
     let config = Config::load(path, variables(), &[]).map_err(usage)?;
-    moved::tell(&*Ambient::real().disk, &config.node.data, &nodes.into_iter().collect())
+    let disk = Ambient::real().disk;
+    if !storage::Identity::exists(&*disk, &config.node.data).map_err(failed)? {
+        let place = config.node.data.display();
+        return Err(failed(format!("{place} is not the data directory of a node: put node.data or HOLDFAST_NODE_DATA right")));
+    }
+    moved::tell(&*disk, &config.node.data, &nodes.into_iter().collect())
         .map_err(|error| failed(format!("write beside {}: {error}", config.node.data.display())))?;
     let id = config.node.id;
     say(&format!("node {id} looks for them there while it has no leader; `holdfast cluster status` shows when they have met"));
