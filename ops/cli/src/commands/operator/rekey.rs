@@ -68,6 +68,10 @@ impl Rekey {
              then `holdfast operator rotate --drop-old`, shut him out",
             done.generation
         ));
+        if let Some(path) = &seal.key_file {
+            let path = path.display();
+            to_stderr(&format!("copy {path} to seal.key_file of every node now: a node does not start again without it"));
+        }
         Ok(())
     }
 }

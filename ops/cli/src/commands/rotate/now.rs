@@ -35,7 +35,7 @@ pub(crate) struct Now {
     /// All of this type, too; with --folder, those of them that are below it.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
     kind: Option<String>,
-    /// All that this user or program has read, too, such as ci/build.
+    /// All in this environment that this user or program has read, too, such as ci/build.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     seen_by: Option<String>,
     /// What it has read from this time on: 3d (ago), 2026-11-22, or RFC 3339; everything when left out.
@@ -58,6 +58,12 @@ impl Now {
             let question =
                 format!("Old values in {environment} end at once: whoever uses them fails until it has read the new ones.");
             confirm(session, &question)?;
+        }
+        if !request.seen_by.is_empty() {
+            let reader = &request.seen_by;
+            session
+                .out
+                .note(&format!("this covers {environment} only; `holdfast audit seen {reader}` shows what else it has read"));
         }
         let answer = client.rotations().now(request).await.doing(|| format!("change secrets of {environment}"))?;
         tell(session, &environment, &answer)
