@@ -143,9 +143,12 @@ impl Door {
         let (network, records) = (caller.network(), records(&command));
         let taken = self.refusals.left.lock().take(network, records, Instant::now());
         if let Err(used_up) = taken
-            && !self.comes_to_something(caller, &command)
+            && let Some(rejection) = self.foreseen_refusal(caller, &command)
         {
-            return Err(self.refuse_unrecorded(caller, used_up));
+            let refusal = self.refuse_unrecorded(caller, used_up);
+            // A login that is right and meets a limit is told so: to try again later would not help.
+            let is_at_limit = matches!((&command, &rejection), (Command::Login(_), Rejection::Limit(_)));
+            return Err(if is_at_limit { rejection } else { refusal });
         }
         let submitted = self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await;
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
@@ -160,17 +163,16 @@ impl Door {
         Ok(submitted)
     }
 
-    /// Whether a request succeeds as far as this node knows, or is a failure that counts towards the lock of a user.
-    fn comes_to_something(&self, caller: &Caller, command: &Command) -> bool {
+    /// Why a request is refused, as far as this node knows. `None` where it succeeds, or is a failure that counts towards the lock of a user.
+    fn foreseen_refusal(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let (view, ask) = (self.view(), &caller.ask);
         let stamp = view.state.stamp().max(self.authn.clock.now());
-        if node_domain::decide(&view.state, &ask.at(stamp), command.clone()).is_ok() {
-            return true;
-        }
-        let Command::Login(login) = command else { return false };
-        let LoginCommand::Password(login) = &**login else { return false };
+        let rejection = node_domain::decide(&view.state, &ask.at(stamp), command.clone()).err()?;
+        let Command::Login(login) = command else { return Some(rejection) };
+        let LoginCommand::Password(login) = &**login else { return Some(rejection) };
         let user = view.state.identity().user(&login.user);
-        user.is_some_and(|user| !user.disabled && !user.failures.is_locked_at(stamp))
+        let counts = user.is_some_and(|user| !user.disabled && !user.failures.is_locked_at(stamp));
+        (!counts).then_some(rejection)
     }
 
     fn refuse_unrecorded(&self, caller: &Caller, used_up: UsedUp) -> Rejection {

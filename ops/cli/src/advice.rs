@@ -20,6 +20,14 @@ pub(crate) fn of_missing(why: &str) -> Option<String> {
     is_listed(thing).then(|| format!("`holdfast {thing} list` shows what there is"))
 }
 
+/// What helps a machine that has as many logins as it may have.
+pub(crate) fn of_many_logins(why: &str) -> Option<String> {
+    let (name, _) = why.strip_prefix("machine/").filter(|_| why.contains("tokens of logins"))?.split_once(' ')?;
+    Some(format!(
+        "`holdfast machine grant {name} --policy …` ends all its logins; let each run end its own by `token revoke --self`"
+    ))
+}
+
 /// What usually helps after this exit code of `holdfast NOUN …`; the noun is empty where it is not known.
 pub(crate) fn after(exit: Exit, noun: &str) -> String {
     match exit {
@@ -70,6 +78,7 @@ mod tests {
             assert!(of_missing(why).unwrap().contains(&format!("holdfast {list} list")));
         }
         assert_eq!(of_missing("secret a does not exist"), None);
+        assert!(of_many_logins("machine/job has 10000 tokens of logins already").unwrap().contains("machine grant job"));
         assert!(
             after(Exit::NotFound, "lease").contains("holdfast lease list") && after(Exit::NotFound, "key") == "check the name"
         );

@@ -109,7 +109,9 @@ impl Failure {
     pub(crate) fn of_command(mut self, noun: &str, token: impl FnOnce() -> String) -> Failure {
         let usual = || match self.exit {
             Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
-            exit => advice::of_missing(&self.why).unwrap_or_else(|| advice::after(exit, noun)),
+            exit => advice::of_missing(&self.why)
+                .or_else(|| advice::of_many_logins(&self.why))
+                .unwrap_or_else(|| advice::after(exit, noun)),
         };
         self.next = Some(self.next.take().unwrap_or_else(usual));
         self
