@@ -84,6 +84,9 @@ async fn begin(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     }
     let shares = call.number_u32("secret_shares")?.unwrap_or(0);
     let threshold = call.number_u32("secret_threshold")?.unwrap_or(0);
+    if threshold > shares {
+        return Err(Refusal::bad("secret_threshold cannot be larger than secret_shares").recorded());
+    }
     let needed = needed(call).await?;
     let mut attempt = vault.attempts.rekey.lock();
     if attempt.is_some() {
