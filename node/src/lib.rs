@@ -7,6 +7,8 @@
 //! answers before the records of a request have committed, writes a secret into a log or an error, or decides anything: deciding is
 //! `node-domain`'s.
 
+#![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
+
 pub mod ambient;
 mod api;
 mod archive;
