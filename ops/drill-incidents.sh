@@ -168,11 +168,13 @@ when_the_seal_file_is_gone() {
     well
 }
 when_the_key_file_is_gone() {
-    on node2 mv /etc/holdfast/seal.key /root/
+    on node2 rm /etc/holdfast/seal.key
     on node2 systemctl restart holdfast
     until_so "the seal tells" hears 'its key file' 'holdfast operator status'
     desk 'holdfast operator unseal < kit/node1/seal.key'
-    on node2 mv /root/seal.key /etc/holdfast/
+    on node1 scp -p /etc/holdfast/seal.key root@10.0.0.2:/etc/holdfast/seal.key
+    page=ops/docs/operate/emergency.md
+    walk on node2 "Files that belong to root"
     well
 }
 when_certificates_have_to_be_renewed() {
