@@ -35,7 +35,13 @@ fn parts(text: &str) -> Result<Vec<Value>, String> {
 
 /// Forms that only HCL 2 has, such as `path = { … }`. Vault refuses them, and stored policies may have them.
 fn parts_of_hcl_2(text: &str) -> Option<Vec<Value>> {
-    hcl::parse(text).ok()?.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
+    let body = hcl::parse(text).ok().filter(has_few_labels)?;
+    body.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
+}
+
+/// The library bounds how deep blocks are. It does not bound their labels, and takes a frame of the stack for each.
+fn has_few_labels(body: &hcl::Body) -> bool {
+    body.blocks().all(|block| block.labels.len() <= 2 && has_few_labels(&block.body))
 }
 
 /// JSON in which no name stands twice. Vault joins what both say, and here the last one would count alone.
@@ -191,5 +197,12 @@ mod tests {
             assert!(refused.contains(named), "{refused}");
         }
         assert!(parse("path {").is_err());
+    }
+
+    #[test]
+    fn forms_of_hcl_2_are_read_and_endless_labels_are_refused() {
+        let lines = parse("path = { \"secret/a\" = { capabilities = [\"read\"] } }").unwrap();
+        assert_eq!(lines["secret/a"], BTreeSet::from(["read".to_owned()]));
+        assert!(parse(&("a ".repeat(100_000) + "{}")).is_err());
     }
 }
