@@ -162,7 +162,7 @@ async fn whoever_may_change_keys_does_not_get_a_seal_whose_passphrase_he_could_g
     let before = cluster.peak_memory_bytes(0);
     let refused = futures::future::join_all((0..8).map(guess)).await;
     assert!(refused.iter().any(|refused| refused.code == Code::Unauthenticated), "{refused:?}");
-    let grown = cluster.peak_memory_bytes(0) - before;
+    let grown = cluster.peak_memory_bytes(0).saturating_sub(before);
     assert!(grown < 64 << 20, "{} MiB more for eight guesses", grown >> 20);
 }
 
