@@ -67,7 +67,7 @@ pub(crate) fn open(
         head.first_seq = oldest.start.next_seq;
     }
 
-    let maker = maker(&disk, dir, options.segment_bytes, survey.surplus(), spare)?;
+    let maker = maker(&disk, dir, options.segment_bytes, &survey.surplus(), spare)?;
     // An empty journal is reset before it is used, and its first segment gets another number then.
     if resume.tail.is_some() {
         maker.prepare(resume.next_segment);
@@ -106,15 +106,12 @@ fn maker(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     segment_bytes: u64,
-    surplus: Vec<PathBuf>,
+    surplus: &[PathBuf],
     spare: Option<Spare>,
 ) -> Result<Arc<Maker>, SegmentError> {
     let maker = Maker::new(Arc::clone(disk), dir.to_owned(), segment_bytes, !workers::are_simulated());
     let maker = maker.map_err(SegmentError::io("starting the helper of", dir))?;
-    maker.remove(surplus);
-    if let Some((id, file)) = spare {
-        maker.offer(id, file);
-    }
+    maker.take_over(surplus, spare).map_err(SegmentError::io("syncing", dir))?;
     Ok(Arc::new(maker))
 }
 

@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::{Condvar, Mutex};
 
-use super::{making_path, segment_path};
+use super::{making_path, recovery::Spare, segment_path};
 use crate::disk::{Disk, DiskFile};
 use crate::planted;
 
@@ -58,9 +58,15 @@ impl Maker {
         Ok(Maker { shared, thread: Mutex::new(thread), threaded })
     }
 
-    /// Hands over a zeroed segment that recovery found.
-    pub(crate) fn offer(&self, id: u64, file: Arc<dyn DiskFile>) {
-        self.shared.state.lock().ready = Some((id, file));
+    /// Takes over what recovery found: segments that are too many, and a zeroed one to use next.
+    ///
+    /// Those are gone when this returns: their names are used again, and a removal that came late would take the new segment. The name of
+    /// the spare one is durable then: a process may have ended before it synced the directory.
+    pub(crate) fn take_over(&self, surplus: &[PathBuf], spare: Option<Spare>) -> io::Result<()> {
+        self.shared.unlink(surplus);
+        self.shared.disk.sync_dir(&self.shared.dir)?;
+        self.shared.state.lock().ready = spare;
+        Ok(())
     }
 
     /// Asks for segment `id` to be made in the background.
@@ -91,7 +97,7 @@ impl Maker {
         Ok(file)
     }
 
-    /// Removes files in the background.
+    /// Removes files in the background. Their names must never be used again.
     pub(crate) fn remove(&self, paths: Vec<PathBuf>) {
         if self.threaded {
             self.shared.state.lock().remove.extend(paths);
@@ -166,8 +172,15 @@ impl Shared {
         Ok(file)
     }
 
-    /// Oldest first, so that what a crash leaves is the newest part of the log without a gap.
     fn remove(&self, paths: &[PathBuf]) {
+        self.unlink(paths);
+        if let Err(error) = self.disk.sync_dir(&self.dir) {
+            tracing::warn!(dir = %self.dir.display(), %error, "the removal of segments was not synced");
+        }
+    }
+
+    /// Oldest first, so that what a crash leaves is the newest part of the log without a gap.
+    fn unlink(&self, paths: &[PathBuf]) {
         for path in paths {
             // One that is gone already, with the whole directory, was to go.
             if let Err(error) = self.disk.remove(path)
@@ -175,9 +188,6 @@ impl Shared {
             {
                 tracing::warn!(path = %path.display(), %error, "a segment that is no longer needed was not removed");
             }
-        }
-        if let Err(error) = self.disk.sync_dir(&self.dir) {
-            tracing::warn!(dir = %self.dir.display(), %error, "the removal of segments was not synced");
         }
     }
 }

@@ -56,10 +56,7 @@ pub(crate) fn recover(
     view.committed.clone_from(&carried.committed);
     let maker = Maker::new(disk, dir.to_owned(), options.segment_bytes, threaded);
     let maker = Arc::new(maker.map_err(WalError::io("starting the helper of", dir))?);
-    maker.remove([survey.stale.clone(), survey.surplus()].concat());
-    if let Some((id, file)) = spare {
-        maker.offer(id, file);
-    }
+    maker.take_over(&[survey.stale.clone(), survey.surplus()].concat(), spare).map_err(WalError::io("syncing", dir))?;
     maker.prepare(resume.next_segment);
     let entropy = Arc::clone(&options.entropy);
     let appender = Appender::new(Arc::clone(&codec), entropy, dir.to_owned(), Arc::clone(&maker), resume);

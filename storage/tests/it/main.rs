@@ -9,6 +9,7 @@ mod journal_leaving;
 mod journal_mend;
 mod materialized;
 mod power_cut;
+mod segments;
 mod snapshot;
 mod support;
 mod wal_check;
