@@ -5,6 +5,8 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
 
 /// Works off what is queued.
 pub type Step = Box<dyn FnMut() + Send>;
@@ -12,6 +14,11 @@ pub type Step = Box<dyn FnMut() + Send>;
 pub type Wake = Box<dyn Fn() + Send + Sync>;
 /// Takes a step over, to be taken some time after each wake.
 pub type Drive = Rc<dyn Fn(Step) -> Wake>;
+
+/// Threads that help with [`side_by_side`]. More than a small machine has cores: most of them wait for the disk.
+const HELPERS: usize = 7;
+/// About a tenth of what a thread gets that answers requests, when there is too much to do for all.
+pub(crate) const BACKGROUND: i32 = 10;
 
 thread_local! {
     static DRIVE: RefCell<Option<Drive>> = const { RefCell::new(None) };
@@ -35,6 +42,30 @@ pub fn give_way(by: i32) {
     }
 }
 
+/// What `work` makes of each job, in their order. Threads that give way to all others help this one, as many as can be had.
+pub(crate) fn side_by_side<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T + Sync) -> Vec<T> {
+    let next = AtomicUsize::new(0);
+    let share = || {
+        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        places.map_while(|at| Some((at, work(jobs.get(at)?)))).collect::<Vec<_>>()
+    };
+    let help = || {
+        give_way(BACKGROUND);
+        share()
+    };
+    let wanted = if are_simulated() { 0 } else { HELPERS.min(jobs.len().saturating_sub(1)) };
+    thread::scope(|scope| {
+        let spawn = |_| thread::Builder::new().name("side-by-side".to_owned()).spawn_scoped(scope, help).ok();
+        let helpers: Vec<_> = (0..wanted).map_while(spawn).collect();
+        let mut done = share();
+        for helper in helpers {
+            done.extend(helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+        }
+        done.sort_unstable_by_key(|(at, _)| *at);
+        done.into_iter().map(|(_, made)| made).collect()
+    })
+}
+
 /// Hands a step over to the simulation of this thread; none where there are other threads.
 pub(crate) fn drive(step: Step) -> Option<Wake> {
     let drive = DRIVE.with_borrow(Clone::clone);
@@ -45,7 +76,20 @@ pub(crate) fn drive(step: Step) -> Option<Wake> {
 mod tests {
     use super::*;
     use std::sync::Arc;
-    use std::sync::atomic::{AtomicU32, Ordering};
+    use std::sync::Barrier;
+    use std::sync::atomic::AtomicU32;
+
+    #[test]
+    fn jobs_are_done_at_the_same_time_and_come_back_in_their_order() {
+        let (jobs, first_three): (Vec<u32>, _) = ((0..100).collect(), Barrier::new(3));
+        let doubled = side_by_side(&jobs, |job| {
+            if *job < 3 {
+                first_three.wait();
+            }
+            job * 2
+        });
+        assert_eq!(doubled, (0..200).step_by(2).collect::<Vec<_>>());
+    }
 
     #[test]
     fn only_the_thread_that_said_so_is_simulated() {

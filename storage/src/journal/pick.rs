@@ -9,8 +9,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Bytes of a segment between two landmarks.
-const SPACING: u64 = 32 * 1024;
+/// A block has a landmark unless it starts within so many bytes of the last one. On a busy node each block has.
+const SPACING: u64 = 4 * 1024;
 
 /// Where a block stands. Records near it are found without reading their whole segment. A landmark that is wrong costs time, and no more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +36,13 @@ impl Journal {
     /// # Errors
     /// When the record is older than what is kept, or what is stored is not what was written.
     pub fn block(&self, seq: u64) -> Result<Option<Arc<Block>>, JournalError> {
-        Ok(self.0.shared().block_with(seq)?.map(|(_, block)| block))
+        self.block_by(seq, &[])
+    }
+
+    /// As [`block`](Journal::block), found by way of landmarks that are in the order of their records.
+    pub(crate) fn block_by(&self, seq: u64, landmarks: &[Landmark]) -> Result<Option<Arc<Block>>, JournalError> {
+        let before = landmarks.partition_point(|landmark| landmark.seq <= seq);
+        Ok(self.0.shared().block_near(seq, landmarks[..before].last())?.map(|(_, block)| block))
     }
 
     /// The leaves of these records, in this order. Records that stand in one block should follow each other: it is read once then. Seals are
@@ -45,16 +51,13 @@ impl Journal {
     /// # Errors
     /// When a record is not kept, or what is stored is not what was written.
     pub fn pick(&self, seqs: &[u64], landmarks: &[Landmark]) -> Result<Vec<(u64, Bytes)>, JournalError> {
-        let shared = self.0.shared();
         let mut read: Option<Arc<Block>> = None;
         let mut leaves = Vec::with_capacity(seqs.len());
         for &seq in seqs {
             let block = match read.take().filter(|block| (block.first_seq..block.next_seq()).contains(&seq)) {
                 Some(block) => block,
                 None => {
-                    let before = landmarks.partition_point(|landmark| landmark.seq <= seq);
-                    let found = shared.block_near(seq, landmarks[..before].last())?;
-                    found.ok_or_else(|| JournalError::NotKept { seq, first_seq: self.first_seq() })?.1
+                    self.block_by(seq, landmarks)?.ok_or_else(|| JournalError::NotKept { seq, first_seq: self.first_seq() })?
                 }
             };
             let at = usize::try_from(seq - block.first_seq).expect("a block in memory has leaves that can be counted");

@@ -17,7 +17,7 @@ use super::{
     index::{self, BlockAt, Index, JournalSegment, Located, Lookup, Start},
 };
 use crate::{
-    disk::{Disk, DiskFile},
+    disk::Disk,
     segment::{
         SegmentError,
         frame::{Frame, FrameCodec, Header},
@@ -165,9 +165,9 @@ impl Shared {
     /// The block with record `seq`, by going on from a landmark; nothing where that does not lead there.
     fn led_to(&self, segment: &JournalSegment, near: &Landmark, seq: u64) -> Option<Block> {
         let file = self.disk.open(&segment.path).ok().filter(|_| near.segment == segment.id)?;
-        let Header { first, count, offset, .. } = recovery::seek(&*file, near.offset, seq)?;
+        let (Header { first, count, offset, .. }, bytes) = recovery::seek(&*file, &segment.path, near.offset, seq)?;
         let block = BlockAt { first_seq: first, count, offset };
-        read_block_in(&*file, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block }).ok()
+        block_of(&bytes, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block }).ok()
     }
 
     /// A block goes on from the link of the record before. It may start earlier than that record: blocks that were appended by
@@ -204,14 +204,15 @@ impl Shared {
 /// Reads one block from where the index says it stands.
 pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
     let file = disk.open(&located.path).map_err(SegmentError::io("opening", &located.path))?;
-    read_block_in(&*file, codec, located)
+    let bytes = recovery::read_frame(&*file, &located.path, located.block.offset)?;
+    block_of(&bytes.unwrap_or_default(), codec, located)
 }
 
-fn read_block_in(file: &dyn DiskFile, codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
+/// The block in the bytes of its frame.
+fn block_of(bytes: &[u8], codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
     let Located { segment, path, block: BlockAt { first_seq, count, offset } } = located;
     let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} does not read"));
-    let bytes = recovery::read_frame(file, path, *offset)?.ok_or_else(damaged)?;
-    let frame = Frame::in_front_of(&bytes, *segment, *offset).ok_or_else(damaged)?;
+    let frame = Frame::in_front_of(bytes, *segment, *offset).ok_or_else(damaged)?;
     if (frame.header.first, frame.header.count) != (*first_seq, *count) {
         return Err(damaged().into());
     }

@@ -55,7 +55,8 @@ impl JournalIndex {
         Ok(low)
     }
 
-    fn landmarks_around(&self, seq: u64) -> Vec<Landmark> {
+    /// What leads to the records of the chapter with this one.
+    pub(super) fn landmarks_around(&self, seq: u64) -> Vec<Landmark> {
         match self.source(seq / self.chapter_records) {
             Some(Source::Stored(chapter)) => chapter.landmarks().to_vec(),
             _ => Vec::new(),
@@ -119,7 +120,7 @@ impl JournalIndex {
                 Err(why) => self.distrust(number, &why),
             }
         }
-        self.walk(part, |_, _, leaf| {
+        self.walk(part, &[], |_, _, leaf| {
             for at in sought.iter().filter(|at| wanted[**at].fits(leaf)) {
                 last[*at] = Some(leaf.stamp_us);
             }
@@ -147,7 +148,7 @@ impl JournalIndex {
                 Err(why) => self.distrust(number, &why),
             }
         }
-        self.walk(part, |_, _, leaf| {
+        self.walk(part, &[], |_, _, leaf| {
             if wanted.fits(leaf) {
                 visit(Deed::of(leaf), Times { count: 1, last_us: leaf.stamp_us });
             }

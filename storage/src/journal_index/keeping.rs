@@ -26,9 +26,6 @@ const REST: u64 = 300;
 /// Looks before what was written is made durable: ten minutes. What a power cut takes is built again.
 const DURABLE: u64 = 3000;
 
-/// About a tenth of what a thread gets that answers requests, when there is too much to do for all.
-const PRIORITY: i32 = 10;
-
 /// The thread that works on an index. It ends when this is dropped.
 pub struct IndexKeeper {
     index: Arc<JournalIndex>,
@@ -91,7 +88,7 @@ enum Hindrance {
 impl JournalIndex {
     /// Works until the index is to end.
     fn keep(&self) {
-        workers::give_way(PRIORITY);
+        workers::give_way(workers::BACKGROUND);
         loop {
             while self.work() {
                 if *self.ended.lock() {

@@ -3,6 +3,7 @@
 use super::deed::Wanted;
 use super::{JournalIndex, Source};
 use crate::journal::{JournalError, Landmark};
+use crate::workers::side_by_side;
 use bytes::Bytes;
 use proto_record::leaf::Leaf;
 use std::collections::VecDeque;
@@ -10,8 +11,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Chapters that are looked through at once, and records that are walked, before it is looked whether anybody still waits.
-const CHAPTERS_AT_ONCE: usize = 256;
+const CHAPTERS_AT_ONCE: usize = 64;
 const RECORDS_AT_ONCE: u64 = 4096;
+/// Records that one thread reads in one go.
+const RECORDS_IN_JOB: usize = 16;
 
 /// A record's number and its leaf.
 pub(super) type Found = (u64, Bytes);
@@ -24,26 +27,26 @@ pub struct Search {
     /// What was not looked at yet.
     rest: Range<u64>,
     held_from: u64,
-    hits: Hits,
+    /// What was found in the first chapters of the rest, and is not read yet.
+    ahead: VecDeque<Hits>,
+    /// Chapters to look through next: as many as fill a page, if they are like the last ones.
+    stride: usize,
 }
 
 /// Records of one chapter that are to be read, in the order asked for.
-#[derive(Default)]
 struct Hits {
-    number: u64,
     /// The records that were looked through.
     part: Range<u64>,
-    seqs: VecDeque<u64>,
+    seqs: Vec<u64>,
     /// What they were found by.
     by: FoundBy,
     landmarks: Vec<Landmark>,
 }
 
 /// What the index knew of the records that it names. Other texts may have the same term, and other requests the same short number.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 enum FoundBy {
     /// Their whole deeds: each record fits.
-    #[default]
     Deeds,
     /// Their terms: each record has those of the question.
     Terms,
@@ -57,7 +60,7 @@ impl Search {
         index.keep_up();
         let head = index.journal.head();
         let rest = range.start.max(head.first_seq)..range.end.min(head.next_seq);
-        Search { index, wanted, oldest_first, rest, held_from: head.first_seq, hits: Hits::default() }
+        Search { index, wanted, oldest_first, rest, held_from: head.first_seq, ahead: VecDeque::new(), stride: 1 }
     }
 
     /// The first record that the journal held when the search began: what was wanted before it is not found.
@@ -71,33 +74,39 @@ impl Search {
     /// # Errors
     /// When the journal does not read.
     pub fn next(&mut self, most: usize) -> Result<Option<Vec<Found>>, JournalError> {
-        for _ in 0..CHAPTERS_AT_ONCE {
-            if !self.hits.seqs.is_empty() {
-                return self.take(most).map(Some);
-            }
-            if self.rest.is_empty() {
-                return Ok(None);
-            }
-            let chapter = self.chapter();
-            let Some(hits) = self.index.hits(&self.wanted, self.hits.number, &chapter) else {
+        if self.ahead.is_empty() {
+            let Some(chapter) = self.chapters().next() else { return Ok(None) };
+            self.look_ahead(most);
+            if self.ahead.is_empty() {
                 return self.walk(&chapter, most).map(Some);
-            };
-            self.hits = hits;
-            if self.hits.seqs.is_empty() {
-                self.leave(&chapter);
-            } else if !self.oldest_first {
-                self.hits.seqs.make_contiguous().reverse();
             }
         }
-        Ok(Some(Vec::new()))
+        self.take(most).map(Some)
     }
 
-    /// What is left of the chapter that comes next.
-    fn chapter(&mut self) -> Range<u64> {
-        let records = self.index.chapter_records;
-        self.hits.number = if self.oldest_first { self.rest.start } else { self.rest.end - 1 } / records;
-        let first = self.hits.number * records;
-        self.rest.start.max(first)..self.rest.end.min(first + records)
+    /// What is left of each chapter, in the order asked for.
+    fn chapters(&self) -> impl Iterator<Item = Range<u64>> + use<> {
+        let (records, oldest_first, mut rest) = (self.index.chapter_records, self.oldest_first, self.rest.clone());
+        std::iter::from_fn(move || {
+            let next = if oldest_first { rest.clone().next() } else { rest.clone().next_back() }?;
+            let first = next - next % records;
+            let part = rest.start.max(first)..rest.end.min(first + records);
+            rest = if oldest_first { part.end..rest.end } else { rest.start..part.start };
+            Some(part)
+        })
+    }
+
+    /// Looks through the next chapters, up to the first that the index does not have.
+    fn look_ahead(&mut self, most: usize) {
+        let parts: Vec<_> = self.chapters().take(self.stride).collect();
+        self.ahead =
+            side_by_side(&parts, |part| self.index.hits(&self.wanted, part)).into_iter().map_while(|hits| hits).collect();
+        if !self.oldest_first {
+            self.ahead.iter_mut().for_each(|hits| hits.seqs.reverse());
+        }
+        let found: usize = self.ahead.iter().map(|hits| hits.seqs.len()).sum();
+        let missing = if found < most { most - found } else { most };
+        self.stride = missing.saturating_mul(self.ahead.len()).div_ceil(found.max(1)).clamp(1, CHAPTERS_AT_ONCE);
     }
 
     /// These records are done with.
@@ -109,34 +118,55 @@ impl Search {
         }
     }
 
-    /// Reads what was found.
+    /// Reads what was found, as far as it is what the index says.
     fn take(&mut self, most: usize) -> Result<Vec<Found>, JournalError> {
-        let seqs: Vec<u64> = self.hits.seqs.drain(..most.min(self.hits.seqs.len())).collect();
-        let mut found = self.index.journal.pick(&seqs, &self.hits.landmarks)?;
-        let fits = |(_, leaf): &Found| Leaf::decode(leaf).is_ok_and(|leaf| self.wanted.fits(&leaf));
-        let wrong = found.iter().position(|record| match self.hits.by {
-            FoundBy::Deeds => !fits(record),
-            FoundBy::Terms => !fits(record) && !Leaf::decode(&record.1).is_ok_and(|leaf| self.wanted.shares_terms_with(&leaf)),
-            FoundBy::Request => false,
-        });
-        if let Some(at) = wrong {
-            self.index.distrust(self.hits.number, "a record is not what it says");
-            self.hits.seqs.clear();
-            found.truncate(at);
-        }
-        found.retain(fits);
-        // The chapter may hold more behind the last hit, if the index is wrong: then it is read once more, from here on.
-        match (wrong, seqs.last()) {
-            (None, _) if self.hits.seqs.is_empty() => self.leave(&self.hits.part.clone()),
-            (None, Some(last)) => self.leave(&(*last..*last + 1)),
-            (Some(_), _) => {
-                if let Some((last, _)) = found.last() {
-                    self.leave(&(*last..*last + 1));
-                }
+        let mut read = self.read(most)?.into_iter();
+        let mut found = Vec::new();
+        while let Some(mut hits) = self.ahead.pop_front() {
+            let records: Vec<Found> = read.by_ref().take(hits.seqs.len()).collect();
+            hits.seqs.drain(..records.len());
+            for (seq, leaf) in records {
+                let Some(fits) = self.judge(&leaf, hits.by) else {
+                    // The chapter is read once more, from here on, without the index.
+                    self.index.distrust(hits.part.start / self.index.chapter_records, "a record is not what it says");
+                    self.ahead.clear();
+                    return Ok(found);
+                };
+                self.leave(&(seq..seq + 1));
+                found.extend(fits.then_some((seq, leaf)));
             }
-            _ => {}
+            if !hits.seqs.is_empty() {
+                self.ahead.push_front(hits);
+                break;
+            }
+            self.leave(&hits.part);
         }
         Ok(found)
+    }
+
+    /// The first records that were found. Each may stand in a block of its own, which has to be fetched and opened.
+    fn read(&self, most: usize) -> Result<Vec<Found>, JournalError> {
+        let (mut jobs, mut left) = (Vec::new(), most);
+        for hits in &self.ahead {
+            let seqs = &hits.seqs[..left.min(hits.seqs.len())];
+            jobs.extend(seqs.chunks(RECORDS_IN_JOB).map(|seqs| (seqs, &hits.landmarks)));
+            left -= seqs.len();
+        }
+        let read = side_by_side(&jobs, |(seqs, landmarks)| self.index.journal.pick(seqs, landmarks));
+        Ok(read.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+    }
+
+    /// Whether a record fits; `None` where the index cannot have been right to name it.
+    fn judge(&self, leaf: &Bytes, by: FoundBy) -> Option<bool> {
+        let leaf = Leaf::decode(leaf).ok();
+        let fits = leaf.as_ref().is_some_and(|leaf| self.wanted.fits(leaf));
+        let may_be_named = fits
+            || match by {
+                FoundBy::Deeds => false,
+                FoundBy::Terms => leaf.is_some_and(|leaf| self.wanted.shares_terms_with(&leaf)),
+                FoundBy::Request => true,
+            };
+        may_be_named.then_some(fits)
     }
 
     /// Reads the next records of a chapter, whether they fit or not.
@@ -147,7 +177,7 @@ impl Search {
             chapter.start.max(chapter.end.saturating_sub(RECORDS_AT_ONCE))..chapter.end
         };
         let mut found = Vec::new();
-        self.index.walk(span.clone(), |seq, record, leaf| {
+        self.index.walk(span.clone(), &self.index.landmarks_around(span.start), |seq, record, leaf| {
             if self.wanted.fits(leaf) {
                 found.push((seq, record.clone()));
             }
@@ -169,10 +199,11 @@ impl Search {
 impl JournalIndex {
     /// The records of a part of a chapter that may fit, ascending, and what leads to them; `None` where the index does not have the chapter,
     /// or would be no help.
-    fn hits(&self, wanted: &Wanted, number: u64, part: &Range<u64>) -> Option<Hits> {
+    fn hits(&self, wanted: &Wanted, part: &Range<u64>) -> Option<Hits> {
         if *wanted == Wanted::default() {
             return None;
         }
+        let number = part.start / self.chapter_records;
         let source = self.source(number)?;
         let found = source.places(wanted);
         let landmarks = if let Source::Stored(chapter) = &source { chapter.landmarks().to_vec() } else { Vec::new() };
@@ -180,14 +211,19 @@ impl JournalIndex {
         let (mut places, by) = found.map_err(|why| self.distrust(number, &why)).ok()?;
         places.sort_unstable();
         let seqs = places.into_iter().map(|place| number * self.chapter_records + u64::from(place));
-        Some(Hits { number, part: part.clone(), seqs: seqs.filter(|seq| part.contains(seq)).collect(), by, landmarks })
+        Some(Hits { part: part.clone(), seqs: seqs.filter(|seq| part.contains(seq)).collect(), by, landmarks })
     }
 
     /// Visits records in their order, whatever the index knows of them.
-    pub(super) fn walk(&self, span: Range<u64>, mut visit: impl FnMut(u64, &Bytes, &Leaf<'_>)) -> Result<(), JournalError> {
+    pub(super) fn walk(
+        &self,
+        span: Range<u64>,
+        landmarks: &[Landmark],
+        mut visit: impl FnMut(u64, &Bytes, &Leaf<'_>),
+    ) -> Result<(), JournalError> {
         let mut next = span.start;
         while next < span.end {
-            let Some(block) = self.journal.block(next)? else { break };
+            let Some(block) = self.journal.block_by(next, landmarks)? else { break };
             for (seq, record) in (block.first_seq..span.end).zip(&block.leaves).skip_while(|(seq, _)| *seq < next) {
                 visit(seq, record, &Leaf::decode(record).map_err(|error| self.unreadable(seq, &error))?);
             }

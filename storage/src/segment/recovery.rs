@@ -25,6 +25,9 @@ use crate::planted;
 /// No segment is longer; a length beyond is damage, not something to allocate.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 1 << 31;
 
+/// Bytes that are read where a frame is looked for. Mostly they hold it whole, and the disk is asked once.
+const NEAR_BYTES: usize = 12 * 1024;
+
 /// Zeros that are compared at once.
 static ZEROS: [u8; 4096] = [0; 4096];
 
@@ -111,21 +114,30 @@ pub(crate) fn read_frame(file: &dyn DiskFile, path: &Path, offset: u64) -> Resul
     Ok(Some(bytes))
 }
 
-/// The header of the frame with record `seq`, looked for from the frame at `offset` on. Only headers are read, and none is checked: that is
-/// for whoever opens the frame. Nothing where they do not lead there.
-pub(crate) fn seek(file: &dyn DiskFile, mut offset: u64, seq: u64) -> Option<Header> {
+/// The frame with record `seq`, looked for from the frame at `from` on: its header, and the bytes that it claims. Nothing is checked: that is
+/// for whoever opens the frame. Nothing where the headers do not lead there.
+pub(crate) fn seek(file: &dyn DiskFile, path: &Path, from: u64, seq: u64) -> Option<(Header, Vec<u8>)> {
+    let mut near = vec![0; NEAR_BYTES];
+    let read = file.read_at(&mut near, from).ok()?;
+    let within = |offset: u64, bytes: usize| near[..read].get(usize::try_from(offset - from).ok()?..)?.get(..bytes);
     let claimed_at = |offset: u64| {
         let mut head = [0; HEADER_BYTES];
-        let read = file.read_at(&mut head, offset).ok().filter(|read| *read == HEADER_BYTES);
-        read.and_then(|_| claimed(&head)).filter(|header| header.offset == offset)
+        match within(offset, HEADER_BYTES) {
+            Some(bytes) => head.copy_from_slice(bytes),
+            None => read_exact_at(file, &mut head, offset).ok()?,
+        }
+        claimed(&head).filter(|header| header.offset == offset)
     };
-    loop {
+    let mut offset = from;
+    let header = loop {
         let header = claimed_at(offset).or_else(|| claimed_at(offset.next_multiple_of(MARK_ALIGNMENT as u64)))?;
         if header.first.saturating_add(header.count.into()) > seq && header.count > 0 {
-            return Some(header).filter(|header| header.first <= seq);
+            break Some(header).filter(|header| header.first <= seq)?;
         }
         offset = header.offset + header.frame_bytes() as u64;
-    }
+    };
+    let bytes = within(header.offset, header.frame_bytes()).map(<[u8]>::to_vec);
+    Some((header, bytes.or_else(|| read_frame(file, path, header.offset).ok()?)?))
 }
 
 /// Opens a frame whose checksum was right: what fails now is no accident of the disk.
