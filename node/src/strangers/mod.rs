@@ -50,7 +50,7 @@ pub(crate) const HANDSHAKES: Plan = Plan {
 };
 
 /// Handshakes that a network loses for a connection that was closed because of its calls: they have cost about as much.
-pub(crate) const CLOSED_HANDSHAKES: f64 = 8.0;
+pub(crate) const CLOSED_HANDSHAKES: f64 = 20.0;
 
 /// Answers to strangers, each about 0.05 ms of processor time. Beyond them the connections on which the calls come are closed.
 pub(crate) const ANSWERS: Plan = Plan {
