@@ -3,7 +3,7 @@
 # loopback, beside callers with a token. Exits with 1 when those wait a fifth longer (p99), a server takes 64 MiB more, or the journal has
 # 1,000 records of strangers. It asks no other servers than those that it has started.
 #
-#   ops/drill-strangers.sh                                 five minutes, and two of callers alone
+#   ops/drill-strangers.sh                                 five minutes of callers alone, and five beside strangers
 #   ops/drill-strangers.sh --seconds 30                    a short one
 #   ops/drill-strangers.sh --addresses 200                 strangers from 200 addresses
 #

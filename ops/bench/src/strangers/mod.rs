@@ -1,16 +1,21 @@
 //! `ops-bench strangers`: what callers without a valid token cost those who have one, and the nodes.
 //!
-//! Three servers with a new kit. Callers with a token ask at a steady rate, first alone, then beside strangers who open connections, send
-//! half messages and refused calls as fast as the rest of the machine allows, then alone again. The strangers get the time that nobody else
-//! wants, as if they had a machine of their own. They know no other addresses than those of the servers that this run has started.
+//! Callers with a token ask a new cluster of three at a steady rate. Then they ask another new one for as long, beside strangers who open
+//! connections, send half messages and refused calls as fast as the rest of the machine allows. So both clusters grow alike, and take their
+//! snapshots at the same age. The strangers get the time that nobody else wants, as if they had a machine of their own. They know no other
+//! addresses than those of the servers that this run has started.
 
 pub(crate) mod noise;
 mod report;
 
-use std::{path::PathBuf, process::ExitCode, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Duration,
+};
 
 use clap::Args;
-use proto_client::{Client, v1};
+use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
     fault::Fault,
@@ -25,9 +30,8 @@ use crate::{
 use noise::Noise;
 use report::Report;
 
-/// For how long callers are measured alone before the strangers, and after them, in shares of the strangers' time.
-const BEFORE: f64 = 0.5;
-const AFTER: f64 = 0.2;
+/// For how long callers ask before they are measured.
+const WARMING: Duration = Duration::from_secs(10);
 /// How often it is looked how much memory the servers take.
 const LOOK: Duration = Duration::from_millis(500);
 
@@ -43,7 +47,7 @@ pub(crate) struct StrangersPlan {
     /// Write the figures to this file as well
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Where the cluster is put; a real disk, or the figures mean nothing
+    /// Where the clusters are put; a real disk, or the figures mean nothing
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
     /// The server; the one beside this program where nothing is said
@@ -57,37 +61,44 @@ pub(crate) struct StrangersPlan {
 /// Runs it. Fails when the strangers cost more than they may.
 pub(crate) async fn run(plan: &StrangersPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
     let directory = processes.directory_in(plan.directory.as_deref())?;
-    let config = match &plan.server {
-        Some(server) => cluster::start_with(server, &directory, processes).await?,
-        None => cluster::start(&directory, processes).await?,
-    };
-    let config = seed::caller(config, 0).await?;
-    seed::sow(&config, ENVIRONMENT).await?;
-    let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
-    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
     let length = Duration::from_secs(plan.seconds);
 
-    say("callers with a token, alone");
-    paced::ask(&nodes, Duration::from_secs(2)).await?;
-    let servers = processes.servers();
-    let before = measured(&nodes, &servers, length.mul_f64(BEFORE)).await?;
+    say(&format!("callers with a token, alone, for {} s", plan.seconds));
+    let (_, nodes) = warmed(plan, &directory.join("alone"), processes).await?;
+    let alone = measured(&nodes, &processes.servers(), length).await?;
+    processes.all_run()?;
+    processes.end_servers().await;
 
-    say(&format!("the same beside strangers from {} addresses, for {} s", plan.addresses, plan.seconds));
+    say(&format!("the same beside strangers from {} addresses", plan.addresses));
+    let (config, nodes) = warmed(plan, &directory.join("beside"), processes).await?;
+    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
     let records = record(&client).await?;
     let noise = Noise::start(&config, plan.addresses).await?;
-    let beside = measured(&nodes, &servers, length).await?;
+    let beside = measured(&nodes, &processes.servers(), length).await?;
     let noise = noise.stop().await?;
     let records = record(&client).await?.saturating_sub(records + beside.answers.made());
-
-    say("callers with a token, alone again");
-    let after = paced::ask(&nodes, length.mul_f64(AFTER)).await?;
     processes.all_run()?;
-    let report = Report::new(plan, noise, (&before, &after), &beside, records);
+
+    let report = Report::new(plan, noise, &alone, &beside, records);
     report.show(plan.json.as_deref())?;
     if plan.keep {
         say(&format!("kept {}", processes.keep_directory().display()));
     }
     Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// A new cluster with secrets, which callers have asked for a while.
+async fn warmed(plan: &StrangersPlan, directory: &Path, processes: &mut Processes) -> Result<(ClientConfig, Nodes), Fault> {
+    std::fs::create_dir(directory).map_err(Fault::io("make", directory))?;
+    let config = match &plan.server {
+        Some(server) => cluster::start_with(server, directory, processes).await?,
+        None => cluster::start(directory, processes).await?,
+    };
+    let config = seed::caller(config, 0).await?;
+    seed::sow(&config, ENVIRONMENT).await?;
+    let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
+    paced::ask(&nodes, WARMING.min(Duration::from_secs(plan.seconds))).await?;
+    Ok((config, nodes))
 }
 
 /// What callers noticed for a time, and what the servers took meanwhile.

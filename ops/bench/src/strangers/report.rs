@@ -69,18 +69,8 @@ impl Latencies {
 }
 
 impl Report {
-    pub(super) fn new(
-        plan: &StrangersPlan,
-        noise: Done,
-        (before, after): (&Measured, &Answers),
-        beside: &Measured,
-        records: u64,
-    ) -> Report {
-        // The faster half counts: a machine that stalls in the other one does not excuse the strangers.
-        let alone = [&before.answers, after];
-        let [first, last] = alone.map(Latencies::of);
-        let quiet = if last.all_p99_ms < first.all_p99_ms { last } else { first };
-        let noisy = Latencies::of(&beside.answers);
+    pub(super) fn new(plan: &StrangersPlan, noise: Done, alone: &Measured, beside: &Measured, records: u64) -> Report {
+        let (quiet, noisy) = (Latencies::of(&alone.answers), Latencies::of(&beside.answers));
         Report {
             seconds: plan.seconds,
             addresses: plan.addresses,
@@ -88,13 +78,12 @@ impl Report {
             slower_by: noisy.all_p99_ms / quiet.all_p99_ms.max(f64::MIN_POSITIVE) - 1.0,
             alone: quiet,
             beside: noisy,
-            failed: alone.into_iter().chain([&beside.answers]).map(|answers| answers.failed).sum(),
-            first_failure: [&beside.answers].into_iter().chain(alone).find_map(|answers| answers.first_failure.clone()),
-            servers_busy_alone: before.busy,
+            failed: alone.answers.failed + beside.answers.failed,
+            first_failure: beside.answers.first_failure.clone().or_else(|| alone.answers.first_failure.clone()),
+            servers_busy_alone: alone.busy,
             servers_busy_beside: beside.busy,
-            // What callers write takes memory as well, and the servers' memories fill slower and slower: as much as before is not the
-            // strangers'.
-            memory_grown_mib: beside.grown_mib - before.grown_mib,
+            // What callers write takes memory as well.
+            memory_grown_mib: beside.grown_mib - alone.grown_mib,
             records,
         }
     }
