@@ -185,7 +185,7 @@ impl SealedPort {
         let own = own.map_err(|error| failed("listen.client", error))?;
         let tls = Arc::new(ClientTls::load(&config.tls)?);
         let stop = CancellationToken::new();
-        let board = Board::new(desk.clone(), &config.node.zone);
+        let (board, clock) = (Board::new(desk.clone(), &config.node.zone), desk.clock());
         let routes = tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None }));
         let routes = routes.into_axum_router().fallback(move || {
             let words = if desk.is_uninitialized() {
@@ -196,7 +196,7 @@ impl SealedPort {
             let status = tonic::Status::from(Refused::Elsewhere(words.to_owned()));
             std::future::ready(status.into_http::<tonic::body::Body>())
         });
-        let serving = serve::sealed(own, tls, (routes.into(), board), stop.clone());
+        let serving = serve::sealed(own, tls, (routes.into(), board, clock), stop.clone());
         let serving = tokio::spawn(async move {
             if let Err(error) = serving.await {
                 tracing::error!(error, "the port of the sealed node failed");

@@ -7,6 +7,7 @@ use crate::api::snapshots::SnapshotsService;
 use crate::api::{self, Door, gated, sized};
 use crate::backups::Saving;
 use crate::certificates::ClientTls;
+use crate::clock::Clock;
 use crate::config::{Config, VaultConfig};
 use crate::connections::Doorway;
 use crate::connections::calls::Received;
@@ -124,11 +125,11 @@ pub(crate) async fn clients(
 pub(crate) async fn sealed(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    (routes, board): (Routes, Board),
+    (routes, board, clock): (Routes, Board, Arc<dyn Clock>),
     stop: CancellationToken,
 ) -> Result<(), String> {
     let inside = Inside::new(routes.clone());
-    let plain = http::sealed(inside.clone(), board, vault::sealed(inside));
+    let plain = http::sealed(inside.clone(), board, vault::sealed(inside, clock));
     let (reporter, health) = tonic_health::server::health_reporter();
     for service in PROBED {
         reporter.set_service_status(service, ServingStatus::NotServing).await;

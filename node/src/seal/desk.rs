@@ -10,6 +10,7 @@ use super::kms::Keeper;
 use super::phases::{self, Given};
 use super::setup_code;
 use crate::ambient::Ambient;
+use crate::clock::Clock;
 use crate::config::Config;
 use crate::engine::Sealing;
 use crate::status::Refused;
@@ -200,6 +201,11 @@ impl SealDesk {
         *self.phase.lock() = sealed(file);
         self.is_sealed_now();
         Ok(())
+    }
+
+    /// What the node reads the time from.
+    pub(crate) fn clock(&self) -> Arc<dyn Clock> {
+        self.ambient.clock.clone()
     }
 
     /// Whether the node can go on without its keys.

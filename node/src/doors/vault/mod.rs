@@ -31,6 +31,7 @@ use super::inside::{Inside, client};
 use crate::api::door::{self, Shown};
 use crate::api::seal::SealService;
 use crate::api::{Door, convert};
+use crate::clock::Clock;
 use crate::status::Code;
 use answer::{Answer, Refusal};
 use axum::Router;
@@ -41,7 +42,7 @@ use call::Call;
 use futures::FutureExt;
 use mounts::{DATABASE, Mount, PKI, SSH};
 use node_domain::Command;
-use node_domain::ids::{EnvironmentName, PolicyName, Stamp};
+use node_domain::ids::{EnvironmentName, PolicyName};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
 use node_domain::policy::{Asking, Capability, Verdict};
 use proto::v1;
@@ -86,12 +87,12 @@ pub(crate) fn running(vault: Vault) -> Router {
 }
 
 /// The routes of a node that is not unsealed.
-pub(crate) fn sealed(inside: Inside) -> Router {
-    Router::new().route("/v1/{*path}", any(answer_sealed)).with_state(inside)
+pub(crate) fn sealed(inside: Inside, clock: Arc<dyn Clock>) -> Router {
+    Router::new().route("/v1/{*path}", any(answer_sealed)).with_state((inside, clock))
 }
 
-async fn answer_sealed(State(inside): State<Inside>, request: Request) -> Result<Answer, Refusal> {
-    sys::seal::of_sealed(&Call::read(&inside, request, Stamp::default()).await?).await
+async fn answer_sealed(State((inside, clock)): State<(Inside, Arc<dyn Clock>)>, request: Request) -> Result<Answer, Refusal> {
+    sys::seal::of_sealed(&Call::read(&inside, request, clock.now()).await?).await
 }
 
 async fn answer_running(State(vault): State<Vault>, request: Request) -> Result<Answer, Refusal> {

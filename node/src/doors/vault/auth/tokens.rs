@@ -57,7 +57,8 @@ fn accessor(vault: &Vault, text: &str) -> String {
 
 /// As Vault shows a token.
 fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
-    let lasts = |end_ms: u64| end_ms.saturating_sub(token.created_at_ms) / 1000;
+    // Its end may have been counted from a moment before its record was stamped.
+    let lasts = |end_ms: u64| end_ms.saturating_sub(token.created_at_ms).saturating_add(500) / 1000;
     let is_chosen = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
     let explicit = Some(lasts(token.expires_latest_at_ms)).filter(is_chosen).unwrap_or(0);
     let holder = Holder::of(vault, token);

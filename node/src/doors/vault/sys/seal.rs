@@ -184,15 +184,30 @@ async fn unseal(call: &Call) -> Result<Answer, Refusal> {
         "key-file" => asked.key_file = key,
         _ => asked.share = key,
     }
-    client!(call.asker(), seal_client::SealClient).unseal(asked).await?;
+    match client!(call.asker(), seal_client::SealClient).unseal(asked).await {
+        Err(refusal) if !is_given_again(refusal.message()) => return Err(refusal.into()),
+        _ => {}
+    }
     // Clients go on as soon as they are told that it is unsealed: it has to be then.
     let status = settled(call, "unsealing").await?;
     Ok(Answer::Bare(StatusCode::OK, shown(&status)))
 }
 
+/// Whether a share was refused because it counts already. Vault takes it, and scripts that unseal in a loop rely on that.
+fn is_given_again(refusal: &str) -> bool {
+    refusal.contains(" was given already: ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use storage_crypto::ShareError;
+
+    #[test]
+    fn a_share_that_is_given_again_is_told_from_a_wrong_one() {
+        assert!(is_given_again(&ShareError::Duplicate { index: 1, have: 1, need: 3 }.to_string()));
+        assert!(!is_given_again(&ShareError::WrongKey.to_string()));
+    }
 
     #[test]
     fn a_seal_that_one_key_opens_is_one_share_to_clients() {

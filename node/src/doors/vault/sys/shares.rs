@@ -13,6 +13,7 @@ use axum::http::StatusCode;
 use parking_lot::Mutex;
 use proto::v1;
 use std::time::Duration;
+use storage_crypto::Share;
 use tokio::time::Instant;
 use uuid::Uuid;
 use zeroize::Zeroizing;
@@ -50,6 +51,10 @@ impl Gathered {
             return Err(
                 Refusal::bad(format!("incorrect nonce supplied; nonce for this operation is {:?}", self.nonce)).recorded()
             );
+        }
+        // What opens a seal alone may be a passphrase, and is tried at once.
+        if self.needed > 1 {
+            Share::parse(&key).map_err(|error| Refusal::bad(error.to_string()).recorded())?;
         }
         if self.given.contains(&key) {
             return Err(Refusal::bad("given key has already been provided during this operation").recorded());
@@ -97,16 +102,19 @@ pub(super) async fn answer(vault: &Vault, call: &Call, is_rekey: bool, operation
 #[cfg(test)]
 mod tests {
     use super::*;
+    use storage_crypto::{Key, SeededEntropy, shamir};
 
     #[test]
     fn shares_are_given_once_each_and_for_one_attempt() {
+        let (_, shares) = shamir::split(&Key::from_bytes([7; 32]), 2, 3, &SeededEntropy::new(1)).unwrap();
+        let share = |at: usize| shares[at].text();
         let mut gathered = Gathered::new(2);
         let nonce = gathered.nonce.clone();
-        let share = |text: &str| Zeroizing::new(text.to_owned());
-        assert!(gathered.add(share("a"), "other").is_err());
-        assert_eq!(gathered.add(share("a"), &nonce).unwrap(), None);
-        assert!(gathered.add(share("a"), &nonce).unwrap_err().errors[0].contains("already been provided"));
-        assert_eq!(gathered.add(share("b"), &nonce).unwrap().unwrap(), ["a", "b"]);
+        assert!(gathered.add(share(0), "other").is_err());
+        assert!(gathered.add(Zeroizing::new("no share".to_owned()), &nonce).is_err());
+        assert_eq!(gathered.add(share(0), &nonce).unwrap(), None);
+        assert!(gathered.add(share(0), &nonce).unwrap_err().errors[0].contains("already been provided"));
+        assert_eq!(gathered.add(share(1), &nonce).unwrap().unwrap(), [share(0).as_str(), share(1).as_str()]);
         assert!(gathered.given.is_empty());
     }
 }
