@@ -127,6 +127,8 @@ impl Inner {
     }
 
     pub(crate) fn reset(&self, first_seq: u64, chain: [u8; 32]) -> Result<(), JournalError> {
+        // Until the writer is done the index names the old segments, and nobody may let go of them or put others in front.
+        let _turn = self.shared.mending.lock();
         let (done, answer) = Done::channel();
         {
             let mut state = self.shared.state.lock();

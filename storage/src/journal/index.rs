@@ -132,6 +132,11 @@ impl Index {
         self.older.retain(|(known, _)| *known != id);
     }
 
+    /// Whether it is remembered where the blocks of an older segment stand.
+    pub(crate) fn knows(&self, id: u64) -> bool {
+        self.older.iter().any(|(known, _)| *known == id)
+    }
+
     /// Remembers where the blocks of an older segment stand.
     pub(crate) fn keep(&mut self, id: u64, blocks: Vec<BlockAt>) {
         self.older.push_back((id, blocks));

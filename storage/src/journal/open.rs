@@ -17,11 +17,12 @@ use super::{
 use crate::{
     disk::Disk,
     segment::{
-        Owner, SegmentError,
-        appender::Appender,
+        FIRST_SEGMENT, Owner, SegmentError,
+        appender::{Appender, ROOM_SEGMENTS},
         frame::{FrameCodec, Stream},
         maker::Maker,
         recovery::{self, Spare, Survey},
+        segment_path,
     },
     workers,
 };
@@ -80,6 +81,7 @@ pub(crate) fn open(
         codec,
         entropy: Arc::clone(&options.entropy),
         mending: Mutex::new(()),
+        loading: Mutex::new(()),
         aside: Mutex::default(),
         cache_bytes_max: options.cache_bytes,
         state: Mutex::new(state),
@@ -115,11 +117,12 @@ fn maker(
     Ok(Arc::new(maker))
 }
 
-/// What the directory holds. A crash in the middle of a reset leaves a newest segment in which nothing can be read, behind a gap: it
-/// was never used, and goes.
+/// What the directory holds. A crash in the middle of a reset leaves a newest segment in which nothing can be read, behind a gap or
+/// all alone: it was never used, and goes.
 fn surveyed(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<Survey, SegmentError> {
     let survey = recovery::survey(disk, dir, codec)?;
-    if !survey.segments.is_empty() || survey.stale.is_empty() || !survey.is_blank(disk)? {
+    let is_first_reset = survey.unused().eq([&segment_path(dir, FIRST_SEGMENT + ROOM_SEGMENTS)]);
+    if !survey.segments.is_empty() || (survey.stale.is_empty() && !is_first_reset) || !survey.is_blank(disk)? {
         return Ok(survey);
     }
     survey
@@ -139,7 +142,6 @@ mod tests {
         disk::memory::MemoryDisk,
         fuzzing::{SealedFrame, segment},
         journal::{Block, Journal},
-        segment::segment_path,
     };
     use bytes::Bytes;
 

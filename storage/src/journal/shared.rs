@@ -32,8 +32,10 @@ pub(crate) struct Shared {
     pub(crate) dir: PathBuf,
     pub(crate) codec: Arc<FrameCodec>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    /// One segment is put back or replaced at a time.
+    /// Segments are put back, replaced, let go of or set aside by one thread at a time.
     pub(crate) mending: Mutex<()>,
+    /// Held while the headers of a segment are read: threads that need the same one read it once.
+    pub(crate) loading: Mutex<()>,
     /// What is known of the segments that were set aside.
     pub(crate) aside: Mutex<BTreeMap<PathBuf, Option<Aside>>>,
     pub(crate) cache_bytes_max: usize,
@@ -157,6 +159,10 @@ impl Shared {
 
     /// Learns where the blocks of an older segment stand. Outside the lock: the apply path must not wait for it to be read.
     pub(crate) fn load(&self, segment: &JournalSegment, next: &JournalSegment) -> Result<(), JournalError> {
+        let _turn = self.loading.lock();
+        if self.state.lock().index.knows(segment.id) {
+            return Ok(());
+        }
         let blocks = index::read_blocks(&*self.disk, &self.codec, segment, next)?;
         self.state.lock().index.keep(segment.id, blocks);
         Ok(())

@@ -79,7 +79,6 @@ impl Appender {
         let capacity = file.len()?;
         self.next_segment += 1;
         self.tail = Some(Tail { id, file, capacity, end: 0 });
-        self.maker.prepare(self.next_segment);
         let body = SegmentStart { capacity, carried }.encode();
         let first = Header {
             len: sealed_len(body.len()),
@@ -92,6 +91,8 @@ impl Appender {
         self.stage(0, 0, &body);
         // Durable by itself, so that the next frame's watermark vouches for it.
         self.sync()?;
+        // Only now: a crash before leaves one blank segment, which can be told from several that were lost.
+        self.maker.prepare(self.next_segment);
         Ok(first)
     }
 
@@ -175,6 +176,6 @@ impl Appender {
 }
 
 /// Far more than a node writes in its life.
-const ROOM_SEGMENTS: u64 = 1 << 32;
+pub(crate) const ROOM_SEGMENTS: u64 = 1 << 32;
 const ROOM_FRAMES: u64 = 1 << 48;
 const KEEP_BYTES: usize = 4 * 1024 * 1024;

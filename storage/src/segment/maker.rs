@@ -112,16 +112,21 @@ impl Maker {
         let state = self.shared.state.lock();
         (state.ready.is_some(), state.failure.clone())
     }
-}
 
-impl Drop for Maker {
-    fn drop(&mut self) {
+    /// Ends the helper, once it has done what it was asked for. Whoever opens the directory next has it alone.
+    pub(crate) fn stop(&self) {
         self.shared.state.lock().stop = true;
         self.shared.changed.notify_all();
         if let Some(thread) = self.thread.lock().take() {
             // A panic of the helper has been printed; there is nothing more to do about it here.
             let _ = thread.join();
         }
+    }
+}
+
+impl Drop for Maker {
+    fn drop(&mut self) {
+        self.stop();
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) struct Shared {
     pub(crate) state: Mutex<State>,
     pub(crate) codec: Arc<FrameCodec>,
     pub(crate) dir: PathBuf,
-    maker: Arc<Maker>,
+    pub(crate) maker: Arc<Maker>,
     pub(crate) work: Condvar,
     pub(crate) room: Condvar,
     /// Wakes whoever writes, where that is no thread.

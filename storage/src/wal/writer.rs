@@ -150,6 +150,7 @@ impl Inner {
             Writer::Thread(writer) if writer.thread().id() != thread::current().id() => {
                 // A panic of the writer has been printed and latched.
                 let _ = writer.join();
+                self.shared.maker.stop();
             }
             Writer::Driven(driver) => {
                 let mut driver = driver.lock();

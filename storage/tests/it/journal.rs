@@ -351,6 +351,40 @@ fn a_power_cut_during_a_reset_leaves_the_old_journal_or_the_new_one() {
 }
 
 #[test]
+fn a_power_cut_during_the_first_reset_leaves_an_empty_journal_or_the_new_one() {
+    for seed in 0..60 {
+        let disk = MemoryDisk::new();
+        let (journal, _) = open(&disk);
+        disk.cut_power_within(seed % 12, Arc::new(SeededEntropy::new(seed)));
+        let reset = journal.reset(5000, [9; 32]);
+        drop(journal);
+        disk.set_faults(Faults::default());
+        let (_, head) = open(&disk);
+        let new = JournalHead { first_seq: 5000, next_seq: 5000, chain: [9; 32] };
+        assert!(head == new || (head == JournalHead::default() && reset.is_err()), "seed {seed}: {head:?} after {reset:?}");
+    }
+}
+
+#[test]
+fn no_segment_is_let_go_of_while_a_reset_is_under_way() {
+    let disk = MemoryDisk::new();
+    let (journal, _) = open(&disk);
+    append_until(&journal, 100);
+    journal.sync_blocking().unwrap();
+    disk.set_faults(Faults { hang_syncs: true, ..Faults::default() });
+    std::thread::scope(|scope| {
+        scope.spawn(|| journal.reset(5000, [9; 32]).unwrap());
+        while journal.first_seq() != 5000 {
+            std::thread::yield_now();
+        }
+        scope.spawn(|| journal.let_go_before(100).unwrap());
+        std::thread::sleep(Duration::from_millis(50));
+        disk.set_faults(Faults::default());
+    });
+    assert_eq!(journal.head(), JournalHead { first_seq: 5000, next_seq: 5000, chain: [9; 32] });
+}
+
+#[test]
 fn a_failed_sync_is_final() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
