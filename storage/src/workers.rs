@@ -15,8 +15,10 @@ pub type Wake = Box<dyn Fn() + Send + Sync>;
 /// Takes a step over, to be taken some time after each wake.
 pub type Drive = Rc<dyn Fn(Step) -> Wake>;
 
-/// Threads that help with [`side_by_side`]. More than a small machine has cores: most of them wait for the disk.
-const HELPERS: usize = 7;
+/// Threads that help with [`side_by_side`], for all its callers together. More than a small machine has cores: most wait for the disk.
+const HELPERS_MAX: usize = 7;
+/// How many of them there are.
+static HELPERS: AtomicUsize = AtomicUsize::new(0);
 /// About a tenth of what a thread gets that answers requests, when there is too much to do for all.
 pub(crate) const BACKGROUND: i32 = 10;
 
@@ -42,6 +44,22 @@ pub fn give_way(by: i32) {
     }
 }
 
+/// A place among the helpers, until it is dropped.
+struct Helper;
+
+impl Helper {
+    fn take() -> Option<Helper> {
+        let one_more = |count| (count < HELPERS_MAX).then_some(count + 1);
+        HELPERS.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).ok().map(|_| Helper)
+    }
+}
+
+impl Drop for Helper {
+    fn drop(&mut self) {
+        HELPERS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 /// What `work` makes of each job, in their order. Threads that give way to all others help this one, as many as can be had.
 pub(crate) fn side_by_side<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T + Sync) -> Vec<T> {
     let next = AtomicUsize::new(0);
@@ -49,13 +67,16 @@ pub(crate) fn side_by_side<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T 
         let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         places.map_while(|at| Some((at, work(jobs.get(at)?)))).collect::<Vec<_>>()
     };
-    let help = || {
+    let help = |_place: Helper| {
         give_way(BACKGROUND);
         share()
     };
-    let wanted = if are_simulated() { 0 } else { HELPERS.min(jobs.len().saturating_sub(1)) };
+    let wanted = if are_simulated() { 0 } else { jobs.len().saturating_sub(1) };
     thread::scope(|scope| {
-        let spawn = |_| thread::Builder::new().name("side-by-side".to_owned()).spawn_scoped(scope, help).ok();
+        let spawn = |_| {
+            let place = Helper::take()?;
+            thread::Builder::new().name("side-by-side".to_owned()).spawn_scoped(scope, move || help(place)).ok()
+        };
         let helpers: Vec<_> = (0..wanted).map_while(spawn).collect();
         let mut done = share();
         for helper in helpers {

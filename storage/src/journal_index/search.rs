@@ -13,6 +13,8 @@ use std::sync::Arc;
 /// Chapters that are looked through at once, and records that are walked, before it is looked whether anybody still waits.
 const CHAPTERS_AT_ONCE: usize = 64;
 const RECORDS_AT_ONCE: u64 = 4096;
+/// By how many times a search may look through more chapters than the last time: the next ones may be full of hits.
+const GROWTH_MAX: usize = 8;
 /// Records that one thread reads in one go.
 const RECORDS_IN_JOB: usize = 16;
 
@@ -99,14 +101,22 @@ impl Search {
     /// Looks through the next chapters, up to the first that the index does not have.
     fn look_ahead(&mut self, most: usize) {
         let parts: Vec<_> = self.chapters().take(self.stride).collect();
-        self.ahead =
-            side_by_side(&parts, |part| self.index.hits(&self.wanted, part)).into_iter().map_while(|hits| hits).collect();
-        if !self.oldest_first {
-            self.ahead.iter_mut().for_each(|hits| hits.seqs.reverse());
+        let looked = side_by_side(&parts, |part| self.index.hits(&self.wanted, part));
+        let mut found = 0;
+        for mut hits in looked.into_iter().map_while(|hits| hits) {
+            if !self.oldest_first {
+                hits.seqs.reverse();
+            }
+            found += hits.seqs.len();
+            self.ahead.push_back(hits);
+            // A slow reader would keep the rest in memory.
+            if found >= most {
+                break;
+            }
         }
-        let found: usize = self.ahead.iter().map(|hits| hits.seqs.len()).sum();
         let missing = if found < most { most - found } else { most };
-        self.stride = missing.saturating_mul(self.ahead.len()).div_ceil(found.max(1)).clamp(1, CHAPTERS_AT_ONCE);
+        let enough = missing.saturating_mul(self.ahead.len()).div_ceil(found.max(1));
+        self.stride = enough.clamp(1, CHAPTERS_AT_ONCE.min(self.stride * GROWTH_MAX));
     }
 
     /// These records are done with.
@@ -206,7 +216,10 @@ impl JournalIndex {
         let number = part.start / self.chapter_records;
         let source = self.source(number)?;
         let found = source.places(wanted);
-        let landmarks = if let Source::Stored(chapter) = &source { chapter.landmarks().to_vec() } else { Vec::new() };
+        let landmarks = match (&source, &found) {
+            (Source::Stored(chapter), Ok((places, _))) if !places.is_empty() => chapter.landmarks().to_vec(),
+            _ => Vec::new(),
+        };
         drop(source);
         let (mut places, by) = found.map_err(|why| self.distrust(number, &why)).ok()?;
         places.sort_unstable();
