@@ -203,6 +203,9 @@ fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
         Err(error @ (IdentityError::OtherCluster { .. } | IdentityError::WrongKey { .. })) => {
             Finding::wrong("seal", error.to_string(), "put seal.json and the key of another node of this cluster there")
         }
+        Err(error @ (IdentityError::Damaged { .. } | IdentityError::Newer { .. })) => {
+            Finding::wrong("seal", error.to_string(), "where that cannot be done, replace the node: holdfast cluster replace")
+        }
         // Data that is missing or does not read has a finding of its own.
         _ => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
     }
@@ -390,7 +393,7 @@ mod tests {
             Config::load(&kit.join("node1/holdfast.toml"), std::iter::empty(), &[]).unwrap()
         });
         assert_eq!(found(&own, "seal").verdict, Verdict::Good);
-        let (mut with_key, mut with_seal, mut with_id) = (own.clone(), own.clone(), own);
+        let (mut with_key, mut with_seal, mut with_id) = (own.clone(), own.clone(), own.clone());
         with_key.seal.key_file.clone_from(&other.seal.key_file);
         with_seal.seal = other.seal;
         with_id.node.id = 2;
@@ -398,6 +401,9 @@ mod tests {
             let finding = found(&config, "seal");
             assert!(finding.verdict == Verdict::Wrong && finding.says.contains(says), "{finding}");
         }
+        std::fs::write(own.node.data.join("identity.json"), "{").unwrap();
+        let finding = found(&own, "seal");
+        assert!(finding.verdict == Verdict::Wrong && finding.says.contains("is damaged"), "{finding}");
     }
 
     #[test]
