@@ -89,7 +89,7 @@ impl Report {
     }
 
     /// Each cost with what it may be, and whether it is.
-    fn verdicts(&self) -> [(String, bool); 4] {
+    fn verdicts(&self) -> [(String, bool); 5] {
         let (slower, memory, records) = (self.slower_by, self.memory_grown_mib, self.records);
         [
             (
@@ -102,7 +102,14 @@ impl Report {
             ),
             (format!("{records} records (fewer than {RECORDS_MAX})"), records < RECORDS_MAX),
             (format!("{} calls with a token failed (none may)", self.failed), self.failed == 0),
+            ("the run counts: strangers were at work, and callers alone were not much slower".to_owned(), self.counts()),
         ]
+    }
+
+    /// A machine that stalls while callers are alone must not excuse the strangers, and neither must one that has no time for them.
+    fn counts(&self) -> bool {
+        let Done { connections, half_messages, refused_calls, .. } = self.noise;
+        self.slower_by > -SLOWER_MAX && connections.min(half_messages).min(refused_calls) >= self.seconds
     }
 
     pub(super) fn is_good(&self) -> bool {
