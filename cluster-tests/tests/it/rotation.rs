@@ -94,6 +94,9 @@ async fn a_folder_changes_when_it_is_asked_to_and_old_values_are_hidden_when_the
     let shown: Vec<_> =
         states.iter().map(|rotation| (rotation.path.as_str(), rotation.schedule.as_str(), rotation.version)).collect();
     assert_eq!(shown, [("app/a", "app/", 2), ("app/b", "app/", 2)]);
+    let status = v1::RotationStatusRequest { environment: PLACE.into(), folder: "app/b/".into(), ..Default::default() };
+    let one = root.rotations().status(status).await.unwrap().rotations;
+    assert!(matches!(&one[..], [only] if only.path == "app/b"), "a secret may be named for a folder: {one:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

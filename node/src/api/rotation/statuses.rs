@@ -1,5 +1,6 @@
 //! Where secrets stand that change by themselves.
 
+use crate::api::convert;
 use crate::api::listing::page_size;
 use crate::engine::View;
 use crate::rotation::calendar::Calendar;
@@ -56,7 +57,11 @@ pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sig
         return (Vec::new(), String::new());
     }
     let (mut calendars, now) = (Calendars::new(), view.state.stamp());
-    let below = home.under(&wanted.folder, &wanted.cursor);
+    let mut below = home.under(&wanted.folder, &wanted.cursor).peekable();
+    // What is no folder may be a secret.
+    let is_no_folder = wanted.cursor.is_empty() && below.peek().is_none();
+    let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
+    let below = below.chain(path.and_then(|path| home.secrets.get(&path)));
     let known = below.filter(|secret| rotation.runs.contains_key(&secret.id) || rotation.schedule(secret).is_some());
     let visible = known.filter(|secret| sight.shows(secret.path.as_str()));
     let mut fitting =

@@ -33,7 +33,7 @@ States:
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Status {
-    /// A folder such as db; the whole environment when left out.
+    /// A folder such as db, or one secret; the whole environment when left out.
     #[arg(default_value = "", hide_default_value = true)]
     folder: String,
     /// Only in these states.
