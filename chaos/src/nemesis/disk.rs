@@ -33,6 +33,8 @@ const ENOSPC: &str = "No space left on device";
 const MEASURE_AGAIN: Duration = Duration::from_millis(500);
 /// How long it tries again, after the disk is as it was, what it had given up inside already: two seconds, and a stop.
 const GIVING_UP: Duration = Duration::from_secs(4);
+/// How long values wait in memory, and a second. Only then does a node learn that a database has run out of space meanwhile.
+const VALUES_WAIT: Duration = Duration::from_secs(6);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 fn disk(node: &Node) -> Result<LoopDisk, Trouble> {
@@ -109,7 +111,7 @@ pub(super) async fn hung(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
     disk.freeze().await?;
     tokio::time::sleep(lasts).await;
     disk.thaw().await?;
-    let after = see_it_through(scene, &mut node).await?;
+    let after = see_it_through(scene, &mut node, GIVING_UP).await?;
     Ok(Blow::of(name(&node), format!("the file system was frozen for {lasts:?}; the node {after}")))
 }
 
@@ -120,7 +122,7 @@ pub(super) async fn full(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
     let before = node.log_bytes();
     let filled = fill(&disk, spare_kib, lasts).await;
     disk.empty()?;
-    let after = see_it_through(scene, &mut node).await?;
+    let after = see_it_through(scene, &mut node, VALUES_WAIT + GIVING_UP).await?;
     let (taken, left) = filled?;
     let said = node.log_after(before).contains(ENOSPC);
     if !said && left > NO_ROOM_KIB {
@@ -143,8 +145,8 @@ async fn fill(disk: &LoopDisk, spare_kib: u64, lasts: Duration) -> Result<(u64, 
 }
 
 /// Waits until it is clear whether a node survives what its disk did, and starts it again where it does not.
-async fn see_it_through(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
-    let deadline = Instant::now() + GIVING_UP;
+async fn see_it_through(scene: &Scene, node: &mut Node, patience: Duration) -> Result<String, Trouble> {
+    let deadline = Instant::now() + patience;
     while node.is_running() && Instant::now() < deadline {
         tokio::time::sleep(LOOK_AGAIN).await;
     }
