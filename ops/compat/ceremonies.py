@@ -90,7 +90,7 @@ SEAL = [
     Step("PUT", "sys/unseal", {}),
     unseal("no share", "malformed share"),
     unseal("{first-0}"),
-    *[unseal("{first-0}", "same share")] * 20,
+    unseal("{first-0}", "same share"),
     unseal("{first-1}"),
     *standing("two shares given"),
     RESET,

@@ -271,11 +271,11 @@ impl SealDesk {
             // What is no share is told so, and takes from nobody's measure.
             gathering::check(set, text).map_err(|error| refused(error.to_string()))?;
             self.attempts.lock().take(origin)?;
-            let taken = self.take_share(text, origin);
+            self.take_share(text, origin)?;
             if !self.has_shares_that_do_not_fit() {
                 self.attempts.lock().give_back(origin);
             }
-            return taken;
+            return Ok(());
         }
         self.attempts.lock().take(origin)?;
         // It may take long: meanwhile the node tells where it stands.

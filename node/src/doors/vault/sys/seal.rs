@@ -193,7 +193,7 @@ async fn unseal(call: &Call) -> Result<Answer, Refusal> {
     Ok(Answer::Bare(StatusCode::OK, shown(&status)))
 }
 
-/// Whether a share was refused because it counts already. Vault takes it, and scripts that unseal in a loop rely on that.
+/// Whether a share was refused because it counts already. Vault takes it without an error. It costs an attempt all the same.
 fn is_given_again(refusal: &str) -> bool {
     refusal.contains(" was given already: ")
 }
