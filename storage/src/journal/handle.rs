@@ -127,7 +127,7 @@ impl Inner {
     }
 
     pub(crate) fn reset(&self, first_seq: u64, chain: [u8; 32]) -> Result<(), JournalError> {
-        // Until the writer is done the index names the old segments, and nobody may let go of them or put others in front.
+        // The index lists the old segments until the writer has finished the reset. Other threads must not remove or add segments meanwhile.
         let _turn = self.shared.mending.lock();
         let (done, answer) = Done::channel();
         {

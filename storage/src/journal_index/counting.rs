@@ -55,7 +55,7 @@ impl JournalIndex {
         Ok(low)
     }
 
-    /// What leads to the records of the chapter with this one.
+    /// The landmarks of the chapter that holds record `seq`; none if that chapter is not stored.
     pub(super) fn landmarks_around(&self, seq: u64) -> Vec<Landmark> {
         match self.source(seq / self.chapter_records) {
             Some(Source::Stored(chapter)) => chapter.landmarks().to_vec(),

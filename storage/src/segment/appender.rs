@@ -91,7 +91,7 @@ impl Appender {
         self.stage(0, 0, &body);
         // Durable by itself, so that the next frame's watermark vouches for it.
         self.sync()?;
-        // Only now: a crash before leaves one blank segment, which can be told from several that were lost.
+        // After the sync, so that a crash leaves at most one blank segment. Recovery relies on that to tell a first reset from damage.
         self.maker.prepare(self.next_segment);
         Ok(first)
     }

@@ -58,10 +58,10 @@ impl Maker {
         Ok(Maker { shared, thread: Mutex::new(thread), threaded })
     }
 
-    /// Takes over what recovery found: segments that are too many, and a zeroed one to use next.
+    /// Removes the surplus segments that recovery found, and keeps the spare one for the next rotation.
     ///
-    /// Those are gone when this returns: their names are used again, and a removal that came late would take the new segment. The name of
-    /// the spare one is durable then: a process may have ended before it synced the directory.
+    /// The removal must not run in the background: these names are used again, and a late removal would delete the new segment. The
+    /// directory is synced even if nothing was removed, because the last process may have ended before the spare's name was durable.
     pub(crate) fn take_over(&self, surplus: &[PathBuf], spare: Option<Spare>) -> io::Result<()> {
         self.shared.unlink(surplus);
         self.shared.disk.sync_dir(&self.shared.dir)?;
@@ -113,7 +113,7 @@ impl Maker {
         (state.ready.is_some(), state.failure.clone())
     }
 
-    /// Ends the helper, once it has done what it was asked for. Whoever opens the directory next has it alone.
+    /// Waits until the helper thread has done its queued work, and ends it. It changes no file in the directory after that.
     pub(crate) fn stop(&self) {
         self.shared.state.lock().stop = true;
         self.shared.changed.notify_all();

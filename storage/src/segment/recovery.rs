@@ -114,8 +114,8 @@ pub(crate) fn read_frame(file: &dyn DiskFile, path: &Path, offset: u64) -> Resul
     Ok(Some(bytes))
 }
 
-/// The frame with record `seq`, looked for from the frame at `from` on: its header, and the bytes that it claims. Nothing is checked: that is
-/// for whoever opens the frame. Nothing where the headers do not lead there.
+/// Follows frame headers from offset `from` to the frame with record `seq`, and returns its header and bytes. The caller has to check the
+/// checksum and the seal. Returns `None` if the headers do not lead to that record.
 pub(crate) fn seek(file: &dyn DiskFile, path: &Path, from: u64, seq: u64) -> Option<(Header, Vec<u8>)> {
     let mut near = vec![0; NEAR_BYTES];
     let read = file.read_at(&mut near, from).ok()?;

@@ -58,7 +58,7 @@ pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sig
     }
     let (mut calendars, now) = (Calendars::new(), view.state.stamp());
     let mut below = home.under(&wanted.folder, &wanted.cursor).peekable();
-    // What is no folder may be a secret.
+    // If no secret lies below the name, the caller may mean the one secret of that name.
     let is_no_folder = wanted.cursor.is_empty() && below.peek().is_none();
     let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
     let below = below.chain(path.and_then(|path| home.secrets.get(&path)));

@@ -2,8 +2,8 @@
 //!
 //! Callers with a token ask a new cluster of three at a steady rate. Then they ask another new one for as long, beside strangers who open
 //! connections, send half messages and refused calls as fast as the rest of the machine allows. So both clusters grow alike, and take their
-//! snapshots at the same age. The strangers get the time that nobody else wants, as if they had a machine of their own. They know no other
-//! addresses than those of the servers that this run has started.
+//! snapshots at the same age. The strangers' process runs at idle priority, because real ones would use another machine. It connects only
+//! to the servers that this run has started.
 
 pub(crate) mod noise;
 mod report;
