@@ -148,7 +148,10 @@ impl JournalIndex {
         let found = self.shelf.lock().find(number, resets, &self.span(number, &head));
         match found? {
             Found::Gathered(gathered) => Some(Source::Gathered(gathered)),
-            Found::Stored(database, head) => {
+            Found::Stored(database, head, Some(contents)) => {
+                Some(Source::Stored(Box::new(Chapter::known(database, head, contents))))
+            }
+            Found::Stored(database, head, None) => {
                 let opened = Chapter::open(database, &head).map_err(|why| self.distrust(number, &why)).ok()?;
                 Some(Source::Stored(Box::new(opened)))
             }

@@ -62,6 +62,7 @@ pub(super) struct Contents {
 /// A chapter on its way into the database.
 pub(super) struct Laid {
     pub(super) head: Head,
+    pub(super) contents: Contents,
     pub(super) rows: Vec<RowOp>,
 }
 
@@ -131,7 +132,7 @@ pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Land
     };
     let (number, span, stamps_us) = (gathered.number, gathered.span.clone(), gathered.stamps_us);
     let mut laying = Laying {
-        laid: Laid { head: Head { number, span, stamps_us, links, digest: [0; 32] }, rows: Vec::new() },
+        laid: Laid { head: Head { number, span, stamps_us, links, digest: [0; 32] }, contents, rows: Vec::new() },
         hasher: blake3::Hasher::new(),
     };
     laying.add(DEEDS, deeds.iter().map(|row| encode(&DeedRow::of(row))));
@@ -142,7 +143,7 @@ pub(super) fn lay_out(gathered: &Gathered, links: [Link; 2], landmarks: Vec<Land
         encode::<RequestRow>(&(steps(&terms).collect(), places))
     };
     laying.add(REQUESTS, requests.into_iter().map(stepped));
-    laying.finish(&contents)
+    laying.finish()
 }
 
 struct Laying {
@@ -158,9 +159,9 @@ impl Laying {
         }
     }
 
-    fn finish(mut self, contents: &Contents) -> Laid {
+    fn finish(mut self) -> Laid {
         self.laid.head.digest = *self.hasher.finalize().as_bytes();
-        let head = compress(&encode(&(&self.laid.head, contents)));
+        let head = compress(&encode(&(&self.laid.head, &self.laid.contents)));
         self.laid.rows.push(RowOp { key: head_key(self.laid.head.number), value: Some(head) });
         self.laid
     }
@@ -170,7 +171,7 @@ impl Laying {
 pub(super) struct Chapter {
     database: Arc<Database>,
     pub(super) head: Head,
-    contents: Contents,
+    contents: Arc<Contents>,
     deeds: Read<DeedRow>,
     postings: Read<Postings>,
 }
@@ -186,7 +187,12 @@ impl Chapter {
         if head != *expected {
             return Err("its first row is another's".to_owned());
         }
-        Ok(Chapter { database, head, contents, deeds: Read::default(), postings: Read::default() })
+        Ok(Chapter::known(database, head, Arc::new(contents)))
+    }
+
+    /// A chapter whose first row is at hand.
+    pub(super) fn known(database: Arc<Database>, head: Head, contents: Arc<Contents>) -> Chapter {
+        Chapter { database, head, contents, deeds: Read::default(), postings: Read::default() }
     }
 
     pub(super) fn landmarks(&self) -> &[Landmark] {
@@ -234,8 +240,8 @@ impl Chapter {
 
     /// BLAKE3 over all rows as they are stored.
     pub(super) fn digest(&self) -> Result<[u8; 32], String> {
-        let mut hasher = blake3::Hasher::new();
-        for (table, rows) in self.contents.tables() {
+        let (mut hasher, stored) = (blake3::Hasher::new(), Chapter::open(self.database.clone(), &self.head)?);
+        for (table, rows) in stored.contents.tables() {
             for row in 0..rows {
                 let row = self.encoded(table, row)?;
                 hasher.update(&(row.len() as u64).to_be_bytes()).update(&row);

@@ -190,14 +190,14 @@ impl JournalIndex {
             // A link stands for all that is before it: where the next chapter belongs to the journal, this one does.
             shelf.head(number + 1).filter(|next| next.span.start == span.end).map(|next| next.links[0])
         };
-        let Some(Ok((head, _))) = database.get(&head_key(number))?.map(|row| read_head(&row)) else { return Ok(false) };
+        let Some(Ok((head, contents))) = database.get(&head_key(number))?.map(|row| read_head(&row)) else { return Ok(false) };
         if head.number != number || head.span != span {
             return Ok(false);
         }
         let after = after.map_or_else(|| self.journal.link_before(span.end), Ok)?;
         let fits = head.links[1] == after;
         if fits {
-            self.shelf.lock().wrote(head, resets);
+            self.shelf.lock().wrote(head, contents, resets);
         }
         Ok(fits)
     }
@@ -235,7 +235,7 @@ impl JournalIndex {
         database.apply(rows, gathered.span.end)?;
         // Built from what a reset has taken away meanwhile, it is not looked for again.
         if self.journal.standing().0 == resets {
-            self.shelf.lock().wrote(laid.head, resets);
+            self.shelf.lock().wrote(laid.head, laid.contents, resets);
         }
         building.written.get_or_insert(building.looks);
         Ok(())

@@ -1,6 +1,6 @@
 //! Which chapters there are: those that wait to be written, and those in the database.
 
-use super::chapter::Head;
+use super::chapter::{Contents, Head};
 use super::gathered::Gathered;
 use crate::materialized::Database;
 use crate::segment::Owner;
@@ -12,6 +12,8 @@ use storage_crypto::Key;
 
 /// Chapters that may wait in memory. When the disk takes none, the oldest is let go of, and built from the journal later.
 const WAITING_MAX: usize = 4;
+/// The newest chapters whose contents stay in memory, at some 20 KiB each. A search needs those of each chapter that it looks through.
+const CONTENTS_MAX: usize = 512;
 
 pub(super) struct Shelf {
     pub(super) directory: PathBuf,
@@ -22,6 +24,8 @@ pub(super) struct Shelf {
     resets: u64,
     waiting: BTreeMap<u64, Arc<Gathered>>,
     written: BTreeMap<u64, Head>,
+    /// Invariant: where a chapter is among the `written`, these are its contents or there are none.
+    contents: BTreeMap<u64, Arc<Contents>>,
     /// Chapters whose rows were found to be wrong: they are built again, whatever their first row says.
     pub(super) distrusted: BTreeSet<u64>,
     pub(super) damages: u64,
@@ -30,13 +34,13 @@ pub(super) struct Shelf {
 /// A chapter that the index has.
 pub(super) enum Found {
     Gathered(Arc<Gathered>),
-    Stored(Arc<Database>, Head),
+    Stored(Arc<Database>, Head, Option<Arc<Contents>>),
 }
 
 impl Shelf {
     pub(super) fn new(directory: PathBuf, key: Key, owner: Owner) -> Shelf {
-        let (waiting, written, distrusted) = Default::default();
-        Shelf { directory, key, owner, database: None, resets: 0, waiting, written, distrusted, damages: 0 }
+        let (waiting, written, contents, distrusted) = Default::default();
+        Shelf { directory, key, owner, database: None, resets: 0, waiting, written, contents, distrusted, damages: 0 }
     }
 
     /// What is known of another journal than today's counts no more.
@@ -44,6 +48,7 @@ impl Shelf {
         if self.resets != resets {
             self.resets = resets;
             self.waiting.clear();
+            self.contents.clear();
             self.written.clear();
         }
     }
@@ -57,7 +62,7 @@ impl Shelf {
             return Some(Found::Gathered(gathered.clone()));
         }
         let head = self.written.get(&number).filter(|head| head.span == *span)?;
-        Some(Found::Stored(self.database.clone()?, head.clone()))
+        Some(Found::Stored(self.database.clone()?, head.clone(), self.contents.get(&number).cloned()))
     }
 
     /// What is known of a chapter that was written.
@@ -86,10 +91,14 @@ impl Shelf {
     }
 
     /// A chapter is in the database.
-    pub(super) fn wrote(&mut self, head: Head, resets: u64) {
+    pub(super) fn wrote(&mut self, head: Head, contents: Contents, resets: u64) {
         self.turn_to(resets);
         self.waiting.remove(&head.number);
         self.distrusted.remove(&head.number);
+        self.contents.insert(head.number, Arc::new(contents));
+        if self.contents.len() > CONTENTS_MAX {
+            self.contents.pop_first();
+        }
         self.written.insert(head.number, head);
     }
 
