@@ -104,7 +104,7 @@ pub(crate) async fn clients(
     stop: CancellationToken,
 ) -> Result<(), String> {
     let Serving { routes, door, health, board, connections_max, seal, vault: of_vault } = serving;
-    let inside = Inside::new(routes.clone());
+    let inside = Inside::new(routes.clone(), Some(door.clone()));
     let others = Vault::new(inside.clone(), door.clone(), seal, of_vault.unauthenticated_shares);
     let others = vault::running(others);
     let plain = http::running(inside, board, door.clone(), others);
@@ -128,7 +128,7 @@ pub(crate) async fn sealed(
     (routes, board, clock): (Routes, Board, Arc<dyn Clock>),
     stop: CancellationToken,
 ) -> Result<(), String> {
-    let inside = Inside::new(routes.clone());
+    let inside = Inside::new(routes.clone(), None);
     let plain = http::sealed(inside.clone(), board, vault::sealed(inside, clock));
     let (reporter, health) = tonic_health::server::health_reporter();
     for service in PROBED {

@@ -30,4 +30,9 @@ impl<T> Call<T> {
     pub(crate) fn by(shown: Shown, address: Option<IpAddr>, message: T) -> Call<T> {
         Call { message, headers: HeaderMap::new(), address, certificates: None, has_one_address: true, shown: Some(shown) }
     }
+
+    /// A call that a door for plain HTTP hands on, with these headers of its request.
+    pub(crate) fn handed_on(headers: HeaderMap, shown: Option<Shown>, address: Option<IpAddr>, message: T) -> Call<T> {
+        Call { message, headers, address, certificates: None, has_one_address: true, shown }
+    }
 }

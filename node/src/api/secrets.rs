@@ -166,7 +166,7 @@ impl SecretsService {
         }
     }
 
-    async fn get(&self, call: Call<v1::GetRequest>) -> Reply<v1::GetResponse> {
+    pub(crate) async fn get(&self, call: Call<v1::GetRequest>) -> Reply<v1::GetResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretRead);
         self.0.get(&caller, &message).await
     }

@@ -10,13 +10,18 @@
 //!
 //! The services see the caller's address, certificates and token as if the call had come to them. `crate::status` turns their refusals into
 //! answers for HTTP.
+//!
+//! Most requests read one secret. [`Asker::read`] hands these to their handler, which saves encoding and decoding both messages.
 
-use crate::api::door::{OneAddress, Shown};
+use crate::api::Door;
+use crate::api::door::{Call, OneAddress, Shown};
+use crate::api::secrets::SecretsService;
 use crate::connections::{Visitor, calls};
 use crate::traces::TRACEPARENT;
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::ids::TokenHash;
+use proto::v1;
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -26,7 +31,7 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::request::Parts;
-use tonic::codegen::http::{HeaderName, HeaderValue, Request, Response};
+use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use tonic::service::Routes;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
@@ -45,18 +50,20 @@ pub(crate) use client;
 #[derive(Clone)]
 pub(crate) struct Inside {
     routes: Routes,
+    /// `None` on a node that is not unsealed.
+    door: Option<Arc<Door>>,
 }
 
 impl Inside {
-    pub(crate) fn new(routes: Routes) -> Inside {
-        Inside { routes: routes.prepare() }
+    pub(crate) fn new(routes: Routes, door: Option<Arc<Door>>) -> Inside {
+        Inside { routes: routes.prepare(), door }
     }
 
     /// Calls on behalf of whoever sent this request.
     pub(crate) fn asked_by(&self, request: &Parts) -> Asker {
         let header = |name: &HeaderName| request.headers.get(name).cloned();
         Asker {
-            routes: self.routes.clone(),
+            inside: self.clone(),
             connection: request.extensions.get().cloned(),
             shown: request.extensions.get().copied(),
             visitor: request.extensions.get().cloned(),
@@ -71,7 +78,7 @@ impl Inside {
 /// id with several requests, so a door for programs that stand behind them gives ids of its own.
 #[derive(Clone)]
 pub(crate) struct Asker {
-    routes: Routes,
+    inside: Inside,
     connection: Option<TlsConnectInfo<TcpConnectInfo>>,
     /// Its token, looked up already.
     shown: Option<Shown>,
@@ -111,10 +118,31 @@ impl Asker {
     }
 
     /// The same caller with another request id.
-    pub(crate) fn with_request_id(&self, id: uuid::Uuid) -> Asker {
-        let id = HeaderValue::try_from(id.to_string()).ok();
-        Asker { request_id: id, ..self.clone() }
+    pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
+        Asker { request_id: Some(id_as_header(id)), ..self }
     }
+
+    /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
+    pub(crate) async fn read(self, message: v1::GetRequest) -> Result<v1::GetResponse, Status> {
+        let (mut headers, (_, address)) = (HeaderMap::new(), self.introduction());
+        self.add_headers(&mut headers);
+        let door = self.inside.door.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
+        if door.gate.is_closed() {
+            return Err(door.gate.elsewhere().into());
+        }
+        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message)).await?)
+    }
+
+    fn add_headers(&self, headers: &mut HeaderMap) {
+        let own = [(AUTHORIZATION, &self.token), (REQUEST_ID, &self.request_id), (TRACEPARENT, &self.trace)];
+        for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
+            headers.insert(name, value);
+        }
+    }
+}
+
+pub(crate) fn id_as_header(id: uuid::Uuid) -> HeaderValue {
+    HeaderValue::from_str(id.hyphenated().encode_lower(&mut uuid::Uuid::encode_buffer())).expect("a UUID is digits and hyphens")
 }
 
 impl<S: Send + Sync> FromRequestParts<S> for Asker
@@ -139,10 +167,7 @@ impl Service<Request<Body>> for Asker {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let headers = [(AUTHORIZATION, &self.token), (REQUEST_ID, &self.request_id), (TRACEPARENT, &self.trace)];
-        for (name, value) in headers.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
-            request.headers_mut().insert(name, value);
-        }
+        self.add_headers(request.headers_mut());
         let extensions = request.extensions_mut();
         extensions.insert(OneAddress);
         if let Some(connection) = self.connection.clone() {
@@ -152,7 +177,7 @@ impl Service<Request<Body>> for Asker {
             extensions.insert(shown);
         }
         let introduced = self.visitor.clone().filter(|_| calls::introduces(request.uri().path()));
-        let answering = self.routes.call(request);
+        let answering = self.inside.routes.call(request);
         Box::pin(async move {
             let answer = answering.await?;
             if let Some(visitor) = introduced.filter(|_| calls::is_success(&answer)) {

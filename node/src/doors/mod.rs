@@ -6,6 +6,8 @@ pub(crate) mod inside;
 pub(crate) mod vault;
 
 use crate::connections::calls::Protocol;
+use futures::FutureExt;
+use futures::future::{BoxFuture, Either};
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 use tonic::body::Body;
@@ -17,19 +19,19 @@ use tonic::service::Routes;
 #[derive(Clone)]
 pub(crate) struct Doors {
     grpc: Routes,
-    http: Routes,
+    http: http::Plain,
 }
 
 impl Doors {
-    pub(crate) fn new(grpc: Routes, http: axum::Router) -> Doors {
-        Doors { grpc: grpc.prepare(), http: Routes::from(http).prepare() }
+    pub(crate) fn new(grpc: Routes, http: http::Plain) -> Doors {
+        Doors { grpc: grpc.prepare(), http }
     }
 }
 
 impl Service<Request<Body>> for Doors {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = <Routes as Service<Request<Body>>>::Future;
+    type Future = Either<<Routes as Service<Request<Body>>>::Future, BoxFuture<'static, Result<Response<Body>, Infallible>>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         // Routes always are.
@@ -38,8 +40,8 @@ impl Service<Request<Body>> for Doors {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match Protocol::of(&request) {
-            Protocol::Grpc => self.grpc.call(request),
-            Protocol::Http(_) => self.http.call(request),
+            Protocol::Grpc => Either::Left(self.grpc.call(request)),
+            Protocol::Http(_) => Either::Right(Box::pin(self.http.clone().answer(request).map(Ok))),
         }
     }
 }

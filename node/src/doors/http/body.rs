@@ -1,7 +1,7 @@
 //! Bodies of requests, read whole, within limits of size and time.
 
 use crate::status::{self, http_status, problem_with};
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, HttpBody};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
@@ -12,7 +12,9 @@ use tonic::Status;
 
 /// The largest body: as much as a message of gRPC, which is a third larger as JSON.
 pub(crate) const BYTES_MAX: usize = 12 << 20;
-/// How long it may take to arrive.
+/// What is set aside for the body of an answer at first: to grow, it is copied, and its old place is cleared.
+pub(crate) const ANSWER_BYTES_USUAL: usize = 2048;
+/// How long the body of a request may take to arrive.
 const TIME: Duration = Duration::from_secs(30);
 
 /// What a door refuses by itself: nobody else has seen the request.
@@ -52,6 +54,9 @@ impl IntoResponse for Refused {
 /// # Errors
 /// When it is too large, comes too slowly, or breaks off.
 pub(crate) async fn read(body: Body) -> Result<Bytes, Refused> {
+    if body.is_end_stream() {
+        return Ok(Bytes::new());
+    }
     let reading = Limited::new(body, BYTES_MAX).collect();
     match tokio::time::timeout(TIME, reading).await {
         Ok(Ok(whole)) => Ok(whole.to_bytes()),

@@ -1,6 +1,7 @@
 //! Answers and refusals in Vault's form.
 
 use super::times::moment_ms;
+use crate::doors::http::body::ANSWER_BYTES_USUAL;
 use crate::status::{Refused, http_status};
 use axum::body::{Body, Bytes};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
@@ -12,7 +13,8 @@ use std::time::Duration;
 use tonic::{Code, Status};
 
 /// No cache keeps an answer.
-const HEADERS: [(HeaderName, &str); 2] = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-store")];
+const HEADERS: [(HeaderName, HeaderValue); 2] =
+    [(CONTENT_TYPE, HeaderValue::from_static("application/json")), (CACHE_CONTROL, HeaderValue::from_static("no-store"))];
 
 /// What a request led to.
 pub(super) enum Answer {
@@ -133,7 +135,7 @@ impl IntoResponse for Answer {
             Answer::Nothing => StatusCode::NO_CONTENT.into_response(),
             Answer::Enveloped(envelope) => told(envelope.code, &envelope.into_json()),
             Answer::Bare(code, value) => told(code, &value),
-            Answer::Unwrapped(bytes) => (HEADERS, bytes).into_response(),
+            Answer::Unwrapped(bytes) => as_json(StatusCode::OK, bytes.into()),
             Answer::File(body) => ([(CONTENT_TYPE, "application/gzip")], body).into_response(),
             Answer::Text(text) => ([(CONTENT_TYPE, "text/plain"), (CACHE_CONTROL, "no-store")], text).into_response(),
             Answer::Plain(_, bytes) if bytes.is_empty() => StatusCode::NO_CONTENT.into_response(),
@@ -143,7 +145,16 @@ impl IntoResponse for Answer {
 }
 
 fn told(code: StatusCode, value: &Value) -> Response {
-    (code, HEADERS, value.to_string()).into_response()
+    let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
+    serde_json::to_writer(&mut text, value).expect("a value is JSON, and a vector takes every byte");
+    as_json(code, text.into())
+}
+
+fn as_json(code: StatusCode, body: Body) -> Response {
+    let mut answer = Response::new(body);
+    *answer.status_mut() = code;
+    answer.headers_mut().extend(HEADERS);
+    answer
 }
 
 /// Why a request was not done.

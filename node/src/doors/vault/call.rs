@@ -108,7 +108,7 @@ impl Call {
     /// Whoever asks, for one of the calls that this request leads to. Each has an id of its own: clients of Vault send none, and proxies
     /// send one with many requests.
     pub(super) fn asker(&self) -> Asker {
-        self.asker.with_request_id(uuid::Uuid::new_v4())
+        self.asker.clone().with_request_id(uuid::Uuid::new_v4())
     }
 
     /// The token that the caller shows, as its hash, and the address that he comes from.
@@ -321,7 +321,7 @@ impl Call {
     /// A request to write this.
     pub(super) async fn writing(body: Value) -> Call {
         let request = Request::post("/v1/any/path").body(body.to_string().into()).unwrap();
-        Call::read(&Inside::new(tonic::service::Routes::default()), request, Stamp(1)).await.unwrap()
+        Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap()
     }
 }
 
@@ -351,7 +351,7 @@ mod tests {
         for (query, verb) in [("list=true", Verb::List), ("list=True", Verb::List), ("list=false", Verb::Read), ("", Verb::Read)]
         {
             let request = Request::get(format!("/v1/secret/app?{query}")).body(axum::body::Body::empty()).unwrap();
-            let call = Call::read(&Inside::new(tonic::service::Routes::default()), request, Stamp(1)).await.unwrap();
+            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap();
             assert!(call.verb == verb, "{query}");
         }
     }
@@ -367,7 +367,7 @@ mod tests {
         ] {
             let request = Request::builder().method(method).uri(format!("/v1/secret/app?{query}"));
             let request = request.body(axum::body::Body::empty()).unwrap();
-            let call = Call::read(&Inside::new(tonic::service::Routes::default()), request, Stamp(1)).await;
+            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await;
             assert_eq!(call.ok().map(|call| (call.verb, call.is_scan)), meant, "{method} {query}");
         }
     }

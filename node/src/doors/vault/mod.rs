@@ -83,7 +83,7 @@ impl Vault {
 
 /// The routes of a running node.
 pub(crate) fn running(vault: Vault) -> Router {
-    Router::new().route("/v1/{*path}", any(answer_running)).with_state(vault)
+    Router::new().route("/v1/{*path}", any(answer_running)).with_state(Arc::new(vault))
 }
 
 /// The routes of a node that is not unsealed.
@@ -95,7 +95,7 @@ async fn answer_sealed(State((inside, clock)): State<(Inside, Arc<dyn Clock>)>, 
     sys::seal::of_sealed(&Call::read(&inside, request, clock.now()).await?).await
 }
 
-async fn answer_running(State(vault): State<Vault>, request: Request) -> Result<Answer, Refusal> {
+async fn answer_running(State(vault): State<Arc<Vault>>, request: Request) -> Result<Answer, Refusal> {
     vault.answer(request).await
 }
 

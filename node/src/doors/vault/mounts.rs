@@ -201,22 +201,31 @@ pub(super) fn described(kind: &str, path: &str, about: &Entry) -> Value {
 impl Vault {
     /// Every mount of secrets that the caller's namespace has, by path.
     pub(super) fn mounts(&self, call: &Call) -> BTreeMap<String, Mount> {
-        let of_secret = self.environment_of(call);
+        self.mounts_named(call, |_| true)
+    }
+
+    /// The same, of those whose path without its last slash is wanted.
+    fn mounts_named(&self, call: &Call, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Mount> {
+        let of_secret = is_wanted("secret").then(|| self.environment_of(call)).flatten();
         let mut mounts: BTreeMap<String, Mount> =
             of_secret.iter().map(|name| ("secret/".to_owned(), Mount::of_environment("secret/", name))).collect();
+        let shelved = |kind: &str| self.shelf_where(kind, &is_wanted).into_iter();
         if let Some(name) = &call.namespace {
-            mounts.extend(OF_NAMESPACE.map(|engine| Mount::of_engine(engine, name)).map(|mount| (mount.path.clone(), mount)));
-            let own = self.shelf(&format!("{SHELF}/{name}")).into_iter();
+            let engines = OF_NAMESPACE.map(|engine| Mount::of_engine(engine, name)).into_iter();
+            mounts.extend(
+                engines.filter(|mount| is_wanted(mount.path.trim_end_matches('/'))).map(|mount| (mount.path.clone(), mount)),
+            );
+            let own = shelved(&format!("{SHELF}/{name}"));
             mounts.extend(own.filter_map(|(path, about)| Some((format!("{path}/"), Mount::kept(format!("{path}/"), about)?))));
             return mounts;
         }
         let view = self.door.view();
         // An environment called `secret` has no mount of its name: `secret/` would change its meaning when that environment is made.
-        for name in environments(&view.state).filter(|name| *name != "secret") {
+        for name in environments(&view.state).filter(|name| *name != "secret" && is_wanted(name)) {
             let path = format!("{name}/");
             mounts.insert(path.clone(), Mount::of_environment(&path, name));
         }
-        for (name, about) in self.shelf(SHELF) {
+        for (name, about) in shelved(SHELF) {
             let path = format!("{name}/");
             if about.contains_key(OFF) {
                 mounts.remove(&path);
@@ -253,9 +262,8 @@ impl Vault {
 
     /// The mount that a path belongs to, and the rest of the path.
     pub(super) fn mount_of(&self, call: &Call, path: &str) -> Option<(Mount, String)> {
-        let slashed = format!("{path}/");
-        let mounts = self.mounts(call);
-        let mount = mounts.into_values().filter(|mount| slashed.starts_with(&mount.path)).max_by_key(|mount| mount.path.len())?;
+        let is_above = |name: &str| path.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        let mount = self.mounts_named(call, is_above).into_values().max_by_key(|mount| mount.path.len())?;
         let rest = path.get(mount.path.len()..).unwrap_or_default().to_owned();
         Some((mount, rest))
     }

@@ -62,10 +62,14 @@ pub(super) fn one_of(home: &Environment, kind: &str, name: &str) -> Option<Entry
 
 /// Everything of this kind that the environment [`HOME`] keeps, by name.
 pub(super) fn all_of(home: &Environment, kind: &str) -> Vec<(String, Entry)> {
+    some_of(home, kind, |_| true)
+}
+
+fn some_of(home: &Environment, kind: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, Entry)> {
     let Ok(folder) = Folder::parse(kind) else { return Vec::new() };
     let live = home.under(&folder, "").filter(|secret| secret.live().is_some());
     let named = live.filter_map(|secret| {
-        let name = name_at(&secret.path.as_str()[folder.as_str().len()..])?;
+        let name = name_at(&secret.path.as_str()[folder.as_str().len()..]).filter(|name| is_wanted(name))?;
         Some((name, secret.about.custom.clone()))
     });
     named.collect()
@@ -117,6 +121,11 @@ impl Vault {
     /// Everything of this kind, by name.
     pub(super) fn shelf(&self, kind: &str) -> Vec<(String, Entry)> {
         self.environment(HOME).map(|home| all_of(&home, kind)).unwrap_or_default()
+    }
+
+    /// The same, of those whose name is wanted.
+    pub(super) fn shelf_where(&self, kind: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, Entry)> {
+        self.environment(HOME).map(|home| some_of(&home, kind, is_wanted)).unwrap_or_default()
     }
 
     /// When something of this kind was last made, changed or taken away.

@@ -17,6 +17,8 @@ use tonic::{Code, Request, Status, Streaming};
 
 /// What stands before a message: whether it is compressed, and how many bytes it has.
 const HEAD_BYTES: usize = 5;
+/// The method that [`Asker::read`] stands for.
+const READ: &str = "holdfast.v1.Secrets.Get";
 
 /// A call of the contract, and where the services find it.
 pub(super) struct Call {
@@ -32,6 +34,9 @@ impl Call {
 
     /// Calls a method with one answer. It has no use for the streams that a client makes of both: they cost more than the rest of this way.
     pub(super) async fn ask(&self, mut asker: Asker, message: DynamicMessage) -> Result<DynamicMessage, Status> {
+        if self.method.full_name() == READ {
+            return self.read(asker, &message).await;
+        }
         let body = Body::new(Full::new(framed(&message)?));
         let request = http::Request::post(self.path.clone()).header(http::header::CONTENT_TYPE, "application/grpc").body(body);
         let Ok(answer) = asker.call(request.map_err(|error| Status::internal(error.to_string()))?).await;
@@ -40,6 +45,12 @@ impl Call {
         let whole = body.collect().await?;
         whole.trailers().map_or(Ok(()), check)?;
         unframed(self.method.output(), whole.to_bytes())
+    }
+
+    async fn read(&self, asker: Asker, message: &DynamicMessage) -> Result<DynamicMessage, Status> {
+        let unfit = |error: prost::DecodeError| Status::internal(error.to_string());
+        let answer = asker.read(message.transcode_to().map_err(unfit)?).await?;
+        DynamicMessage::decode(self.method.output(), Bytes::from(answer.encode_to_vec())).map_err(unfit)
     }
 
     /// Calls a method with many.

@@ -11,8 +11,8 @@ mod table;
 mod versions;
 mod writing;
 
-use super::body::{self, Refused};
-use crate::doors::inside::{Asker, Inside};
+use super::body::{self, ANSWER_BYTES_USUAL, Refused};
+use crate::doors::inside::{Asker, Inside, id_as_header};
 use crate::status::OUTCOME;
 use axum::Router;
 use axum::extract::{FromRequestParts, RawPathParams, Request};
@@ -84,7 +84,7 @@ async fn respond(operation: &'static Operation, call: &'static Call, asker: Aske
         }
         answer
     });
-    answer.headers_mut().extend(HeaderValue::try_from(id.to_string()).ok().map(|id| (REQUEST_ID, id)));
+    answer.headers_mut().insert(REQUEST_ID, id_as_header(id));
     answer
 }
 
@@ -116,10 +116,12 @@ async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker
 }
 
 fn json(message: &DynamicMessage) -> Response {
-    let mut text = Vec::new();
+    let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
     writing::message(message, &mut text);
     text.push(b'\n');
-    ([(CONTENT_TYPE, "application/json")], text).into_response()
+    let mut answer = Response::new(text.into());
+    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    answer
 }
 
 /// The text of a body, which is JSON or nothing.
@@ -278,7 +280,7 @@ mod tests {
 
     /// The status of a request, and what it is refused for. 501 is what a node without services says to a request that is right.
     async fn asked(request: axum::http::request::Builder, body: &'static str) -> (u16, String) {
-        let mut router = running(Inside::new(tonic::service::Routes::default()));
+        let mut router = running(Inside::new(tonic::service::Routes::default(), None));
         let request = request.header(CONTENT_TYPE, "application/json").body(axum::body::Body::from(body)).unwrap();
         let answer = tonic::codegen::Service::call(&mut router, request).await.unwrap();
         assert!(answer.headers().contains_key(REQUEST_ID));
@@ -315,7 +317,7 @@ mod tests {
     #[test]
     fn any_key_is_an_id_and_always_the_same() {
         let (parts, ()) = axum::http::Request::new(()).into_parts();
-        let (asker, id) = (Inside::new(tonic::service::Routes::default()).asked_by(&parts), Uuid::new_v4());
+        let (asker, id) = (Inside::new(tonic::service::Routes::default(), None).asked_by(&parts), Uuid::new_v4());
         assert_eq!(asker.id_of(format!("\"{id}\"").as_bytes()), id);
         assert_eq!(asker.id_of(b"order 17"), asker.id_of(b"order 17"));
         assert_ne!(asker.id_of(b"order 17"), asker.id_of(b"order 18"));

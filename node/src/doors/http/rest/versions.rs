@@ -24,12 +24,14 @@ pub(super) enum Condition {
 /// When it cannot be one, or the call takes none.
 pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut DynamicMessage) -> Result<Condition, Refused> {
     let text = |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or_default().trim());
+    if !headers.contains_key(IF_MATCH) && !headers.contains_key(IF_NONE_MATCH) {
+        return Ok(Condition::None);
+    }
     if [IF_MATCH, IF_NONE_MATCH].iter().any(|name| headers.get_all(name).iter().count() > 1) {
         return Err(Refused::invalid("if-match and if-none-match say one thing each"));
     }
     let takes_one = message.get_field_by_name("expect").is_some();
     let (name, value) = match (text(IF_MATCH), text(IF_NONE_MATCH)) {
-        (None, None) => return Ok(Condition::None),
         (None, Some(tag)) if method == Method::GET => return Ok(Condition::Known(tag.to_owned())),
         (None, Some("*")) if takes_one => ("absent", Value::Bool(true)),
         (Some(tag), None) if takes_one => {

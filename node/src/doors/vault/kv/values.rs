@@ -72,7 +72,7 @@ impl Target<'_> {
                 let after = self.after();
                 let version = if number == 0 { 0 } else { number.saturating_add(after) };
                 let asked = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
-                let got = client!(self.call.asker(), secrets_client::SecretsClient).get(asked).await;
+                let got = self.call.asker().read(asked).await;
                 let known = self.known();
                 // It was removed and written anew while it was asked for.
                 if number > 0 && known.as_ref().map_or(0, |known| known.marks.after) != after && tries > 0 {
@@ -80,7 +80,6 @@ impl Target<'_> {
                 }
                 let got =
                     got.map_err(|status| if is_of_state(&status) { unread(known.as_ref(), number) } else { status.into() })?;
-                let got = got.into_inner();
                 let found = got.version.as_ref().map_or(0, |version| version.version);
                 let known = known.ok_or_else(Refusal::missing)?;
                 // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
@@ -226,7 +225,9 @@ fn mismatch(status: Status, cas: Option<u64>) -> Refusal {
 
 pub(super) async fn read(target: &Target<'_>) -> Result<Answer, Refusal> {
     let Found { data, beside, of } = target.get(target.call.number("version")?.unwrap_or(0)).await?;
-    Ok(Answer::value(json!({ "data": data, "metadata": beside }), of))
+    // `json!` would copy both.
+    let told = Map::from_iter([("data".to_owned(), data.into()), ("metadata".to_owned(), beside)]);
+    Ok(Answer::value(told.into(), of))
 }
 
 pub(super) async fn write(target: &Target<'_>) -> Result<Answer, Refusal> {

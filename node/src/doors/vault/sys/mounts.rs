@@ -321,7 +321,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_mount_with_versions_keeps_them() {
-        let inside = crate::doors::inside::Inside::new(tonic::service::Routes::default());
+        let inside = crate::doors::inside::Inside::new(tonic::service::Routes::default(), None);
         let asked = async |body: Value| {
             let request = axum::extract::Request::post("/v1/sys/mounts/a/tune").body(body.to_string().into()).unwrap();
             Call::read(&inside, request, node_domain::ids::Stamp(1)).await.unwrap()

@@ -139,7 +139,7 @@ async fn add(vault: &Vault, call: &Call, is_known: bool) -> Result<Answer, Refus
         *vault.attempts.rekey.lock() = Some(Attempt { gathered: verification, shares, threshold, is_to_be_verified, staged });
         return Ok(Answer::open(done));
     }
-    let asker = asker.with_request_id(uuid::Uuid::new_v4());
+    let asker = asker.clone().with_request_id(uuid::Uuid::new_v4());
     let warnings = confirm(&asker, made.id, made.shares.into_iter().take(verification.needed).collect()).await?;
     *vault.attempts.rekey.lock() = None;
     Ok(Envelope { data: done, is_open: true, warnings, ..Envelope::default() }.into())
