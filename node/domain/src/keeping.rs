@@ -2,11 +2,38 @@
 
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::secret::{Secret, VersionState};
+use crate::secret::{About, Secret, VersionState};
 use std::collections::BTreeSet;
 
 /// The person who writes a version, under all names by which he logs in.
 pub(crate) type Writer = BTreeSet<PrincipalName>;
+
+/// The entry of custom metadata in which the API of Vault keeps words about a secret.
+pub const VAULT_MARKS: &str = "vault";
+/// The setting of a mount of Vault: how many versions its secrets keep at least.
+pub const MOUNT_VERSIONS: &str = "max_versions";
+
+impl About {
+    /// How many versions the secret itself keeps and for how many milliseconds, where its mount of Vault says something else. A write by the
+    /// API of Vault goes back to this once the mount allows it.
+    #[must_use]
+    pub fn own_keeping(&self) -> Option<(u32, u64)> {
+        let pair = self.custom.get(VAULT_MARKS)?.split(' ').filter_map(|word| word.strip_prefix("own=")).next_back()?;
+        let (versions, ms) = pair.split_once('/')?;
+        Some((versions.parse().ok()?, ms.parse().ok()?))
+    }
+
+    /// The fewest versions that are kept from now on, without anybody saying so again.
+    pub(crate) fn versions_kept_least(&self) -> u64 {
+        let own = self.own_keeping().map(|(versions, _)| if versions == 0 { limits::VERSIONS_DEFAULT } else { versions });
+        own.map_or(u64::MAX, u64::from).min(self.versions_kept())
+    }
+
+    /// Of the settings of a mount: how many versions its secrets keep at least; 0 where they say nothing of it.
+    pub(crate) fn versions_of_mount(&self) -> u32 {
+        self.custom.get(MOUNT_VERSIONS).and_then(|text| text.parse().ok()).unwrap_or(0)
+    }
+}
 
 impl Secret {
     /// The oldest version below `floor` that `writer` does not push out.
@@ -43,7 +70,7 @@ impl Secret {
     }
 
     /// The oldest of as many versions as the secret keeps, once `newest` has come.
-    fn floor(&self, newest: u64) -> u64 {
+    pub(crate) fn floor(&self, newest: u64) -> u64 {
         (newest + 1).saturating_sub(self.about.versions_kept())
     }
 

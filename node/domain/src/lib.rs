@@ -17,7 +17,7 @@ pub mod guard;
 pub mod head;
 pub mod identity;
 pub mod ids;
-mod keeping;
+pub mod keeping;
 pub mod keys;
 pub mod limits;
 pub mod members;

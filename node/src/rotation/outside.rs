@@ -82,7 +82,7 @@ pub(super) fn newest_value(versions: &[Version]) -> Option<&Version> {
 
 /// Versions before the newest one that an outside system may know again when it has come back from a backup, the newest of them first.
 pub(super) fn earlier_values(versions: &[Version]) -> Vec<&Version> {
-    let earlier = versions.iter().rev().skip(1).filter(|version| version.state != VersionState::Destroyed);
+    let earlier = versions.iter().rev().skip(1).filter(|version| version.state == VersionState::Live);
     earlier.take(EARLIER_MAX).collect()
 }
 
@@ -172,7 +172,7 @@ async fn administrators(
     let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
     let missing = || format!("the secret of the administrator of {}, {path}, has no value", connection.name);
     let secret = home.secrets.get(path).ok_or_else(missing)?;
-    let version = secret.versions.iter().rev().find(|version| version.state != VersionState::Destroyed).ok_or_else(missing)?;
+    let version = newest_value(&secret.versions).ok_or_else(missing)?;
     let login = |credential: Credential| {
         let password = credential.password().ok_or_else(missing)?;
         Ok::<_, String>(Login { user: credential.user().unwrap_or_default(), password })

@@ -186,6 +186,16 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
     root.is_refused("POST", "auth/approle/role/open", bound).await;
     let known = json!({ "role_id": role_id, "secret_id": "bind_secret_id=false" });
     assert_eq!(stranger.is_refused("POST", "auth/approle/login", known).await, 400);
+    // A request that is refused does not take the only limit from a role without a secret id.
+    let near = json!({ "bind_secret_id": false, "secret_id_bound_cidrs": "192.0.2.0/24" });
+    root.gets("POST", "auth/approle/role/near", near, &[]).await;
+    let near = root.gets("GET", "auth/approle/role/near/role-id", Value::Null, &[]).await["data"].clone();
+    let wrong = json!({ "secret_id_bound_cidrs": "", "token_bound_cidrs": "nowhere" });
+    root.is_refused("POST", "auth/approle/role/near", wrong).await;
+    assert_eq!(stranger.is_refused("POST", "auth/approle/login", near.clone()).await, 400);
+    let here = json!({ "secret_id_bound_cidrs": "", "token_bound_cidrs": "127.0.0.0/8,::1/128" });
+    root.gets("POST", "auth/approle/role/near", here, &[]).await;
+    stranger.gets("POST", "auth/approle/login", near, &[]).await;
     root.gets("PUT", "sys/leases/revoke-prefix/auth/token/create", Value::Null, &[]).await;
     assert_eq!(reader.is_refused("GET", "auth/token/lookup-self", Value::Null).await, 403);
 }

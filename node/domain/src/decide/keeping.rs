@@ -1,9 +1,12 @@
 //! What a write takes besides `update`: changing what is said of a secret, and pushing out versions of others.
 
 use super::Desk;
+use crate::folder::Folder;
 use crate::ids::{EnvironmentName, Stamp};
+use crate::limits;
 use crate::members::SPARING_LEVEL;
 use crate::policy::Capability;
+use crate::policy::vault_settings::place_of_settings;
 use crate::rejection::Rejection;
 use crate::secret::{About, AboutChange, Secret, VersionState};
 
@@ -33,16 +36,42 @@ impl Desk<'_> {
         after: &About,
         added: u64,
     ) -> Result<(), Rejection> {
-        let kept = after.versions_kept();
-        if kept >= secret.about.versions_kept() {
+        // Versions go by their numbers, whatever has become of those between.
+        let (newest, floor) = (secret.newest + added, secret.floor(secret.newest + added));
+        let oldest = secret.versions.iter().find(|version| version.state != VersionState::Destroyed && version.number >= floor);
+        let needed = oldest.map_or(0, |oldest| newest + 1 - oldest.number);
+        let is_lowered = |kept: fn(&About) -> u64| kept(after) < kept(&secret.about).min(needed);
+        if !is_lowered(About::versions_kept) && !is_lowered(About::versions_kept_least) {
             return Ok(());
         }
-        let with_value = secret.versions.iter().filter(|version| version.state != VersionState::Destroyed).count() as u64 + added;
-        if kept >= with_value {
-            return Ok(());
-        }
-        let told = |rejection: Rejection| rejection.because(&format!("; keep at least {with_value} versions"));
+        let told = |rejection: Rejection| rejection.because(&format!("; keep at least {needed} versions"));
         self.permit(Capability::Destroy, environment, secret.path.clone()).map(drop).map_err(told)
+    }
+
+    /// That the caller may have fewer versions kept in a whole mount of Vault, where `path` holds its settings. The next write of each secret
+    /// there drops them. `after` is `None` where the settings go.
+    pub(super) fn permit_keeping_in_mount(
+        &self,
+        environment: &EnvironmentName,
+        path: &str,
+        after: Option<&About>,
+    ) -> Result<(), Rejection> {
+        let Some((home, folder)) = place_of_settings(environment, path) else { return Ok(()) };
+        let settings = self.state.environment(environment)?.secrets.get(path).filter(|settings| settings.live().is_some());
+        let (before, after) =
+            (settings.map_or(0, |settings| settings.about.versions_of_mount()), after.map_or(0, About::versions_of_mount));
+        // Where the mount says nothing, a secret keeps the usual number, or fewer if it says so itself.
+        let needed = if before == 0 { limits::VERSIONS_DEFAULT } else { before };
+        if after == before || after >= needed || !self.has_values(&home, &folder) {
+            return Ok(());
+        }
+        let permit = self.state.authorize_all_under(&self.asking(), Capability::Destroy, &home, &folder);
+        permit.map(drop).map_err(|rejection| rejection.because(&format!("; keep at least {needed} versions")))
+    }
+
+    fn has_values(&self, environment: &EnvironmentName, folder: &str) -> bool {
+        let (Ok(home), Ok(folder)) = (self.state.environment(environment), Folder::parse(folder)) else { return false };
+        home.under(&folder, "").flat_map(|secret| &secret.versions).any(|version| version.state != VersionState::Destroyed)
     }
 
     /// The oldest version that stays when version `newest` comes at `now` and so many are kept. Whoever may not destroy pushes out none

@@ -7,6 +7,7 @@ pub(crate) mod guard;
 pub(crate) mod identity;
 mod keeping;
 mod keys;
+mod login_mounts;
 mod members;
 mod new_names;
 mod observe;

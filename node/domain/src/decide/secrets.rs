@@ -79,6 +79,8 @@ impl Desk<'_> {
         let mut after = existing.map_or_else(About::default, |secret| secret.about.clone());
         after.change(&about);
         self.check_mount(&environment, &path, existing, &after)?;
+        self.check_login_mount((&environment, &path), existing.map(|secret| &**secret), &after)?;
+        self.permit_keeping_in_mount(&environment, path.as_str(), Some(&after))?;
         let about = match existing {
             Some(secret) => self.permit_describing(&environment, secret, about, &after)?,
             None => about,
@@ -200,8 +202,11 @@ impl Desk<'_> {
         let mut after = secret.about.clone();
         after.change(&about);
         self.check_mount(&environment, &path, Some(secret), &after)?;
+        self.check_login_mount((&environment, &path), Some(secret), &after)?;
         let about = self.permit_saying(&environment, secret, about)?;
         self.permit_keeping(&environment, secret, &after, 0)?;
+        self.permit_keeping_in_mount(&environment, path.as_str(), Some(&after))?;
+        self.permit_rescheduling(&environment, secret, after.kind)?;
         let (read, alert) = match about.kind.filter(|kind| *kind != secret.about.kind) {
             Some(kind) => self.check_standing(&environment, (&path, kind), secret, held)?,
             None => (None, None),

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 impl Desk<'_> {
     pub(super) fn transact(&self, environment: EnvironmentName, items: Vec<TransactItem>) -> Decided {
         check_shape(&items)?;
+        self.check_one_mount(&environment, &items)?;
         let mut events = Vec::with_capacity(items.len());
         let mut versions = Vec::with_capacity(items.len());
         for item in items {

@@ -11,7 +11,7 @@ use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleN
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, FOLDER, FORMER, Giving, HOME, MACHINE, MOUNTS, OFF, PKI, Place, ROLES_ELSEWHERE, SECRET, SSH,
     STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, folder_at, folders, giving_by, identities_of, is_about_mount,
-    is_of_environment, is_of_server, is_same_mount, is_signed, names_in, note_names,
+    is_checked_when_written, is_of_environment, is_of_server, is_same_mount, is_signed, names_in, note_names,
 };
 use crate::policy::{Capability, Policy};
 use crate::rejection::Rejection;
@@ -38,6 +38,9 @@ impl Desk<'_> {
         environment: &EnvironmentName,
         path: &str,
     ) -> Result<(), Rejection> {
+        if matches!(capability, Capability::Delete | Capability::Destroy) {
+            self.permit_keeping_in_mount(environment, path, None)?;
+        }
         let Some(giving) = giving_by(capability, environment, path).filter(|_| !self.holds_root()) else { return Ok(()) };
         match giving {
             // Holdfast has no policies of such names, so it does not know who would hold this one.
@@ -71,7 +74,7 @@ impl Desk<'_> {
     /// Its author stays the same, or becomes whoever applies the promotion. The setting would take effect as if he had just written it for this path.
     /// And a path that a setting has left does not tell any more what was there.
     pub(super) fn check_brought(&self, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
-        if self.holds_root() || giving_by(Capability::Update, environment, path.as_str()).is_none() {
+        if self.holds_root() || !is_checked_when_written(environment, path.as_str()) {
             return Ok(());
         }
         Err(self.may_not_write(
@@ -230,6 +233,9 @@ impl Desk<'_> {
             let issuer = identity.issuer(&name).map(|issuer| &issuer.grants);
             issuer.into_iter().chain(identity.cert_role(&name).map(|role| &role.grants)).try_for_each(|given| {
                 self.check_gives(given)?;
+                if !is_over {
+                    self.check_login_networks(&given.networks)?;
+                }
                 self.check_denials_stay(&given.policies, &given.roles, &by_entities)
             })?;
         }

@@ -18,9 +18,9 @@ pub const HOME: &str = "vault";
 /// The folder of roles for people whom an issuer or a certificate authority vouches for: mount, then role.
 pub const ROLES_ELSEWHERE: &str = "roles-elsewhere/";
 /// The folder of ways to log in that clients of Vault have mounted: the path of the mount follows.
-const LOGINS: &str = "logins/";
+pub(crate) const LOGINS: &str = "logins/";
 /// Setting of a way to log in: its type. Without it, that is the type that the mount is called by.
-const LOGIN_TYPE: &str = "type";
+pub(crate) const LOGIN_TYPE: &str = "type";
 /// The folder of settings of the mounts where these people log in: the path of the mount follows.
 pub(crate) const LOGINS_ELSEWHERE: &str = "logins-elsewhere/";
 /// The folder of passwords by which nodes look for people in directories (LDAP), and of secrets by which issuers know them (OpenID Connect): the path
@@ -95,6 +95,8 @@ pub const WRITERS: &str = "writers";
 pub(crate) const FORMER: &str = "former_writers";
 /// The folder of settings of identity tokens (OpenID Connect).
 const OIDC: &str = "oidc/";
+/// Where it is said under which address this cluster signs them.
+const OWN_ISSUER: &str = "oidc/config";
 /// The folder of settings of mounts: environment, then folder.
 const SETTINGS: &str = "config/";
 
@@ -269,10 +271,16 @@ pub fn mount_id(kind: &str, path: &str) -> blake3::Hash {
 }
 
 /// Whether a setting counts in the name of its author: it takes effect only as far as he could have done that himself. That holds for
-/// texts of policies, and for roles for people whom others vouch for.
+/// texts of policies, for roles for people whom others vouch for, and for the address of this cluster as an issuer.
 #[must_use]
 pub fn is_signed(environment: &EnvironmentName, path: &str) -> bool {
-    environment.as_str() == HOME && [TEXTS, ROLES_ELSEWHERE].iter().any(|folder| path.starts_with(folder))
+    environment.as_str() == HOME && (path == OWN_ISSUER || [TEXTS, ROLES_ELSEWHERE].iter().any(|folder| path.starts_with(folder)))
+}
+
+/// Whether a setting is checked as it is written, so that nobody but root may move it, or bring it back.
+pub(crate) fn is_checked_when_written(environment: &EnvironmentName, path: &str) -> bool {
+    let is_of_mount = environment.as_str() == HOME && [LOGINS, SETTINGS].iter().any(|folder| path.starts_with(folder));
+    is_of_mount || is_signed(environment, path) || giving_by(Update, environment, path).is_some()
 }
 
 /// Adds an author to the [`WRITERS`] of a setting that somebody else keeps again in his own name.
@@ -304,6 +312,14 @@ pub(crate) fn names_in<'s>(said: &'s BTreeMap<String, String>, list: &'static st
     said.get(list).into_iter().flat_map(|names| names.split(','))
 }
 
+/// The environment and the folder of a mount of secrets, where `path` holds its settings.
+pub(crate) fn place_of_settings(environment: &EnvironmentName, path: &str) -> Option<(EnvironmentName, String)> {
+    let place = path.strip_prefix(SETTINGS).filter(|_| environment.as_str() == HOME)?;
+    let (environment, folder) = place.split_once('/').map_or((place, String::new()), |(name, rest)| (name, format!("{rest}/")));
+    // As the name of a setting, a folder has each `~` that begins a code written as a code itself.
+    Some((EnvironmentName::parse(environment).ok()?, folder.replace("~7E", "~")))
+}
+
 /// What using `capability` on `path` takes besides that. `said` finds what is said of another setting, by its path.
 pub(crate) fn besides<'s>(
     capability: Capability,
@@ -327,12 +343,9 @@ pub(crate) fn besides<'s>(
     if !changes(capability) {
         return None;
     }
-    if let Some(place) = path.strip_prefix(SETTINGS) {
+    if let Some((environment, folder)) = place_of_settings(environment, path) {
         // They hold for every secret of the mount: a path that only a rule for all of them is about.
-        let (environment, folder) =
-            place.split_once('/').map_or((place, String::new()), |(name, rest)| (name, format!("{rest}/")));
-        let environment = Some(EnvironmentName::parse(environment).ok()?);
-        return Some(Besides { any_of: &[Metadata], environment, subject: format!("{folder}~") });
+        return Some(Besides { any_of: &[Metadata], environment: Some(environment), subject: format!("{folder}~") });
     }
     let (folder, any_of) = FOLDERS.iter().find(|(folder, _)| path.starts_with(folder))?;
     let name = &path[folder.len()..];

@@ -71,7 +71,7 @@ pub(crate) struct Put {
     /// Speak without TLS: passwords cross the network in the clear.
     #[arg(long)]
     no_tls: bool,
-    /// Keep it without logging in, because the system is not there yet. It waits for `connection check`.
+    /// Keep it without logging in, because the system is not there yet. `connection check` tries it later.
     #[arg(long)]
     unchecked: bool,
 }

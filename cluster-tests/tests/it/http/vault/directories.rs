@@ -154,3 +154,24 @@ async fn nobody_says_where_a_directory_is_while_a_node_of_an_earlier_release_wou
         assert!(refused.code == 400 && refused.body.contains("once every node of the cluster runs this release"), "{refused:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_says_nothing_of_the_people_of_a_mount_with_the_same_names() {
+    let Some(server) = Slapd::start() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let (root, stranger) = (Client::new(&cluster, &header), Client { cluster: &cluster, token: String::new() });
+    root.gets("POST", "sys/auth/team/ldap", json!({ "type": "ldap" }), &[]).await;
+    root.gets("POST", "auth/team/ldap/config", settings(&server), &[]).await;
+    // No client of Vault can enable this path, so its entries are written as secrets.
+    let inside = ["--header", "x-vault-namespace: vault"];
+    let said = json!({ "data": { "text": settings(&server).to_string() } });
+    root.gets("POST", "secret/data/logins-elsewhere/team.ldap", said, &inside).await;
+    root.gets("POST", "secret/data/~directories/team.ldap", json!({ "data": { "password": FINDER[1] } }), &inside).await;
+    root.gets("POST", "secret/data/logins/team.ldap", json!({ "data": { "text": "" } }), &inside).await;
+    root.gets("POST", "secret/metadata/logins/team.ldap", json!({ "custom_metadata": { "type": "ldap" } }), &inside).await;
+
+    let own = json!({ "password": PASSWORD });
+    stranger.gets("POST", "auth/team/ldap/login/ana", own.clone(), &[]).await;
+    assert_eq!(stranger.is_refused("POST", "auth/team.ldap/login/ana", own).await, 400);
+}

@@ -80,8 +80,13 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
             change_issuer(on, known, issuer, name.as_ref(), revokes.then_some(now))
         }
         PkiAsk::Delete(unwanted) => {
-            if matches!(unwanted, Unwanted::Everything | Unwanted::Issuers) {
-                known.issuers.keys().try_for_each(|id| naming::check_not_denied(desk, &on, known.issuer_title(id.as_str())))?;
+            let is_ended = |issuer: &&Arc<Issuer>| match unwanted {
+                Unwanted::Everything | Unwanted::Issuers => true,
+                Unwanted::Key(key) => known.key(key).is_some_and(|key| key.id == issuer.key),
+                Unwanted::Issuer(_) | Unwanted::Role(_) => false,
+            };
+            for issuer in known.issuers.values().filter(is_ended) {
+                naming::check_not_denied(desk, &on, known.issuer_title(issuer.id.as_str()))?;
             }
             delete(on, known, unwanted, now)
         }

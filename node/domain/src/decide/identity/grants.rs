@@ -94,13 +94,17 @@ impl Desk<'_> {
             return Err(Rejection::invalid(format!("a login lasts 1 to {} ms, renewals included", limits::LOGIN_TTL_MS_MAX)));
         }
         self.check_places(&grants.networks, &grants.environments)?;
-        // A token that counts from some networks only makes no login that counts from all.
-        if !self.token.terms.networks.is_empty() && grants.networks.is_empty() {
+        self.check_login_networks(&grants.networks)
+    }
+
+    /// A token that counts from some networks only makes no login that counts from others.
+    pub(in crate::decide) fn check_login_networks(&self, networks: &[IpNet]) -> Result<(), Rejection> {
+        if !self.token.terms.networks.is_empty() && networks.is_empty() {
             return Err(Rejection::invalid(
                 "name networks within those of the token that asks: a login from anywhere is more than it has",
             ));
         }
-        self.narrowed_networks(&grants.networks).map(drop)
+        self.narrowed_networks(networks).map(drop)
     }
 
     /// Networks and environments that a token is bound to.

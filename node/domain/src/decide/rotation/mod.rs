@@ -16,7 +16,7 @@ use crate::policy::Capability;
 use crate::quoting::holds_token;
 use crate::rejection::Rejection;
 use crate::rotation::{Connection, Outside, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target};
-use crate::secret::Secret;
+use crate::secret::{Secret, SecretType};
 use crate::state::State;
 use std::sync::Arc;
 
@@ -112,10 +112,9 @@ impl Desk<'_> {
         if [&connection.address, &connection.database].into_iter().any(|text| holds_token(text)) {
             return Err(Rejection::invalid("what looks like a token stands in the address: it would stand in the journal"));
         }
-        if let Some(admin) = &connection.admin {
-            let admin = self.permit(Capability::Read, &environment, admin.clone())?.subject;
-            self.state.environment(&environment)?.secret(&admin)?;
-        }
+        let read = connection.admin.clone().map(|admin| self.read_one(environment.clone(), admin, None, 0)).transpose()?;
+        // The password will go to an address that the caller chose. Where a check has logged in there, that read is on record already.
+        let read = read.filter(|_| connection.is_paused).map(|(event, _)| event);
         let connections = &self.state.rotation.of(&environment).connections;
         let old = connections.get(&connection.name);
         self.permit_leading_elsewhere(&environment, &connection.name)?;
@@ -127,7 +126,9 @@ impl Desk<'_> {
         }
         let version = old.map_or(1, |old| old.version + 1);
         let is_paused = connection.is_paused && old.is_some_and(|old| old.is_paused);
-        done(RotationEvent::ConnectionPut { environment, connection: Box::new(Connection { version, is_paused, ..connection }) })
+        let put =
+            RotationEvent::ConnectionPut { environment, connection: Box::new(Connection { version, is_paused, ..connection }) };
+        Ok((read.into_iter().chain([Event::Rotation(put)]).collect(), Answer::Done))
     }
 
     fn delete_connection(&self, environment: EnvironmentName, name: ConnectionName) -> Decided {
@@ -187,6 +188,22 @@ impl Desk<'_> {
             permit.map_err(|rejection| self.sharpened(environment, target.prefix(), rejection))?;
         }
         Ok(())
+    }
+
+    /// Another type may bring a secret under another schedule, which then replaces its value.
+    pub(in crate::decide) fn permit_rescheduling(
+        &self,
+        environment: &EnvironmentName,
+        secret: &Secret,
+        kind: SecretType,
+    ) -> Result<(), Rejection> {
+        let target_of =
+            |kind| self.state.rotation.of(environment).schedule_of(&secret.path, kind).map(|schedule| &schedule.target);
+        if target_of(kind).is_none() || target_of(kind) == target_of(secret.about.kind) {
+            return Ok(());
+        }
+        let told = |rejection: Rejection| rejection.because("; a schedule replaces values of that type");
+        self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(told)
     }
 
     /// Whoever changes a connection in use chooses where the values go that it is used for, those of today among them.

@@ -95,6 +95,34 @@ fn nobody_who_may_not_destroy_has_fewer_versions_kept_than_there_are() {
     assert_eq!(numbers(&world, "a"), [1, 2, 3]);
 }
 
+fn saying(name: &str, text: &str) -> AboutChange {
+    AboutChange { custom: Some([(name.to_owned(), text.to_owned())].into()), ..AboutChange::default() }
+}
+
+/// Ana may say anything of `a`, which has so many versions.
+fn describing(versions: u64) -> World {
+    let world = given([granted("ana", "metadata", "*"), done(put_about("a", keeping(50)))]);
+    (2..=versions).fold(world, |world, version| world.and(added("a", version)))
+}
+
+#[test]
+fn versions_between_that_were_destroyed_count_among_those_that_are_kept() {
+    let world = describing(5).and(done(destroy_those("a", these(&[2, 3, 4]))));
+    let asked = world.when("ana", set_metadata("a", keeping(4)));
+    let asked = asked.then_denies("ana may not destroy a in production: no rule allows it; keep at least 5 versions");
+    asked.when("ana", set_metadata("a", keeping(5))).then_is_done();
+}
+
+#[test]
+fn nobody_who_may_not_destroy_has_fewer_versions_kept_by_the_next_client_of_vault() {
+    for text in ["own=1/0", "own=0/0", "own=50/0 kept own=+11/0"] {
+        let asked = describing(12).when("ana", set_metadata("a", saying("vault", text)));
+        asked.then_denies("ana may not destroy a in production: no rule allows it; keep at least 12 versions");
+    }
+    let world = describing(12).when("ana", set_metadata("a", saying("vault", "own=12/0"))).then_is_done();
+    world.when("root", set_metadata("a", saying("vault", "own=1/0"))).then_is_done();
+}
+
 /// `a` was in use for a day; then ana writes, again and again.
 fn flooded(who: &'static str, puts: u64) -> World {
     let mut world = given([spares(), added("a", 1), writes(), later_ms(24 * HOUR_MS)]);

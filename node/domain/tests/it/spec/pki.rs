@@ -312,6 +312,8 @@ fn who_is_denied_an_issuer_by_its_name_does_not_get_at_it_by_its_id() {
         (default, "update", "prod"),
         (rename("other", "prod-2"), "update", "prod-2"),
         (PkiAsk::Delete(Unwanted::Issuers), "destroy", "prod"),
+        // Nor by its key.
+        (PkiAsk::Delete(Unwanted::Key("key".into())), "destroy", "prod"),
     ] {
         let why = "policy of-eve denies pki/web/issuer/prod*";
         let told = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");

@@ -224,3 +224,100 @@ fn nothing_is_said_of_an_authority_before_it_is_mounted_or_by_the_address_of_its
     let world = world.when("ana", say("mounts/ca", [at, kind, elsewhere])).then_denies(&told("cluster"));
     world.when("ana", say("mounts/ca", [at, kind])).then_is_done();
 }
+
+#[test]
+fn whoever_has_fewer_versions_kept_in_a_mount_may_destroy_everything_there() {
+    const SETTINGS: &str = "config/vault/kv/team~7E2Fhr";
+    let may = [
+        granted_in(VAULT, "eve", "read create update metadata delete destroy", "*"),
+        granted("eve", "identities policies tokens environments", "*"),
+    ];
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), may);
+    let keeping = |versions| say(SETTINGS, [("max_versions", versions)]);
+    let filled = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
+    world.clone().and(filled()).when("eve", keeping("1")).then_is_done();
+    let world = world.and(denied("eve", "destroy", "kv/team~2Fhr/payroll"));
+    world.clone().when("eve", keeping("1")).then_is_done();
+
+    let is_refused = |world: &World, request: Request, versions: u32| {
+        let told = world.clone().when("eve", request).rejection().to_string();
+        assert!(
+            told.starts_with("eve may not destroy") && told.ends_with(&format!("; keep at least {versions} versions")),
+            "{told}"
+        );
+    };
+    let world = world.and(filled()).when("eve", keeping("20")).then_is_done();
+    for request in [keeping("19"), keeping("0"), keeping("many"), disable(SETTINGS)] {
+        is_refused(&world, request, 20);
+    }
+    // Settings that were deleted say nothing, and do not come back.
+    let world = world.and(done(keeping("1"))).and(done(disable(SETTINGS)));
+    is_refused(&world, put_in(VAULT, SETTINGS), 10);
+    let undelete: Request =
+        Box::new(|_| Command::Undelete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest });
+    assert!(world.when("eve", undelete).rejection().is_denial());
+}
+
+#[test]
+fn nobody_says_in_the_name_of_root_where_this_cluster_signs() {
+    let may = [granted_in(VAULT, "eve", "update metadata", "oidc/*"), granted("eve", "identities", "*")];
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), may);
+    let asked = world.when("eve", say("oidc/config", [("issuer", "https://vault.example.org")]));
+    asked.then_denies(
+        "eve may not write setting oidc/config in the system: it counts in the name of whoever wrote it: write it anew",
+    );
+}
+
+/// Eve looks after ways to log in. The entry at `at` says nothing yet.
+fn beside_logins(at: &'static str) -> World {
+    let may = [granted_in(VAULT, "eve", "update metadata delete", "logins/*"), granted("eve", "identities", "*")];
+    let world =
+        given([done(create_environment(VAULT)), added_in(VAULT, "logins/people", 1), added_in(VAULT, "logins/team/ldap", 1)]);
+    let world =
+        with(world, [done(say("logins/people", [("type", "userpass")])), done(say("logins/team/ldap", [("type", "ldap")]))]);
+    with(world, may).and(done(put_in(VAULT, at)))
+}
+
+#[test]
+fn no_way_to_log_in_gets_the_names_of_another() {
+    for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
+        let why = "its names would be those of another one: choose another path";
+        let told = format!("eve may not write way to log in {} in the system: {why}", &at["logins/".len()..]);
+        beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
+    }
+    beside_logins("logins/team/other").when("eve", say("logins/team/other", [("type", "ldap")])).then_is_done();
+}
+
+#[test]
+fn no_directory_is_mounted_where_users_show_their_passwords() {
+    for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
+        let why = "users show their passwords there: choose another path";
+        let told = format!("eve may not write way to log in {} in the system: {why}", &at["logins/".len()..]);
+        let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
+        asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
+    }
+    beside_logins("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
+}
+
+#[test]
+fn a_way_to_log_in_of_a_namespace_covers_one_of_the_cluster_by_the_right_over_that() {
+    const AT: &str = "logins/production/ldap";
+    let may = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), may);
+    let enable = || say(AT, [("type", "ldap")]);
+    world.clone().when("eve", enable()).then_is_done();
+    let told =
+        "eve may not identities ldap in the system: no rule allows it; people of production log in at ldap/: choose another path";
+    let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(told);
+    asked.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();
+}
+
+#[test]
+fn a_transaction_writes_one_mount() {
+    let both: Request = Box::new(|world| {
+        let items = ["logins/a/b", "logins/a.b"].map(|at| putting(at, None)(world)).into();
+        Command::Transact { environment: environment(VAULT), items }
+    });
+    let asked = beside_logins("logins/other").when("eve", both);
+    asked.then_denies("eve may not write setting logins/a.b in the system: a transaction writes one mount at most");
+}

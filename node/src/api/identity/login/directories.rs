@@ -6,7 +6,7 @@ use crate::api::door::{Asked, Call, Caller, Reply};
 use crate::authn::directories::{CASE, EVERYBODY, compared, directory, roles_of};
 use crate::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{DirectoryLogin, FailedBy, JwtLogin, LoginCommand};
+use node_domain::identity::{DirectoryLogin, FailedBy, IssuerKeys, JwtLogin, LoginCommand};
 use node_domain::ids::IdentityName;
 use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
@@ -19,6 +19,8 @@ const COUNTS_MS: u64 = 60_000;
 
 /// A password that somebody shows at a mount for a directory.
 pub(crate) struct ShownToDirectory {
+    /// The path of the mount.
+    pub(crate) mount: String,
     /// How the names in Holdfast of all roles of the mount begin: `ldap.`
     pub(crate) start: String,
     /// Where the settings of the mount are kept, and the password of `binddn`.
@@ -85,7 +87,13 @@ impl Door {
     async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(LoginCommand, Said), Rejection> {
         caller.admitted()?;
         let (view, issuer) = (self.view(), IdentityName::parse(&format!("{}{EVERYBODY}", shown.start))?);
-        let version = view.state.identity().issuer(&issuer).map_or(0, |issuer| issuer.version);
+        let known = view.state.identity().issuer(&issuer);
+        let version = known.map_or(0, |known| known.version);
+        let refused = |cause| LoginCommand::JwtRefused { issuer: issuer.clone(), version, cause };
+        // Roles of `team/ldap` and of `team.ldap` have the same names. The directory of one says nothing of the people of the other.
+        if known.is_some_and(|known| known.keys != IssuerKeys::of_directory(&shown.mount)) {
+            return Ok((refused(FailedBy::Keys), Said::default()));
+        }
         let (custom, settings) = self.opened_setting(&view, &shown.settings).await?.unwrap_or_default();
         let settings: Map<String, Value> =
             settings.get("text").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
@@ -94,7 +102,6 @@ impl Door {
         let is_called_so = settings.get("username_as_alias").and_then(Value::as_bool).unwrap_or(false);
         let (asked, name) = ((shown.start.as_str(), directory(&settings, secret)), compared(&shown.name, has_case));
         let found = self.authn.directories.ask(asked, (&name, &shown.password), caller.ask.address).await?;
-        let refused = |cause| LoginCommand::JwtRefused { issuer: issuer.clone(), version, cause };
         Ok(match found {
             Ok(Some(person)) => {
                 let name = compared(&person.name, has_case);

@@ -2,15 +2,13 @@
 
 use crate::doors::vault::times::{moment, of_go};
 use node_domain::ids::SecretId;
-use node_domain::secret::{Secret, Version, VersionState};
+use node_domain::keeping::VAULT_MARKS as MARKS;
+use node_domain::secret::{About, Secret, Version, VersionState};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The entry of custom metadata that holds the marks; clients of Vault are not shown it.
-const MARKS: &str = "vault";
-
-/// What Vault knows of a secret and Holdfast does not: a few words in the secret's custom metadata.
+/// What Vault knows of a secret and Holdfast does not: a few words in the secret's custom metadata, which clients of Vault are not shown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Marks {
     /// Versions up to this one were removed with their metadata. Numbers at a path never go back, but those shown to clients of Vault do.
@@ -25,16 +23,13 @@ pub(super) struct Marks {
 
 impl Marks {
     /// The marks of this secret. Copies and promotions carry the text of their source: its count of versions is not theirs.
-    fn parse(text: &str, secret: SecretId) -> Marks {
-        let mut marks = Marks::default();
-        for word in text.split(' ') {
+    fn parse(about: &About, secret: SecretId) -> Marks {
+        let mut marks = Marks { own: about.own_keeping(), ..Marks::default() };
+        for word in about.custom.get(MARKS).into_iter().flat_map(|text| text.split(' ')) {
             match word.split_once('=') {
                 Some(("after", counted)) => {
                     let own = counted.split_once('@').filter(|(_, id)| *id == secret.0.to_string());
                     marks.after = own.and_then(|(number, _)| number.parse().ok()).unwrap_or(0);
-                }
-                Some(("own", pair)) => {
-                    marks.own = pair.split_once('/').and_then(|(versions, ms)| Some((versions.parse().ok()?, ms.parse().ok()?)));
                 }
                 None if word == "kept" => marks.is_kept = true,
                 None if word == "cas" => marks.cas_required = true,
@@ -71,7 +66,7 @@ pub(super) struct Known {
 
 impl Known {
     pub(super) fn new(secret: Arc<Secret>) -> Known {
-        let marks = secret.about.custom.get(MARKS).map(|text| Marks::parse(text, secret.id)).unwrap_or_default();
+        let marks = Marks::parse(&secret.about, secret.id);
         Known { secret, marks }
     }
 
@@ -162,14 +157,17 @@ impl Known {
 mod tests {
     use super::*;
     use node_domain::ids::{SecretPath, Stamp};
-    use node_domain::secret::About;
+
+    fn marked(text: &str) -> About {
+        About { custom: [(MARKS.to_owned(), text.to_owned())].into(), ..About::default() }
+    }
 
     #[test]
     fn marks_are_read_back_and_leave_no_trace_where_there_are_none() {
         let marks = Marks { after: 3, is_kept: true, cas_required: true, own: Some((5, 60_000)) };
         let id = SecretId(17);
         assert_eq!(marks.text(id), "after=3@17 kept cas own=5/60000");
-        assert_eq!(Marks::parse(&marks.text(id), id), marks);
+        assert_eq!(Marks::parse(&marked(&marks.text(id)), id), marks);
         let custom: BTreeMap<_, _> = [("team".to_owned(), "a".to_owned())].into();
         assert_eq!(Marks::default().within(id, marks.within(id, custom.clone())), custom);
     }
@@ -177,7 +175,7 @@ mod tests {
     #[test]
     fn a_copy_counts_its_own_versions() {
         for text in ["after=3@17", "after=3", "after=3@", "after=@18"] {
-            assert_eq!(Marks::parse(text, SecretId(18)).after, 0, "{text}");
+            assert_eq!(Marks::parse(&marked(text), SecretId(18)).after, 0, "{text}");
         }
     }
 
@@ -186,7 +184,7 @@ mod tests {
         let secret = Secret {
             id: SecretId(17),
             path: SecretPath::parse("db").unwrap(),
-            about: About { custom: [(MARKS.to_owned(), "after=99@17 kept".to_owned())].into(), ..About::default() },
+            about: marked("after=99@17 kept"),
             created: Stamp(1),
             updated: Stamp(1),
             newest: 1,

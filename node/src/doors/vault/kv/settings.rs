@@ -7,6 +7,7 @@ use crate::doors::vault::call::Call;
 use crate::doors::vault::mounts::Place;
 use crate::doors::vault::shelf::{Entry, count, entry, number};
 use crate::doors::vault::times::of_go;
+use node_domain::keeping::MOUNT_VERSIONS;
 use serde_json::json;
 
 const SHELF: &str = "config";
@@ -24,7 +25,7 @@ pub(in crate::doors::vault) struct Settings {
 impl Settings {
     fn of(entry: &Entry) -> Settings {
         Settings {
-            max_versions: u32::try_from(number(entry, "max_versions")).unwrap_or(0),
+            max_versions: u32::try_from(number(entry, MOUNT_VERSIONS)).unwrap_or(0),
             cas_required: entry.contains_key("cas_required"),
             ttl_ms: number(entry, "ttl_ms"),
         }
@@ -81,7 +82,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, place: &Place) -> Result<A
     // It holds for every secret of the mount, whoever writes that: a path that only a rule for all of them is about.
     vault.check_may(call, "metadata", &place.environment, &format!("{}{}", place.folder, uuid::Uuid::new_v4())).await?;
     let entry = entry([
-        ("max_versions", count(max_versions)),
+        (MOUNT_VERSIONS, count(max_versions)),
         ("cas_required", if cas_required { "true".into() } else { String::new() }),
         ("ttl_ms", count(ttl_ms)),
     ]);

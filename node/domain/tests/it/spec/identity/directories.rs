@@ -21,7 +21,7 @@ fn puts_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str)
     })))
 }
 
-fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Fact {
+pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Fact {
     done(puts_role(name, mount, claim, policy))
 }
 

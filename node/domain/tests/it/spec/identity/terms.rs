@@ -159,6 +159,17 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
 }
 
 #[test]
+fn a_token_bound_to_networks_leads_no_mount_elsewhere_whose_logins_count_from_anywhere() {
+    let bound = wish("ana", |wish| (wish.networks, wish.policies) = (vec!["10.0.0.0/8".parse().unwrap()], vec![policy("all")]));
+    let all = put_policy("all", vec![rule("create update identities", "*")]);
+    let world = given([done(create_environment("vault")), done(all), added_in("vault", "roles-elsewhere/ldap/people", 1)]);
+    let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
+    let settings = put_in("vault", "logins-elsewhere/ldap")(&mut world.clone());
+    let asked = from(world, "ana", Some("10.1.2.3"), settings);
+    asked.then_refuses("name networks within those of the token that asks: a login from anywhere is more than it has");
+}
+
+#[test]
 fn a_token_bound_to_environments_makes_no_others() {
     let bound = wish("ana", |wish| wish.environments = vec![environment("staging")]);
     given([])

@@ -94,3 +94,27 @@ fn whoever_may_not_read_a_secret_chooses_no_password_for_an_outside_system() {
     }
     world.when("eve", put("db/other")).then_writes(1);
 }
+
+#[test]
+fn a_connection_that_nobody_has_checked_is_a_read_of_its_administrator() {
+    let unchecked = || {
+        let connection = Box::new(Connection { is_paused: true, ..*connection(Some("db/admin")) });
+        ask(RotationCommand::PutConnection { environment: environment(HOME), connection })
+    };
+    let world = given([added("db/admin", 1), granted("eve", "governance read", "*")]);
+    let asked = world.clone().when("eve", unchecked());
+    asked.recording(["secret.read production db/admin v1 done", "connection.put production orders-db v1 done"]).then_is_done();
+    let refused = world.and(done(delete("db/admin"))).when("eve", unchecked());
+    assert!(matches!(refused.rejection(), node_domain::Rejection::NotReadable { .. }), "{}", refused.rejection());
+}
+
+#[test]
+fn whoever_brings_a_secret_under_a_schedule_by_its_type_may_write_it() {
+    let passwords = schedule(Target::Kind(SecretType::Password), When::Every(DAY_MS));
+    let world = given([added("a", 1), done(ask(put_schedule(passwords))), granted("eve", "metadata", "*")]);
+    let asked = world.when("eve", set_metadata("a", of_type(SecretType::Password)));
+    let asked =
+        asked.then_denies("eve may not update a in production: no rule allows it; a schedule replaces values of that type");
+    let world = asked.when("eve", set_metadata("a", of_type(SecretType::Token))).then_is_done();
+    world.and(granted("eve", "update", "a")).when("eve", set_metadata("a", of_type(SecretType::Password))).then_is_done();
+}

@@ -254,8 +254,11 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         // First of all changes. If a later one failed, everybody could still log in, and nobody would notice.
         set_open(role, false).await?;
     }
-    // First, so that no role is there without its limits.
-    keep_limits(role, settings).await?;
+    // Settings come first, so that no role is there without its limits. But networks for logins go only once those for tokens stand in for them.
+    let is_unbound = was_open && is_open && !settings.contains_key(LOGIN_NETWORKS);
+    let lasting =
+        role.settings().remove(LOGIN_NETWORKS).filter(|_| is_unbound).map(|networks| (LOGIN_NETWORKS.to_owned(), networks));
+    keep_limits(role, settings.clone().into_iter().chain(lasting.clone()).collect()).await?;
     let mut machines = client!(call.asker(), machines_client::MachinesClient);
     match known {
         None => {
@@ -267,6 +270,9 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         Some(_) => {
             machines.set_grants(v1::SetGrantsRequest { name: role.machine.clone(), grants: Some(wanted) }).await?;
         }
+    }
+    if lasting.is_some() {
+        keep_limits(role, settings).await?;
     }
     if is_open && !was_open {
         set_open(role, true).await?;

@@ -305,6 +305,7 @@ impl Desk<'_> {
         let password = password.ok_or_else(|| Refusal::bad(NO_PASSWORD))?;
         self.check_level().await?;
         let shown = ShownToDirectory {
+            mount: mount.path.to_owned(),
             start: self.start(),
             settings: format!("{MOUNTS}/{}", to_holdfast(mount.path)),
             secret: secrets::path_of(mount),

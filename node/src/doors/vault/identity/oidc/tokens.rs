@@ -37,6 +37,8 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Answe
     let (entity, _) = entity.ok_or_else(|| bad("no entity associated with the request's token".to_owned()))?;
     let (now, ttl) = (call.now.as_ms() / 1000, role.ttl_seconds.min(settings.verification_seconds));
     let known = &view.state.areas().entities;
+    // It may have been written as a secret, where nothing checks it.
+    template::check(&template).map_err(bad)?;
     let mut claims = template::filled(&template, known, Some(entity), now).map_err(bad)?;
     claims.extend(
         [
