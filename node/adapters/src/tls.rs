@@ -51,7 +51,19 @@ pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix:
     params.not_after = moment(until);
     let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
     let (certificate, key) = signed.map_err(|error| format!("sign a certificate: {error}"))?;
-    Ok(Issued { private_key: key.serialize_pem().into(), certificate: certificate.pem(), ca: authority.certificate_pem.clone() })
+    Ok(Issued {
+        private_key: key.serialize_pem().into(),
+        certificate: certificate.pem(),
+        ca: certificates_in(&authority.certificate_pem),
+    })
+}
+
+/// The certificates of a file, without whatever else it holds. Many tools put the private key into the same file.
+fn certificates_in(pem: &str) -> String {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+    let bodies = pem.split(BEGIN).skip(1).filter_map(|rest| Some(rest.split_once(END)?.0));
+    bodies.map(|body| [BEGIN, body, END, "\n"].concat()).collect()
 }
 
 fn issuer(authority: &Authority, until_unix: u64) -> Result<Issuer<'static, KeyPair>, String> {
@@ -101,6 +113,14 @@ mod tests {
         assert_eq!(read.validity().not_after.timestamp(), i64::try_from(NOW + 30 * DAY_SECONDS).unwrap());
         assert_eq!(read.subject_alternative_name().unwrap().unwrap().value.general_names.len(), 2);
         assert!(KeyPair::from_pem(std::str::from_utf8(issued.private_key.expose()).unwrap()).is_ok());
+    }
+
+    #[test]
+    fn a_key_in_the_file_of_the_authority_goes_to_no_reader() {
+        let apart = authority(IsCa::Ca(BasicConstraints::Unconstrained));
+        let certificate_pem = format!("{}{}", apart.certificate_pem, String::from_utf8_lossy(apart.key_pem.expose()));
+        let together = Authority { certificate_pem, key_pem: apart.key_pem };
+        assert_eq!(certificate(&together, &["db".to_owned()], 1, NOW).unwrap().ca, apart.certificate_pem);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use crate::clock::Clock;
 use crate::engine::{Engine, View};
 use crate::outgoing::Outgoing;
 use node_adapters::{Answer, Fault, Kind, Login, Outside, Place, Tls, Webhooks};
+use node_domain::decide::FOUNDER;
 use node_domain::ids::{EnvironmentName, SecretId};
 use node_domain::rotation::{Connection, SystemKind, SystemTls};
 use node_domain::sealed::Payload;
@@ -80,10 +81,16 @@ pub(super) fn newest_value(versions: &[Version]) -> Option<&Version> {
     versions.last().filter(|version| version.state != VersionState::Destroyed)
 }
 
-/// Versions before the newest one that an outside system may know again when it has come back from a backup, the newest of them first.
+/// Versions before the newest one that an outside system may know again when it has come back from a backup, the newest of them first. A
+/// rotation deletes the version that it replaces. Other deleted ones are not among them.
 pub(super) fn earlier_values(versions: &[Version]) -> Vec<&Version> {
-    let earlier = versions.iter().rev().skip(1).filter(|version| version.state == VersionState::Live);
-    earlier.take(EARLIER_MAX).collect()
+    let is_tried = |(version, next): &(&Version, &Version)| match version.state {
+        VersionState::Live => true,
+        VersionState::Deleted => next.created_by.as_str() == FOUNDER,
+        VersionState::Destroyed => false,
+    };
+    let with_next = versions.iter().zip(versions.iter().skip(1));
+    with_next.rev().filter(is_tried).map(|(version, _)| version).take(EARLIER_MAX).collect()
 }
 
 /// What a version says. Only the node that leads asks, for a rotation.

@@ -211,10 +211,27 @@ impl Session {
     fn fault(&self, doing: &str, reply: &Reply) -> Fault {
         let server = &self.server;
         let Reply::Error(said) = reply else { return Fault::Refused(format!("{server} does not answer as Redis 6 does")) };
+        let said = without_arguments(said);
         if PASSING.iter().any(|passing| said.starts_with(passing)) {
             return Fault::Away(format!("{server} could not {doing} now ({said}): it is tried again"));
         }
         let help = if said.starts_with("NOPERM") { format!(": run `ACL SETUSER {} {RIGHTS}`", self.user) } else { String::new() };
         Fault::Refused(format!("{server} refused to {doing} ({said}){help}"))
+    }
+}
+
+/// Redis quotes the arguments of a command that it does not know, such as an `AUTH` that was renamed. Passwords are among them.
+fn without_arguments(said: &str) -> &str {
+    said.split_once(", with args beginning with").map_or(said, |(before, _)| before)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_arguments_of_an_unknown_command_are_not_passed_on() {
+        let said = "ERR unknown command 'AUTH', with args beginning with: 'admin' 'hunter2' ";
+        assert_eq!(without_arguments(said), "ERR unknown command 'AUTH'");
     }
 }

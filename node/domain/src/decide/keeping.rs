@@ -2,13 +2,14 @@
 
 use super::Desk;
 use crate::folder::Folder;
-use crate::ids::{EnvironmentName, Stamp};
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
 use crate::members::SPARING_LEVEL;
-use crate::policy::Capability;
 use crate::policy::vault_settings::place_of_settings;
+use crate::policy::{Asking, Capability, Verdict};
 use crate::rejection::Rejection;
 use crate::secret::{About, AboutChange, Secret, VersionState};
+use crate::token::Token;
 
 impl Desk<'_> {
     /// What a write changes of what is said of a secret that stands: it takes `metadata`. What was said before is no change.
@@ -69,9 +70,40 @@ impl Desk<'_> {
         permit.map(drop).map_err(|rejection| rejection.because(&format!("; keep at least {needed} versions")))
     }
 
+    /// Whether values stand in a folder, or were moved out of it and may come back.
     fn has_values(&self, environment: &EnvironmentName, folder: &str) -> bool {
         let (Ok(home), Ok(folder)) = (self.state.environment(environment), Folder::parse(folder)) else { return false };
-        home.under(&folder, "").flat_map(|secret| &secret.versions).any(|version| version.state != VersionState::Destroyed)
+        let mut versions = home.under(&folder, "").flat_map(|secret| &secret.versions);
+        versions.any(|version| version.state != VersionState::Destroyed)
+            || home.left.keys().any(|path| path.as_str().starts_with(folder.as_str()))
+    }
+
+    /// Refuses a move after which the caller could destroy a secret more easily than now. The tokens of his that made this one count, too: it
+    /// may have been made to have fewer rights.
+    pub(super) fn permit_exposing(
+        &self,
+        environment: &EnvironmentName,
+        from: &SecretPath,
+        to: &SecretPath,
+    ) -> Result<(), Rejection> {
+        let maker = |token: &&Token| self.state.token_by_accessor(token.terms.parent.as_ref()?);
+        let own = std::iter::successors(Some(&**self.token), maker).filter(|token| token.principal == self.token.principal);
+        for token in own {
+            let asking = Asking { token, ..self.asking() };
+            let judge = |path: &SecretPath| self.state.judge(&asking, Capability::Destroy, Some(environment), path.as_str());
+            let is_exposed = match judge(to) {
+                // A denial with conditions may not count later.
+                Verdict::Denied(ground) => !ground.rule().conditions.is_empty(),
+                there => there.is_allowed() || matches!(judge(from), Verdict::Denied(_)),
+            };
+            if is_exposed {
+                let permit = self.state.authorize(&asking, Capability::Destroy, Some(environment), from.as_str());
+                permit.map_err(|rejection| {
+                    rejection.because(&format!("; at {to} it could be destroyed, so copy it there instead"))
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// The oldest version that stays when version `newest` comes at `now` and so many are kept. Whoever may not destroy pushes out none

@@ -277,6 +277,7 @@ impl Desk<'_> {
         let from = self.permit(Capability::Read, &environment, from)?.subject;
         let to = self.permit(Capability::Create, &environment, to)?.subject;
         [&from, &to].into_iter().try_for_each(|at| self.check_brought(&environment, at))?;
+        self.permit_exposing(&environment, &from, &to)?;
         let home = self.state.environment(&environment)?;
         let secret = home.secret(&from)?;
         if home.secrets.contains_key(&to) {

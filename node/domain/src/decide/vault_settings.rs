@@ -6,7 +6,7 @@
 use super::Desk;
 use crate::event::Cause;
 use crate::folder::Folder;
-use crate::identity::{Grants, machine_principal, user_principal};
+use crate::identity::{Grants, IssuerKeys, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp};
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, FOLDER, FORMER, Giving, HOME, MACHINE, MOUNTS, OFF, PKI, Place, ROLES_ELSEWHERE, SECRET, SSH,
@@ -40,6 +40,7 @@ impl Desk<'_> {
     ) -> Result<(), Rejection> {
         if matches!(capability, Capability::Delete | Capability::Destroy) {
             self.permit_keeping_in_mount(environment, path, None)?;
+            self.check_no_users_stay(environment, path)?;
         }
         let Some(giving) = giving_by(capability, environment, path).filter(|_| !self.holds_root()) else { return Ok(()) };
         match giving {
@@ -58,11 +59,20 @@ impl Desk<'_> {
                 let user = IdentityName::parse(name).ok().and_then(|name| self.state.identity.user(&name));
                 user.map_or(Ok(()), |user| self.check_lets_in(&user_principal(&user.name), &user.grants))
             }
-            Giving::Role(kept) => self.check_could_say_who(capability, [kept]),
+            Giving::Role(kept) => self.check_could_say_who(capability, identities_of(kept)),
             Giving::Roles(mount) => {
                 let folder = Folder::parse(&format!("{ROLES_ELSEWHERE}{mount}"))?;
                 let kept = self.state.environment(environment)?.under(&folder, "").filter(|role| role.live().is_some());
-                self.check_could_say_who(capability, kept.map(|role| &role.path.as_str()[ROLES_ELSEWHERE.len()..]))
+                let kept = kept.flat_map(|role| identities_of(&role.path.as_str()[ROLES_ELSEWHERE.len()..]));
+                // The roles of a directory count whether their entries are there or not.
+                let keys = IssuerKeys::of_directory(mount);
+                let of_directory = self.state.identity.issuers().filter(|issuer| issuer.keys == keys).collect::<Vec<_>>();
+                if !matches!(capability, Capability::Delete | Capability::Destroy) {
+                    // The role of all its people says where their logins count. Those of groups and of one person do not.
+                    let mut of_all = of_directory.iter().filter(|issuer| issuer.bound_claims.is_empty());
+                    of_all.try_for_each(|issuer| self.check_counts_within(&issuer.grants))?;
+                }
+                self.check_could_say_who(capability, kept.chain(of_directory.iter().map(|issuer| issuer.name.to_string())))
             }
             // It depends on the folder that the mount gets: `check_mount` looks at that.
             Giving::Mount => Ok(()),
@@ -213,7 +223,16 @@ impl Desk<'_> {
 
     fn check_machine(&self, name: &str) -> Result<(), Rejection> {
         let machine = IdentityName::parse(name).ok().and_then(|name| self.state.identity.machine(&name));
-        machine.map_or(Ok(()), |machine| self.check_lets_in(&machine_principal(&machine.name), &machine.grants))
+        let Some(machine) = machine else { return Ok(()) };
+        self.check_lets_in(&machine_principal(&machine.name), &machine.grants)?;
+        // Its settings say from which networks it logs in.
+        self.check_counts_within(&machine.grants)
+    }
+
+    /// Refuses a caller whose token is bound to networks, where a login counts from others as it is now.
+    fn check_counts_within(&self, grants: &Grants) -> Result<(), Rejection> {
+        let why = "this login counts from networks beyond those of the token that asks: have it narrowed first";
+        self.check_login_networks(&grants.networks).map_err(|_| Rejection::invalid(why))
     }
 
     /// Refuses a caller who could not give the rights of this login: its own, and those of its entity.
@@ -222,20 +241,21 @@ impl Desk<'_> {
         self.check_gives(grants)
     }
 
-    /// Refuses a caller who could not write these roles as they are, each kept at `mount/role`. Whoever decides whom a role lets in can log in as
+    /// Refuses a caller who could not write these roles as they are, by their names in Holdfast. Whoever decides whom a role lets in can log in as
     /// anybody, and gets the policies of that entity.
-    fn check_could_say_who<'k>(&self, capability: Capability, kept: impl IntoIterator<Item = &'k str>) -> Result<(), Rejection> {
+    pub(super) fn check_could_say_who(
+        &self,
+        capability: Capability,
+        names: impl IntoIterator<Item = String>,
+    ) -> Result<(), Rejection> {
         // A role that is deleted lets nobody in.
         let is_over = matches!(capability, Capability::Delete | Capability::Destroy);
         let by_entities = if is_over { BTreeSet::new() } else { self.held_by_vouched()? };
         let identity = &self.state.identity;
-        for name in kept.into_iter().flat_map(identities_of).filter_map(|name| IdentityName::parse(&name).ok()) {
+        for name in names.into_iter().filter_map(|name| IdentityName::parse(&name).ok()) {
             let issuer = identity.issuer(&name).map(|issuer| &issuer.grants);
             issuer.into_iter().chain(identity.cert_role(&name).map(|role| &role.grants)).try_for_each(|given| {
                 self.check_gives(given)?;
-                if !is_over {
-                    self.check_login_networks(&given.networks)?;
-                }
                 self.check_denials_stay(&given.policies, &given.roles, &by_entities)
             })?;
         }

@@ -277,6 +277,12 @@ pub fn is_signed(environment: &EnvironmentName, path: &str) -> bool {
     environment.as_str() == HOME && (path == OWN_ISSUER || [TEXTS, ROLES_ELSEWHERE].iter().any(|folder| path.starts_with(folder)))
 }
 
+/// Whether a path holds a mount, of secrets or of a way to log in. A transaction writes one of them at most.
+#[must_use]
+pub fn is_mount(environment: &EnvironmentName, path: &str) -> bool {
+    environment.as_str() == HOME && [LOGINS, MOUNTS].iter().any(|folder| path.starts_with(folder))
+}
+
 /// Whether a setting is checked as it is written, so that nobody but root may move it, or bring it back.
 pub(crate) fn is_checked_when_written(environment: &EnvironmentName, path: &str) -> bool {
     let is_of_mount = environment.as_str() == HOME && [LOGINS, SETTINGS].iter().any(|folder| path.starts_with(folder));

@@ -13,7 +13,7 @@ use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::policy::vault_settings::{is_signed, pass_on};
+use node_domain::policy::vault_settings::{is_mount, is_signed, pass_on};
 use node_domain::sealed::Payload;
 use node_domain::secret::{About, AboutChange, Secret, Version};
 use node_domain::state::EnvironmentAbout;
@@ -285,7 +285,7 @@ impl Batch {
 
     async fn add(&mut self, item: TransactItem, wrote: &mpsc::Sender<u64>) -> Result<(), Refused> {
         let full = self.items.len() >= limits::TRANSACTION_ITEMS_MAX;
-        if full || self.bytes + item.bytes() > limits::TRANSACTION_BYTES_MAX {
+        if full || is_mount(&self.environment, item.path.as_str()) || self.bytes + item.bytes() > limits::TRANSACTION_BYTES_MAX {
             self.flush(wrote).await?;
         }
         self.bytes += item.bytes();

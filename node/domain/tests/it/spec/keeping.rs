@@ -123,6 +123,48 @@ fn nobody_who_may_not_destroy_has_fewer_versions_kept_by_the_next_client_of_vaul
     world.when("root", set_metadata("a", saying("vault", "own=1/0"))).then_is_done();
 }
 
+#[test]
+fn nobody_moves_a_secret_to_where_he_may_destroy_it_from_where_he_may_not() {
+    let world = given([added("app/db", 1), granted("ana", "read delete create", "*")]);
+    let told = |why: &str| {
+        format!("ana may not destroy app/db in production: {why}; at own/db it could be destroyed, so copy it there instead")
+    };
+    let moving = || rename("app/db", "own/db");
+    world.clone().when("ana", moving()).then_is_done();
+    let asked =
+        world.clone().and(granted("ana", "destroy", "own/*")).when("ana", moving()).then_denies(&told("no rule allows it"));
+    asked.and(granted("ana", "destroy", "app/*")).when("ana", moving()).then_is_done();
+    let asked =
+        world.and(denied("ana", "destroy", "app/*")).when("ana", moving()).then_denies(&told("policy of-ana denies app/*"));
+    let world = asked.when("ana", rename("app/db", "app/other")).then_is_done();
+    // A denial at the target that counts only for now is no help.
+    let for_now = within(&["0.0.0.0/0"]);
+    let asked = world.and(denied_when("ana", "destroy", "own/*", for_now)).when("ana", rename("app/other", "own/db"));
+    assert!(asked.rejection().is_denial());
+}
+
+#[test]
+fn nobody_has_a_token_with_fewer_rights_move_a_secret_to_where_he_may_destroy_it() {
+    let policies = [
+        done(put_policy("work", vec![rule("read delete create tokens", "*")])),
+        done(put_policy("own", vec![rule("destroy", "own/*")])),
+    ];
+    let holding = |names: &'static [&'static str]| -> Request {
+        Box::new(move |world| {
+            let hash = world.draw_hash();
+            world.hold("ana", hash);
+            let policies = names.iter().map(|name| policy(name)).collect();
+            node_domain::Command::CreateToken(Box::new(node_domain::token::TokenWish::plain(hash, principal("ana"), policies, 0)))
+        })
+    };
+    let world = given(policies).and(added("app/db", 1)).when("root", holding(&["work", "own"])).then_is_done();
+    // She asks by the token that she has, and holds the new one afterwards.
+    let world = world.when("ana", holding(&["work"])).then_is_done();
+    let told =
+        "ana may not destroy app/db in production: no rule allows it; at own/db it could be destroyed, so copy it there instead";
+    world.when("ana", rename("app/db", "own/db")).then_denies(told);
+}
+
 /// `a` was in use for a day; then ana writes, again and again.
 fn flooded(who: &'static str, puts: u64) -> World {
     let mut world = given([spares(), added("a", 1), writes(), later_ms(24 * HOUR_MS)]);

@@ -246,6 +246,13 @@ fn whoever_has_fewer_versions_kept_in_a_mount_may_destroy_everything_there() {
             "{told}"
         );
     };
+    let away: Request = Box::new(|_| Command::Move {
+        environment: environment(VAULT),
+        from: path("kv/team~2Fhr/payroll"),
+        to: path("kv/other"),
+        held: None,
+    });
+    is_refused(&world.clone().and(filled()).and(done(away)), keeping("1"), 10);
     let world = world.and(filled()).when("eve", keeping("20")).then_is_done();
     for request in [keeping("19"), keeping("0"), keeping("many"), disable(SETTINGS)] {
         is_refused(&world, request, 20);
@@ -285,6 +292,10 @@ fn no_way_to_log_in_gets_the_names_of_another() {
         let told = format!("eve may not write way to log in {} in the system: {why}", &at["logins/".len()..]);
         beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
     }
+    let below = [added_in(VAULT, "logins/kubernetes/prod", 1), done(say("logins/kubernetes/prod", [("type", "kubernetes")]))];
+    with(beside_logins("logins/kubernetes"), below)
+        .when("eve", say("logins/kubernetes", [("type", "kubernetes")]))
+        .then_is_done();
     beside_logins("logins/team/other").when("eve", say("logins/team/other", [("type", "ldap")])).then_is_done();
 }
 
@@ -296,6 +307,14 @@ fn no_directory_is_mounted_where_users_show_their_passwords() {
         let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
         asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
     }
+    let of_namespace =
+        [added_in(VAULT, "logins/production/staff", 1), done(say("logins/production/staff", [("type", "userpass")]))];
+    let asked = with(beside_logins("logins/staff"), of_namespace).when("eve", say("logins/staff", [("type", "ldap")]));
+    assert!(asked.rejection().to_string().ends_with("users show their passwords there: choose another path"));
+    let asked = beside_logins("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
+    asked.then_denies(
+        "eve may not write way to log in jwt in the system: clients know that path as another type: choose another path",
+    );
     beside_logins("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
 }
 
@@ -308,6 +327,8 @@ fn a_way_to_log_in_of_a_namespace_covers_one_of_the_cluster_by_the_right_over_th
     world.clone().when("eve", enable()).then_is_done();
     let told =
         "eve may not identities ldap in the system: no rule allows it; people of production log in at ldap/: choose another path";
+    let enabled = with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(say("logins/ldap", [("type", "ldap")]))]);
+    enabled.when("eve", enable()).then_denies(told);
     let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(told);
     asked.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();
 }

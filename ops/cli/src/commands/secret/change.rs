@@ -48,9 +48,9 @@ impl Rollback {
 struct Route {
     /// The path that is there.
     from: String,
-    /// The new path; it must hold no secret unless --if-version says which.
+    /// The new path; it must hold no secret, unless a copy says which by --if-version.
     to: String,
-    /// Write over a secret at the new path, when its newest version is this one.
+    /// For a copy: write over a secret at the new path, when its newest version is this one.
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
 }

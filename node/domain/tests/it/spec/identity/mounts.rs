@@ -124,3 +124,45 @@ fn who_has_a_name_keeps_it_when_his_role_gets_other_keys() {
     let world = world.when("root", alias("ana.b", &BOTH)).then_is_done();
     assert_eq!(world.state.areas().entities.of_principal(&principal(BOTH[1])).unwrap().0.id, ANA);
 }
+
+#[test]
+fn no_way_to_log_in_covers_the_one_that_issuers_come_by_or_takes_the_names_of_users() {
+    let entries = ["logins/production/kubernetes", "logins/ana"].map(|at| added_in(VAULT, at, 1));
+    let may = [
+        granted_in(VAULT, "eve", "metadata", "logins/*"),
+        granted("eve", "identities", "production*"),
+        granted("eve", "identities", "ana"),
+    ];
+    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may);
+    let world = facts.fold(given([]), World::and);
+    let enable = |at, kind| crate::spec::vault_settings::say(at, [("type", kind)]);
+    for (at, kind, fact) in [
+        ("logins/production/kubernetes", "kubernetes", issuer("web", "{}")),
+        ("logins/ana", "userpass", create_user("ana.smith", gives(&["readers"]))),
+    ] {
+        world.clone().when("eve", enable(at, kind)).then_is_done();
+        let told = world.clone().and(done(fact)).when("eve", enable(at, kind)).rejection().to_string();
+        assert!(told.ends_with("choose another path"), "{told}");
+    }
+}
+
+#[test]
+fn no_way_to_log_in_goes_from_under_its_users_or_covers_issuers_that_give_more() {
+    let say = |at, name, text| crate::spec::vault_settings::say(at, [(name, text)]);
+    let entries = ["logins/production/jwt", "logins/people"].map(|at| added_in(VAULT, at, 1));
+    let may = [granted_in(VAULT, "eve", "metadata delete", "logins/*"), granted("eve", "identities", "*")];
+    let made = [say("logins/people", "type", "userpass"), create_user("people.ana", gives(&["readers"])), issuer("web", "{}")];
+    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may).chain(made.map(done));
+    let world = facts.fold(given([]), World::and);
+    let delete: Request = Box::new(|_| Command::Delete {
+        environment: environment(VAULT),
+        path: path("logins/people"),
+        versions: Selection::Newest,
+    });
+    for request in [delete, say("logins/people", "off", "true")] {
+        let told = world.clone().when("eve", request).rejection().to_string();
+        assert!(told.ends_with("it still has users: `vault auth disable` takes them away with it"), "{told}");
+    }
+    let told = world.when("eve", say("logins/production/jwt", "type", "jwt")).rejection().to_string();
+    assert!(told.contains("readers"), "{told}");
+}

@@ -159,14 +159,25 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
 }
 
 #[test]
-fn a_token_bound_to_networks_leads_no_mount_elsewhere_whose_logins_count_from_anywhere() {
+fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywhere() {
     let bound = wish("ana", |wish| (wish.networks, wish.policies) = (vec!["10.0.0.0/8".parse().unwrap()], vec![policy("all")]));
     let all = put_policy("all", vec![rule("create update identities", "*")]);
-    let world = given([done(create_environment("vault")), done(all), added_in("vault", "roles-elsewhere/ldap/people", 1)]);
+    // The role has no entry of its own, and counts all the same.
+    let world = given([done(create_environment("vault")), done(all)]);
     let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
-    let settings = put_in("vault", "logins-elsewhere/ldap")(&mut world.clone());
-    let asked = from(world, "ana", Some("10.1.2.3"), settings);
-    asked.then_refuses("name networks within those of the token that asks: a login from anywhere is more than it has");
+    let (name, grants) = (called("ci"), gives(&["all"]));
+    let world = world.and(done(asks(IdentityCommand::CreateMachine {
+        name,
+        role_id: [4; 16],
+        grants,
+        secret_ttl_ms: 0,
+        secret_uses: 0,
+    })));
+    for at in ["logins-elsewhere/ldap", "approles/ci"] {
+        let settings = put_in("vault", at)(&mut world.clone());
+        let asked = from(world.clone(), "ana", Some("10.1.2.3"), settings);
+        asked.then_refuses("this login counts from networks beyond those of the token that asks: have it narrowed first");
+    }
 }
 
 #[test]
