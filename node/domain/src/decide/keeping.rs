@@ -6,7 +6,7 @@ use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
 use crate::members::SPARING_LEVEL;
 use crate::policy::vault_settings::place_of_settings;
-use crate::policy::{Asking, Capability, Verdict};
+use crate::policy::{Asking, Capability};
 use crate::rejection::Rejection;
 use crate::secret::{About, AboutChange, Secret, VersionState};
 use crate::token::Token;
@@ -89,14 +89,8 @@ impl Desk<'_> {
         let maker = |token: &&Token| self.state.token_by_accessor(token.terms.parent.as_ref()?);
         let own = std::iter::successors(Some(&**self.token), maker).filter(|token| token.principal == self.token.principal);
         for token in own {
-            let asking = Asking { token, ..self.asking() };
-            let judge = |path: &SecretPath| self.state.judge(&asking, Capability::Destroy, Some(environment), path.as_str());
-            let is_exposed = match judge(to) {
-                // A denial with conditions may not count later.
-                Verdict::Denied(ground) => !ground.rule().conditions.is_empty(),
-                there => there.is_allowed() || matches!(judge(from), Verdict::Denied(_)),
-            };
-            if is_exposed {
+            if self.state.grants_of(token).favours(Capability::Destroy, environment, to.as_str(), from.as_str()) {
+                let asking = Asking { token, ..self.asking() };
                 let permit = self.state.authorize(&asking, Capability::Destroy, Some(environment), from.as_str());
                 permit.map_err(|rejection| {
                     rejection.because(&format!("; at {to} it could be destroyed, so copy it there instead"))

@@ -125,7 +125,10 @@ impl Desk<'_> {
         self.check_vault_setting(Capability::Update, &home.about.name, &format!("{LOGINS_ELSEWHERE}{covered}"))?;
         let start = start_of_names(covered);
         let names = self.state.identity.issuers().map(|issuer| issuer.name.to_string()).filter(|name| name.starts_with(&start));
-        self.check_could_say_who(Capability::Update, names.chain(self.issuers_of_no_mount(home)?))
+        let entry = home.secrets.get(format!("{LOGINS}{covered}").as_str());
+        let others =
+            if entry.and_then(|entry| mounted(entry)) == Some(LDAP) { Vec::new() } else { self.issuers_of_no_mount(home)? };
+        self.check_could_say_who(Capability::Update, names.chain(others))
     }
 
     /// Names of the issuers that people come by at any mount for signed tokens.

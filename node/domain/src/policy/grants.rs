@@ -133,6 +133,14 @@ impl Grants {
         })
     }
 
+    /// Whether there may be circumstances under which `capability` can be used on `to` and not on `from`. Asked seldom: it looks at every rule.
+    pub(crate) fn favours(&self, capability: Capability, environment: &EnvironmentName, to: &str, from: &str) -> bool {
+        let is_about = |rule: &Rule, subject: &str| rule.is_about(capability, Some(environment), subject);
+        let is_barred = |rule: &Rule| rule.deny && rule.conditions.is_empty() && is_about(rule, to);
+        let is_better = |rule: &Rule| is_about(rule, to) != rule.deny && is_about(rule, from) == rule.deny;
+        self.first(is_barred).is_none() && self.first(is_better).is_some()
+    }
+
     fn first(&self, fits: impl Fn(&Rule) -> bool) -> Option<Number> {
         (0..).zip(&self.rules).find(|(_, place)| fits(self.rule(**place))).map(|(number, _)| number)
     }

@@ -358,8 +358,8 @@ pub(crate) fn besides<'s>(
     let subject = match *folder {
         ROLES_ELSEWHERE => {
             let mount = name.rsplit_once('/').map_or("", |(mount, _)| mount);
-            let is_other =
-                said(&format!("{LOGINS}{mount}")).and_then(|said| said.get(LOGIN_TYPE)).is_some_and(|kind| kind != mount);
+            let enabled = said(&format!("{LOGINS}{mount}")).filter(|said| !said.contains_key(OFF));
+            let is_other = enabled.and_then(|said| said.get(LOGIN_TYPE)).is_some_and(|kind| kind != mount);
             let [usual, other] = identities_of(name);
             if is_other { other } else { usual }
         }

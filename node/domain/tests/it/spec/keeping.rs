@@ -130,6 +130,11 @@ fn nobody_moves_a_secret_to_where_he_may_destroy_it_from_where_he_may_not() {
         format!("ana may not destroy app/db in production: {why}; at own/db it could be destroyed, so copy it there instead")
     };
     let moving = || rename("app/db", "own/db");
+    // Rules that are about both paths alike change nothing.
+    world.clone().and(granted_when("ana", "destroy", "*", within(&["192.0.2.0/24"]))).when("ana", moving()).then_is_done();
+    world.clone().and(denied_when("ana", "destroy", "*", within(&["0.0.0.0/0"]))).when("ana", moving()).then_is_done();
+    let elsewhere = granted_when("ana", "destroy", "own/*", within(&["192.0.2.0/24"]));
+    world.clone().and(elsewhere).when("ana", moving()).then_denies(&told("no rule allows it"));
     world.clone().when("ana", moving()).then_is_done();
     let asked =
         world.clone().and(granted("ana", "destroy", "own/*")).when("ana", moving()).then_denies(&told("no rule allows it"));

@@ -193,6 +193,18 @@ fn nobody_but_root_says_more_of_what_counts_in_the_name_of_another() {
 }
 
 #[test]
+fn the_type_of_a_disabled_mount_says_nothing_of_the_names_of_its_roles() {
+    let world = given([
+        done(create_environment(VAULT)),
+        added_in(VAULT, "logins/jwt", 1),
+        done(say("logins/jwt", [("type", "oidc"), ("off", "true")])),
+        granted_in(VAULT, "eve", "create update", "*"),
+        granted("eve", "identities", "jwt*"),
+    ]);
+    assert!(world.when("eve", put_in(VAULT, "roles-elsewhere/jwt/admin")).rejection().is_denial());
+}
+
+#[test]
 fn who_wrote_a_setting_stays_known_when_its_value_is_brought_back_or_copied() {
     let world = given([
         done(create_environment(VAULT)),
