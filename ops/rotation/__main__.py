@@ -99,9 +99,9 @@ def of_rotators(options: argparse.Namespace, systems: list[type[System]]) -> Ite
         # The key of a webhook does not change by itself.
         administrated = [system for system in systems if system is not Webhook]
         yield Lane("administrators and values", 40, administrated, of(own, changing.own), NOTHING_LATE)
-    if not options.only:
+    if re.search(options.only, "wrong values"):
         yield Lane("wrong values", 10, systems[:1], neighbours.rotate, NOTHING_LATE)
-    if not options.only and Postgres in systems:
+    if re.search(options.only, "restored") and Postgres in systems:
         yield Lane("restored", 10, [Postgres], restored.rotate, NOTHING_LATE)
 
 
