@@ -364,7 +364,14 @@ async fn verify_by_command(stage: &Stage) -> Option<Result<String, String>> {
         return None;
     }
     let settings = format!("HOLDFAST_CONFIG={}", stage.client_toml().display());
-    let words = [settings.as_ref(), program.as_os_str(), "audit".as_ref(), "verify".as_ref(), "--all-nodes".as_ref()];
+    // The settings also name the spare nodes, which do not run.
+    let mut addresses = Vec::new();
+    for (_, node) in stage.nodes() {
+        addresses.push(format!("https://{}", node.lock().await.place.client));
+    }
+    let nodes = format!("HOLDFAST_ADDR={}", addresses.join(","));
+    let words =
+        [settings.as_ref(), nodes.as_ref(), program.as_os_str(), "audit".as_ref(), "verify".as_ref(), "--all-nodes".as_ref()];
     Some(shell::run("env", words).await.map_err(|trouble| trouble.to_string()))
 }
 

@@ -35,6 +35,10 @@ const MEASURE_AGAIN: Duration = Duration::from_millis(500);
 const GIVING_UP: Duration = Duration::from_secs(4);
 /// How long values wait in memory, and a second. Only then does a node learn that a database has run out of space meanwhile.
 const VALUES_WAIT: Duration = Duration::from_secs(6);
+/// How much longer a node may take to end that was refused space: it answers the calls under way first, and tries to flush.
+const STOPPING: Duration = Duration::from_secs(15);
+/// What is said of a node that has survived.
+const GOES_ON: &str = "goes on";
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 fn disk(node: &Node) -> Result<LoopDisk, Trouble> {
@@ -122,7 +126,10 @@ pub(super) async fn full(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
     let before = node.log_bytes();
     let filled = fill(&disk, spare_kib, lasts).await;
     disk.empty()?;
-    let after = see_it_through(scene, &mut node, VALUES_WAIT + GIVING_UP).await?;
+    let mut after = see_it_through(scene, &mut node, VALUES_WAIT + GIVING_UP).await?;
+    if after == GOES_ON && node.log_after(before).contains(ENOSPC) {
+        after = see_it_through(scene, &mut node, STOPPING).await?;
+    }
     let (taken, left) = filled?;
     let said = node.log_after(before).contains(ENOSPC);
     if !said && left > NO_ROOM_KIB {
@@ -151,7 +158,7 @@ async fn see_it_through(scene: &Scene, node: &mut Node, patience: Duration) -> R
         tokio::time::sleep(LOOK_AGAIN).await;
     }
     if node.is_running() {
-        return Ok("goes on".to_owned());
+        return Ok(GOES_ON.to_owned());
     }
     let back = scene.start_and_wait(node).await?;
     Ok(format!("had ended, and {back}"))
