@@ -28,7 +28,7 @@ pub(crate) struct Call<T> {
 impl<T> Call<T> {
     /// A call by the node itself for whoever shows this token, from there.
     pub(crate) fn by(shown: Shown, address: Option<IpAddr>, message: T) -> Call<T> {
-        Call { message, headers: HeaderMap::new(), address, certificates: None, has_one_address: true, shown: Some(shown) }
+        Call::handed_on(HeaderMap::new(), Some(shown), address, message)
     }
 
     /// A call that a door for plain HTTP hands on, with these headers of its request.

@@ -3,6 +3,7 @@
 use super::Desk;
 use crate::command::{TransactChange, TransactItem};
 use crate::folder::Folder;
+use crate::identity::mount_names::{BUILT_IN, USERPASS, names_overlap, start_of_names};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::Capability;
 use crate::policy::vault_settings::{HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, OFF, is_mount};
@@ -14,13 +15,7 @@ use crate::state::Environment;
 const LDAP: &str = "ldap";
 /// Types that may pass on what they are shown, or send a browser somewhere.
 const PASSING_ON: [&str; 4] = [LDAP, "kubernetes", "jwt", "oidc"];
-/// The type that checks passwords of users. One is there from the start, at a path of this name.
-const USERPASS: &str = "userpass";
-/// The type by which machines log in.
-const APPROLE: &str = "approle";
-/// Types of which one way to log in is there from the start, at a path of the same name.
-const FROM_THE_START: [&str; 6] = ["token", APPROLE, USERPASS, "jwt", "kubernetes", "cert"];
-/// Paths that need no settings: whoever comes by an issuer of `holdfast issuer` logs in there.
+/// Built-in mounts that work without settings, because they accept the issuers that `holdfast issuer` makes.
 const FOR_ALL_ISSUERS: [&str; 2] = ["jwt", "kubernetes"];
 
 /// The type of a way to log in; `None` where it is disabled.
@@ -28,19 +23,20 @@ fn type_of(about: &About) -> Option<&str> {
     about.custom.get(LOGIN_TYPE).map(String::as_str).filter(|_| !about.custom.contains_key(OFF))
 }
 
+/// The type of the auth mount with this entry; `None` where it is disabled or deleted.
 fn mounted(entry: &Secret) -> Option<&str> {
     entry.live().and_then(|_| type_of(&entry.about))
 }
 
-/// The path of each way to log in that somebody has enabled.
+/// The type of the auth mount at this path; `None` where nobody has enabled one.
+fn type_at<'a>(home: &'a Environment, path: &str) -> Option<&'a str> {
+    mounted(home.secrets.get(format!("{LOGINS}{path}").as_str())?)
+}
+
+/// The paths of all enabled auth mounts. Built-in ones without an entry are not among them.
 fn mounts(home: &Environment) -> Result<impl Iterator<Item = &str>, Rejection> {
     let entries: Vec<_> = home.under(&Folder::parse(LOGINS)?, "").filter(|entry| mounted(entry).is_some()).collect();
     Ok(entries.into_iter().map(|entry| &entry.path.as_str()[LOGINS.len()..]))
-}
-
-/// How the names of its users, machines and roles begin.
-fn start_of_names(path: &str) -> String {
-    format!("{}.", path.replace('/', "."))
 }
 
 impl Desk<'_> {
@@ -58,14 +54,12 @@ impl Desk<'_> {
             self.check_no_users_stay(environment, entry.as_str())?;
         }
         let Some(kind) = type_of(after) else { return Ok(()) };
-        if before.and_then(mounted) == Some(kind) || (kind == path && FROM_THE_START.contains(&kind)) {
+        if before.and_then(mounted) == Some(kind) || (kind == path && BUILT_IN.contains(&kind)) {
             return Ok(());
         }
-        let (home, start) = (self.state.environment(environment)?, start_of_names(path));
-        let meets = |other: &str| {
-            other != path && (start_of_names(other).starts_with(&start) || start.starts_with(&start_of_names(other)))
-        };
-        if mounts(home)?.any(meets) || (kind != path && self.has_names(kind, path)) {
+        let home = self.state.environment(environment)?;
+        let overlaps = |other: &str| other != path && names_overlap(other, path);
+        if mounts(home)?.any(overlaps) || (kind != path && self.state.identity.has_names_of_mount(kind, path)) {
             return Err(self.may_not_write(
                 "way to log in",
                 path,
@@ -75,7 +69,7 @@ impl Desk<'_> {
         if kind == LDAP && self.takes_passwords(home, path) {
             return Err(self.may_not_write("way to log in", path, "users show their passwords there: choose another path"));
         }
-        if FROM_THE_START.contains(&path) {
+        if BUILT_IN.contains(&path) {
             return Err(self.may_not_write("way to log in", path, "clients know that path as another type: choose another path"));
         }
         if PASSING_ON.contains(&kind) { self.permit_covering(home, path) } else { Ok(()) }
@@ -87,8 +81,8 @@ impl Desk<'_> {
         let Some(path) = entry.strip_prefix(LOGINS).filter(|_| environment.as_str() == HOME && !self.holds_root()) else {
             return Ok(());
         };
-        let kind = self.state.environment(environment)?.secrets.get(entry).and_then(|entry| mounted(entry));
-        if kind == Some(USERPASS) && path != USERPASS && self.has_names(USERPASS, path) {
+        let kind = type_at(self.state.environment(environment)?, path);
+        if kind == Some(USERPASS) && path != USERPASS && self.state.identity.has_names_of_mount(USERPASS, path) {
             return Err(self.may_not_write(
                 "way to log in",
                 path,
@@ -108,8 +102,8 @@ impl Desk<'_> {
         }
     }
 
-    /// Clients that name a namespace log in at a mount of the cluster until the namespace has one of that path. Whoever makes that one gets what
-    /// they show, so he needs the right by which he could lead the mount of the cluster elsewhere.
+    /// A mount at `staging/ldap` hides the cluster's `ldap` from clients of the namespace `staging`, and gets their passwords or tokens. So its
+    /// maker needs the rights that it takes to change the settings of `ldap`.
     fn permit_covering(&self, home: &Environment, path: &str) -> Result<(), Rejection> {
         let Some((namespace, covered)) = path.split_once('/') else { return Ok(()) };
         if !self.state.environments.contains_key(namespace) || !self.is_in_use(home, covered)? {
@@ -125,9 +119,7 @@ impl Desk<'_> {
         self.check_vault_setting(Capability::Update, &home.about.name, &format!("{LOGINS_ELSEWHERE}{covered}"))?;
         let start = start_of_names(covered);
         let names = self.state.identity.issuers().map(|issuer| issuer.name.to_string()).filter(|name| name.starts_with(&start));
-        let entry = home.secrets.get(format!("{LOGINS}{covered}").as_str());
-        let others =
-            if entry.and_then(|entry| mounted(entry)) == Some(LDAP) { Vec::new() } else { self.issuers_of_no_mount(home)? };
+        let others = if type_at(home, covered) == Some(LDAP) { Vec::new() } else { self.issuers_of_no_mount(home)? };
         self.check_could_say_who(Capability::Update, names.chain(others))
     }
 
@@ -140,29 +132,18 @@ impl Desk<'_> {
 
     /// Whether people whom others vouch for can log in at this path.
     fn is_in_use(&self, home: &Environment, path: &str) -> Result<bool, Rejection> {
-        let kept = |folder: &str| home.secrets.get(format!("{folder}{path}").as_str());
-        let is_enabled = kept(LOGINS).and_then(|entry| mounted(entry)).is_some_and(|kind| PASSING_ON.contains(&kind));
-        if is_enabled || kept(LOGINS_ELSEWHERE).is_some_and(|settings| settings.live().is_some()) {
+        let settings = home.secrets.get(format!("{LOGINS_ELSEWHERE}{path}").as_str());
+        let is_enabled = type_at(home, path).is_some_and(|kind| PASSING_ON.contains(&kind));
+        if is_enabled || settings.is_some_and(|settings| settings.live().is_some()) {
             return Ok(true);
         }
         Ok(FOR_ALL_ISSUERS.contains(&path) && !self.issuers_of_no_mount(home)?.is_empty())
     }
 
-    /// Whether users or machines have names already that a way to log in of this type would take for its own.
-    fn has_names(&self, kind: &str, path: &str) -> bool {
-        let (start, identity) = (start_of_names(path), &self.state.identity);
-        match kind {
-            USERPASS => identity.users().any(|user| user.name.as_str().starts_with(&start)),
-            APPROLE => identity.machines().any(|machine| machine.name.as_str().starts_with(&start)),
-            _ => false,
-        }
-    }
-
     /// Whether users log in at this path. Clients that name a namespace, also one that is made later, find the mounts of the cluster below its name.
     fn takes_passwords(&self, home: &Environment, path: &str) -> bool {
         let is_for_users = |path: &str| {
-            let entry = home.secrets.get(format!("{LOGINS}{path}").as_str());
-            path == USERPASS || entry.and_then(|entry| mounted(entry)) == Some(USERPASS) || self.has_names(USERPASS, path)
+            path == USERPASS || type_at(home, path) == Some(USERPASS) || self.state.identity.has_names_of_mount(USERPASS, path)
         };
         let is_in_a_namespace = self.state.environments.keys().any(|namespace| is_for_users(&format!("{namespace}/{path}")));
         is_for_users(path) || is_in_a_namespace || path.split_once('/').is_some_and(|(_, rest)| is_for_users(rest))

@@ -241,8 +241,8 @@ impl Desk<'_> {
         self.check_gives(grants)
     }
 
-    /// Refuses a caller who could not write these roles as they are, by their names in Holdfast. Whoever decides whom a role lets in can log in as
-    /// anybody, and gets the policies of that entity.
+    /// Refuses a caller who could not give the policies of the issuers and certificate roles with these names. A caller who controls such a role
+    /// can log in as any of its people, so he must also keep the denials that their entities lack.
     pub(super) fn check_could_say_who(
         &self,
         capability: Capability,

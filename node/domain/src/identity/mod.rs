@@ -8,6 +8,7 @@ mod event;
 mod grants;
 mod login;
 mod login_source;
+pub mod mount_names;
 mod note;
 mod rows;
 mod state;

@@ -283,7 +283,7 @@ pub fn is_mount(environment: &EnvironmentName, path: &str) -> bool {
     environment.as_str() == HOME && [LOGINS, MOUNTS].iter().any(|folder| path.starts_with(folder))
 }
 
-/// Whether a setting is checked as it is written, so that nobody but root may move it, or bring it back.
+/// Whether writing this setting takes checks that a move, a promotion or an undelete would skip. Only root may do these to it.
 pub(crate) fn is_checked_when_written(environment: &EnvironmentName, path: &str) -> bool {
     let is_of_mount = environment.as_str() == HOME && [LOGINS, SETTINGS].iter().any(|folder| path.starts_with(folder));
     is_of_mount || is_signed(environment, path) || giving_by(Update, environment, path).is_some()

@@ -120,7 +120,7 @@ impl Vault {
 
     /// Everything of this kind, by name.
     pub(super) fn shelf(&self, kind: &str) -> Vec<(String, Entry)> {
-        self.environment(HOME).map(|home| all_of(&home, kind)).unwrap_or_default()
+        self.shelf_where(kind, |_| true)
     }
 
     /// The same, of those whose name is wanted.

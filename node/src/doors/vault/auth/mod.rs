@@ -17,6 +17,7 @@ use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
 use super::shelf::{Entry, entry};
 use known::Holder;
+use node_domain::identity::mount_names::{BUILT_IN, start_of_names};
 use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
@@ -27,9 +28,6 @@ use tonic::{Code, Status};
 
 /// The kind under which ways to log in are kept.
 pub(super) const SHELF: &str = "logins";
-
-/// Types of ways to log in. One way of each type is there from the start, at a path of the same name.
-const KINDS: [&str; 6] = ["token", "approle", "userpass", "jwt", "kubernetes", "cert"];
 
 /// Another name for `jwt`, under which nothing is mounted from the start.
 const OIDC: &str = "oidc";
@@ -45,7 +43,7 @@ const ROOT: &str = "root";
 
 /// Whether there is a way to log in of this type.
 pub(super) fn is_kind(kind: &str) -> bool {
-    KINDS.contains(&kind) || [LDAP, OIDC].contains(&kind)
+    BUILT_IN.contains(&kind) || [LDAP, OIDC].contains(&kind)
 }
 
 /// Whether a request to this path logs somebody in. It needs no token.
@@ -103,7 +101,7 @@ impl Vault {
     /// which names a mount has, and who vouches for its people.
     pub(super) fn logins(&self) -> BTreeMap<String, Entry> {
         let of_kind = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
-        let mut all: BTreeMap<String, Entry> = KINDS.into_iter().map(of_kind).collect();
+        let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().map(of_kind).collect();
         all.extend(self.shelf(SHELF));
         all.retain(|_, about| !about.contains_key("off") && about.get("type").is_some_and(|kind| is_kind(kind)));
         all
@@ -124,7 +122,7 @@ impl<'a> Mount<'a> {
 
     /// Whether it is there from the start, under the name of its kind.
     fn is_first(&self) -> bool {
-        self.path == self.kind && KINDS.contains(&self.kind)
+        self.path == self.kind && BUILT_IN.contains(&self.kind)
     }
 
     /// The name in Holdfast of a user, machine or role of this mount. It begins with the path of the mount, unless that is there from
@@ -141,11 +139,6 @@ impl<'a> Mount<'a> {
         let is_elsewhere = |path: &String| path != self.kind && identity.starts_with(&start_of_names(path));
         (!logins.keys().any(is_elsewhere)).then(|| identity.to_owned())
     }
-}
-
-/// How the names in Holdfast of users, machines and roles begin that belong to a mount with a path of its own.
-fn start_of_names(path: &str) -> String {
-    format!("{}.", path.replace('/', "."))
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {

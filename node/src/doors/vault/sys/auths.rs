@@ -8,6 +8,7 @@ use crate::doors::vault::call::{Call, Verb};
 use crate::doors::vault::mounts::{LEASE_SECONDS, add_remembered, described};
 use crate::doors::vault::paths::to_holdfast;
 use crate::doors::vault::shelf::{HOME, entry};
+use node_domain::identity::mount_names::{names_overlap, start_of_names};
 use serde_json::{Map, Value, json};
 
 /// The first segments of all paths that ways to log in answer below their own path.
@@ -76,14 +77,14 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
         return Err(Refusal::bad(format!("path is already in use at {path}/")));
     }
     let is_free = |other: &str| vault.shelved(SHELF, other).is_none() && gives_way(other, path);
-    if let Some(other) = vault.logins().into_keys().find(|other| other != path && meet(other, path) && !is_free(other)) {
+    if let Some(other) = vault.logins().into_keys().find(|other| other != path && names_overlap(other, path) && !is_free(other)) {
         return Err(Refusal::bad(format!("path is already in use at {other}/")));
     }
     if kind != path {
         // Whoever may make no mount is not told which names there are.
         vault.check_may(call, "create", HOME, &format!("{SHELF}/{}", to_holdfast(path))).await?;
     }
-    if kind != path && has_names(vault, &kind, path) {
+    if kind != path && vault.door.view().state.identity().has_names_of_mount(&kind, path) {
         let start = start_of_names(path);
         let why = format!("there are names that begin with {start:?}, which would belong to {path}/: choose another path");
         return Err(Refusal::bad(why));
@@ -92,33 +93,11 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     Ok(Answer::Nothing)
 }
 
-/// How the names of users and machines begin in a mount with a path of its own.
-fn start_of_names(path: &str) -> String {
-    format!("{}.", path.replace('/', "."))
-}
-
-/// Whether a path or a name of one mount could be one of the other.
-fn meet(one: &str, other: &str) -> bool {
-    let (one, other) = (start_of_names(one), start_of_names(other));
-    one.starts_with(&other) || other.starts_with(&one)
-}
-
 /// Whether a new way to log in may have a path below `first`, which is there from the start and which nobody has enabled. It may
 /// if `first` itself answers nothing at that path.
 fn gives_way(first: &str, path: &str) -> bool {
     let below = path.strip_prefix(first).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
     first != "token" && !OWN.contains(&below.split('/').next().unwrap_or_default())
-}
-
-/// Whether somebody has a name already that would belong to the mount, and go with it.
-fn has_names(vault: &Vault, kind: &str, path: &str) -> bool {
-    let (start, view) = (start_of_names(path), vault.door.view());
-    let identity = view.state.identity();
-    match kind {
-        "approle" => identity.machines().any(|machine| machine.name.as_str().starts_with(&start)),
-        "userpass" => identity.users().any(|user| user.name.as_str().starts_with(&start)),
-        _ => false,
-    }
 }
 
 async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
@@ -149,9 +128,9 @@ mod tests {
     #[test]
     fn a_way_to_log_in_takes_no_path_and_no_names_of_another() {
         for (one, other) in [("token", "token/create"), ("team/ci", "team.ci"), ("team", "team/ci")] {
-            assert!(meet(one, other) && meet(other, one), "{one} and {other}");
+            assert!(names_overlap(one, other) && names_overlap(other, one), "{one} and {other}");
         }
-        assert!(!meet("ci", "ci-staging") && !meet("team/ci", "team/cd"));
+        assert!(!names_overlap("ci", "ci-staging") && !names_overlap("team/ci", "team/cd"));
         assert!(gives_way("kubernetes", "kubernetes/prod/eu") && gives_way("approle", "approle.ci"));
         assert!(!gives_way("kubernetes", "kubernetes/role/eu") && !gives_way("token", "token/ci"));
     }
