@@ -365,11 +365,10 @@ async fn verify_by_command(stage: &Stage) -> Option<Result<String, String>> {
     }
     let settings = format!("HOLDFAST_CONFIG={}", stage.client_toml().display());
     // The settings also name the spare nodes, which do not run.
-    let mut addresses = Vec::new();
-    for (_, node) in stage.nodes() {
-        addresses.push(format!("https://{}", node.lock().await.place.client));
-    }
-    let nodes = format!("HOLDFAST_ADDR={}", addresses.join(","));
+    let nodes = match stage.settings(None).await {
+        Ok(running) => format!("HOLDFAST_ADDR={}", running.endpoints.join(",")),
+        Err(trouble) => return Some(Err(trouble.to_string())),
+    };
     let words =
         [settings.as_ref(), nodes.as_ref(), program.as_os_str(), "audit".as_ref(), "verify".as_ref(), "--all-nodes".as_ref()];
     Some(shell::run("env", words).await.map_err(|trouble| trouble.to_string()))

@@ -37,8 +37,6 @@ const GIVING_UP: Duration = Duration::from_secs(4);
 const VALUES_WAIT: Duration = Duration::from_secs(6);
 /// How much longer a node may take to end that was refused space: it answers the calls under way first, and tries to flush.
 const STOPPING: Duration = Duration::from_secs(15);
-/// What is said of a node that has survived.
-const GOES_ON: &str = "goes on";
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 fn disk(node: &Node) -> Result<LoopDisk, Trouble> {
@@ -126,10 +124,8 @@ pub(super) async fn full(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
     let before = node.log_bytes();
     let filled = fill(&disk, spare_kib, lasts).await;
     disk.empty()?;
-    let mut after = see_it_through(scene, &mut node, VALUES_WAIT + GIVING_UP).await?;
-    if after == GOES_ON && node.log_after(before).contains(ENOSPC) {
-        after = see_it_through(scene, &mut node, STOPPING).await?;
-    }
+    let may_be_stopping = outlasts(&mut node, VALUES_WAIT + GIVING_UP).await && node.log_after(before).contains(ENOSPC);
+    let after = see_it_through(scene, &mut node, if may_be_stopping { STOPPING } else { Duration::ZERO }).await?;
     let (taken, left) = filled?;
     let said = node.log_after(before).contains(ENOSPC);
     if !said && left > NO_ROOM_KIB {
@@ -151,14 +147,19 @@ async fn fill(disk: &LoopDisk, spare_kib: u64, lasts: Duration) -> Result<(u64, 
     Ok((taken, least))
 }
 
-/// Waits until it is clear whether a node survives what its disk did, and starts it again where it does not.
-async fn see_it_through(scene: &Scene, node: &mut Node, patience: Duration) -> Result<String, Trouble> {
-    let deadline = Instant::now() + patience;
+/// Whether a node still runs after this time. The answer comes at once when it ends.
+async fn outlasts(node: &mut Node, time: Duration) -> bool {
+    let deadline = Instant::now() + time;
     while node.is_running() && Instant::now() < deadline {
         tokio::time::sleep(LOOK_AGAIN).await;
     }
-    if node.is_running() {
-        return Ok(GOES_ON.to_owned());
+    node.is_running()
+}
+
+/// Waits until it is clear whether a node survives what its disk did, and starts it again where it does not.
+async fn see_it_through(scene: &Scene, node: &mut Node, patience: Duration) -> Result<String, Trouble> {
+    if outlasts(node, patience).await {
+        return Ok("goes on".to_owned());
     }
     let back = scene.start_and_wait(node).await?;
     Ok(format!("had ended, and {back}"))
