@@ -8,9 +8,7 @@
 . "$(dirname "$0")/measuring.sh"
 bin=$(cd "$bin" && pwd)
 . ops/begin.sh
-export XDG_STATE_HOME=$home/state HOLDFAST_CONFIG=$home/kit/client.toml
-unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE
-port=${HOLDFAST_BUDGET_PORT:-8760} nodes=()
+port=${HOLDFAST_BUDGET_PORT:-8760}
 [ $# -gt 0 ] || set -- reads:1 writes:1 reads:64 writes:64
 
 # A line for the journal, and one for each thread: id, name, nanoseconds, turns, and ticks in the program and in the kernel.
@@ -26,15 +24,7 @@ sample() {
     done
 }
 
-"$bin/holdfastd" kit --out "$home/kit" --port "$port" > /dev/null
-for node in 1 2 3; do
-    "$bin/holdfastd" server --config "$home/kit/node$node/holdfast.toml" 2> "$home/node$node.log" > /dev/null &
-    nodes+=($!)
-done
-for _ in $(seq 100); do
-    if printf 'first' | "$bin/holdfast" secret put first - -e development > /dev/null 2>&1; then break; fi
-    sleep 0.2
-done
+. ops/three-nodes.sh
 
 for work in "$@"; do
     "$bin/ops-bench" --attach "$HOLDFAST_CONFIG" --only "${work%:*}" --in-flight "${work#*:}" --seconds 16 --rounds 1 --policies 0 > "$home/bench" 2>&1 &

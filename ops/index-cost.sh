@@ -8,9 +8,7 @@
 . "$(dirname "$0")/measuring.sh"
 bin=$(cd "$bin" && pwd)
 . ops/begin.sh
-export XDG_STATE_HOME=$home/state HOLDFAST_CONFIG=$home/kit/client.toml
-unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE
-seconds=${1:-10} port=${HOLDFAST_INDEX_PORT:-8760} nodes=()
+seconds=${1:-10} port=${HOLDFAST_INDEX_PORT:-8760}
 
 # Nanoseconds of the indexing threads. A thread may end while it is looked at.
 indexing() {
@@ -25,15 +23,7 @@ indexing() {
 # Ticks of the nodes with all their threads.
 working() { for node in "${nodes[@]}"; do sed 's/.*) //' "/proc/$node/stat"; done | awk '{ticks += $12 + $13} END {print ticks}'; }
 
-"$bin/holdfastd" kit --out "$home/kit" --port "$port" > /dev/null
-for node in 1 2 3; do
-    "$bin/holdfastd" server --config "$home/kit/node$node/holdfast.toml" 2> "$home/node$node.log" > /dev/null &
-    nodes+=($!)
-done
-for _ in $(seq 100); do
-    if printf 'first' | "$bin/holdfast" secret put first - -e development > /dev/null 2>&1; then break; fi
-    sleep 0.2
-done
+. ops/three-nodes.sh
 
 index=$(indexing) nodes_before=$(working)
 "$bin/ops-bench" --attach "$home/kit/client.toml" --only reads --in-flight 256 --seconds "$seconds" --rounds 1 --policies 0
