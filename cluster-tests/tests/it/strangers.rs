@@ -218,6 +218,32 @@ async fn a_thousand_refused_calls_leave_about_a_hundred_records_and_keep_nobody_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn refused_calls_do_not_hide_that_a_wrapping_was_opened_before() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_cluster, client) = world(directory.path()).await;
+    let wrap = v1::WrapRequest { contents: "a password".into(), ttl_ms: 600_000, ..Default::default() };
+    let shown = v1::UnwrapRequest { token: client.wrapping().wrap(wrap).await.unwrap().token };
+    let thief = with_made_up_token(&client, 0);
+    thief.wrapping().unwrap(shown.clone()).await.unwrap();
+    let guess = v1::UnwrapRequest { token: "a guess".into() };
+    let mut codes = Vec::new();
+    for _ in 0..80 {
+        codes.push(thief.wrapping().unwrap(guess.clone()).await.unwrap_err().code);
+    }
+    assert!(codes.contains(&Code::ResourceExhausted), "{codes:?}");
+
+    let before = client.cluster().status(v1::StatusRequest {}).await.unwrap().seq;
+    for _ in 0..40 {
+        let late = client.wrapping().unwrap(shown.clone()).await.unwrap_err();
+        assert!(late.code == Code::PermissionDenied && late.message.contains("intercepted"), "{late:?}");
+    }
+    let after = client.cluster().status(v1::StatusRequest {}).await.unwrap().seq;
+    assert!(after - before < 20, "{} records", after - before);
+    let alerts = client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
+    assert!(alerts.iter().any(|alert| alert.kind == "unwrap-twice"), "{alerts:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_sealed_node_can_be_unsealed_however_many_connections_others_hold() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare_without_keys(directory.path(), 1);

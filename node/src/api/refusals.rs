@@ -2,6 +2,8 @@
 //!
 //! Only refused calls take from it. Once it is used up, a call is first judged by what this node knows. If it would be refused, it is only
 //! counted, and one record a minute says how many there were. All others go on to the leader.
+//!
+//! A wrapping token that is shown after it was opened is the sign of an interception. Other refusals must not hide it.
 
 use crate::api::door::{Caller, Door, Shown};
 use crate::engine::proposer::Decided;
@@ -33,6 +35,8 @@ const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 /// How often the holder of a token is told that it is not valid, rather than to come again later: it has to log in, and many tokens of
 /// one network may end together.
 const INVALID: Measure = Measure { most: 4.0, per_second: 1.0 / 60.0 };
+/// How often a wrapping token that was opened before gets a record beyond the measure. The first one raises the alert.
+const INTERCEPTED: Measure = Measure { most: 1.0, per_second: 0.0 };
 const TOKENS_MAX: usize = 16_384;
 /// Networks that are counted by themselves, and those of them that the record names.
 const NETWORKS_MAX: usize = 256;
@@ -42,6 +46,7 @@ const NETWORKS_NAMED: usize = 3;
 pub(crate) struct Refusals {
     left: Mutex<Shares>,
     invalid: Mutex<Buckets<TokenHash>>,
+    intercepted: Mutex<Buckets<TokenHash>>,
     unrecorded: Mutex<Unrecorded>,
     news: Notify,
 }
@@ -59,6 +64,7 @@ impl Refusals {
         Refusals {
             left: Mutex::new(Shares::new(RECORDS, Instant::now())),
             invalid: Mutex::new(Buckets::new(INVALID, TOKENS_MAX)),
+            intercepted: Mutex::new(Buckets::new(INTERCEPTED, TOKENS_MAX)),
             unrecorded: Mutex::default(),
             news: Notify::new(),
         }
@@ -142,15 +148,22 @@ impl Door {
     ) -> Result<Result<(Decided, Arc<View>), Lost>, Rejection> {
         let (network, records) = (caller.network(), records(&command));
         let taken = self.refusals.left.lock().take(network, records, Instant::now());
+        let mut intercepted = None;
         if let Err(used_up) = taken
             && let Some(rejection) = self.foreseen_refusal(caller, &command)
         {
-            let refusal = self.refuse_unrecorded(caller, used_up);
-            // A login that is right and meets a limit is told so: to try again later would not help.
-            let is_at_limit = matches!((&command, &rejection), (Command::Login(_), Rejection::Limit(_)));
-            return Err(if is_at_limit { rejection } else { refusal });
+            intercepted = opened_before(&command, &rejection)
+                .filter(|hash| self.refusals.intercepted.lock().take(hash, 1.0, Instant::now()).is_ok());
+            if intercepted.is_none() {
+                let refusal = self.refuse_unrecorded(caller, used_up);
+                return Err(if is_no_guess(&command, &rejection) { rejection } else { refusal });
+            }
         }
         let submitted = self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await;
+        if let (Some(hash), Err(_)) = (intercepted, &submitted) {
+            // The alert may not have been raised: the next try goes to the leader, too.
+            self.refusals.intercepted.lock().give_back(&hash, 1.0, Instant::now());
+        }
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
         match taken {
             Ok(()) if !is_refused => self.refusals.left.lock().give_back(network, records, Instant::now()),
@@ -183,6 +196,24 @@ impl Door {
             self.refusals.count(caller.network(), operation);
         }
         if caller.shown.is_awaited { Rejection::NotAuthenticated } else { throttled(caller, used_up) }
+    }
+}
+
+/// The wrapping token of a command, if it is refused because somebody has opened the wrapping already.
+fn opened_before(command: &Command, rejection: &Rejection) -> Option<TokenHash> {
+    let (Command::Login(login), Rejection::UnwrappedBefore { .. }) = (command, rejection) else { return None };
+    match &**login {
+        LoginCommand::Unwrap { hash } | LoginCommand::LookupWrapped { hash } => Some(*hash),
+        _ => None,
+    }
+}
+
+/// Whether the caller has shown a right login or a real wrapping token. He is told the true reason, because to try again soon would not help.
+fn is_no_guess(command: &Command, rejection: &Rejection) -> bool {
+    let Command::Login(login) = command else { return false };
+    match **login {
+        LoginCommand::Unwrap { .. } | LoginCommand::LookupWrapped { .. } => !matches!(rejection, Rejection::NotLoggedIn(_)),
+        _ => matches!(rejection, Rejection::Limit(_)),
     }
 }
 
