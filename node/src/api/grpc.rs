@@ -3,6 +3,7 @@
 use crate::api::call::Call;
 use crate::api::caller::OneAddress;
 use crate::status::Refused;
+use futures::future::BoxFuture;
 use futures::stream::{MapErr, TryStream, TryStreamExt};
 use tonic::{Request, Status};
 
@@ -17,6 +18,9 @@ const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES
 
 /// Messages that a client sends one after another.
 pub(crate) type Messages<T> = tonic::Streaming<T>;
+
+/// An answer that is still to come, as gRPC takes it.
+pub(crate) type Answering<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
 
 /// A stream of answers, as gRPC takes it.
 pub(crate) type Told<S> = MapErr<S, fn(Refused) -> Status>;
@@ -47,19 +51,36 @@ macro_rules! served {
             $($streaming:ident($asked:ty) -> $name:ident = $answers:ty;)*
         })?
     ) => {
-        #[tonic::async_trait]
         impl proto::v1::$module::$contract for $service {
-            $(async fn $call(&self, request: tonic::Request<$message>) -> Result<tonic::Response<$answer>, tonic::Status> {
-                Ok(tonic::Response::new(self.$call(request.into()).await?))
-            })*
+            $($crate::api::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
 
             $($(
                 type $name = $crate::api::grpc::Told<$answers>;
 
-                async fn $streaming(&self, request: tonic::Request<$asked>) -> Result<tonic::Response<Self::$name>, tonic::Status> {
-                    Ok(tonic::Response::new($crate::api::grpc::told(self.$streaming(request.into()).await?)))
-                }
+                $crate::api::grpc::method!($service, $streaming($asked) -> $crate::api::grpc::Told<$answers>, $crate::api::grpc::told);
             )*)?
+        }
+    };
+}
+
+/// One method of a gRPC service, as `async_trait` would write it. `$told` turns the handler's answer into that of gRPC.
+///
+/// The future is boxed in a function without bounds. Under the bounds of the method, the compiler proves anew for each service that all
+/// of the node is `Send`, which doubles the time that this crate takes to build.
+macro_rules! method {
+    ($service:ident, $call:ident($message:ty) -> $answer:ty, $told:path) => {
+        fn $call<'service, 'answer>(
+            &'service self,
+            request: tonic::Request<$message>,
+        ) -> $crate::api::grpc::Answering<'answer, $answer>
+        where
+            'service: 'answer,
+            Self: 'answer,
+        {
+            fn boxed(service: &$service, request: tonic::Request<$message>) -> $crate::api::grpc::Answering<'_, $answer> {
+                Box::pin(async move { Ok(tonic::Response::new($told(service.$call(request.into()).await?))) })
+            }
+            boxed(self, request)
         }
     };
 }
@@ -79,7 +100,7 @@ macro_rules! gated {
     };
 }
 
-pub(crate) use {gated, served, sized};
+pub(crate) use {gated, method, served, sized};
 
 #[cfg(test)]
 mod tests {
