@@ -19,9 +19,45 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile(files, ["proto"])?;
     let out = std::path::PathBuf::from(std::env::var("OUT_DIR")?);
     std::fs::write(out.join("descriptor.bin"), descriptors.encode_to_vec())?;
+    let methods = descriptors.file.iter().flat_map(|file| &file.service).flat_map(|service| &service.method);
+    let unary = methods.filter(|method| !method.client_streaming() && !method.server_streaming()).count();
     // Ordered maps: a message that is encoded again must have the same bytes, or a repeated request would look like another one.
     tonic_prost_build::configure().bytes(".").btree_map(".").skip_debug(SECRETS).compile_fds(descriptors)?;
+    let mut found = [0; 2];
+    for package in FOLDERS {
+        let file = out.join(format!("{}.rs", package.trim_start_matches("proto/").replace('/', ".")));
+        let mut code = std::fs::read_to_string(&file)?;
+        for ((call, instead), found) in UNARY.into_iter().zip(&mut found) {
+            *found += code.matches(call).count();
+            code = untyped(&code, call, instead)?;
+        }
+        std::fs::write(file, code)?;
+    }
+    if found != [unary; 2] {
+        return Err(
+            format!("tonic writes its calls in another way: of {unary}, {found:?} were found in clients and servers").into()
+        );
+    }
     Ok(())
+}
+
+/// How tonic's clients and servers make a call with one message and one answer, and what they do instead. `src/unary.rs` says why.
+const UNARY: [(&str, &str); 2] = [
+    ("self.inner.unary(req, path, codec)", "crate::unary::ask(&mut self.inner, req, path, codec)"),
+    ("grpc.unary(method, req)", "crate::unary::serve(&mut grpc, method, req)"),
+];
+
+/// The code with `instead` for each `call`, and with the codec of `src/unary.rs` for the one that is made last before it.
+fn untyped(code: &str, call: &str, instead: &str) -> Result<String, &'static str> {
+    let mut changed = String::with_capacity(code.len());
+    let mut rest = code;
+    while let Some((before, after)) = rest.split_once(call) {
+        let (start, between) =
+            before.rsplit_once("tonic_prost::ProstCodec::default()").ok_or("tonic makes its codec in another way")?;
+        changed.extend([start, "crate::unary::Untyped", between, instead]);
+        rest = after;
+    }
+    Ok(changed + rest)
 }
 
 /// Messages that carry a plaintext value or a token: they must not be printable. `src/redacted.rs` gives each a `Debug` that

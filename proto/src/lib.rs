@@ -1,9 +1,10 @@
 //! The wire contract of Holdfast: what clients speak ([`v1`]) and what nodes speak among themselves ([`peer::v1`]).
 //!
 //! # This crate never
-//! holds logic: only what the `.proto` files say, and a `Debug` without content for messages that carry secrets.
+//! holds logic: only what the `.proto` files say, how their calls reach tonic, and a `Debug` without content for messages that carry secrets.
 
 mod redacted;
+mod unary;
 
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));

@@ -100,7 +100,7 @@ impl Door {
     }
 
     /// The caller, admitted to ask this or not.
-    pub(crate) fn measured(&self, mut caller: Caller, asked: &impl Asked) -> Caller {
+    pub(crate) fn measured(&self, mut caller: Caller, asked: &dyn Asked) -> Caller {
         caller.throttled = self.throttle.check(&self.view(), &caller, asked).err();
         caller
     }
@@ -111,8 +111,14 @@ impl Door {
     }
 
     fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let Call { message, headers, address, certificates, has_one_address, shown } = call;
+        (self.caller_of(Call { message: (), headers, address, certificates, has_one_address, shown }, operation), message)
+    }
+
+    /// Who makes a call, and how long he waits.
+    fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
         let shown = self.shown(&call);
-        let Call { message, headers, address, has_one_address, .. } = call;
+        let Call { headers, address, has_one_address, .. } = call;
         let asked_id =
             headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
         let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
@@ -122,7 +128,7 @@ impl Door {
         let deadline = Instant::now() + timeout.unwrap_or(DEADLINE_DEFAULT).min(DEADLINE_MAX);
         let patience = if has_one_address { PATIENCE_OF_ONE_ADDRESS } else { PATIENCE };
         let traced = self.traces.begin(&headers);
-        (Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) }, message)
+        Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) }
     }
 
     /// Who shows this token, from there.

@@ -67,7 +67,7 @@ impl Throttle {
 
     /// Takes one call, of as many requests as it holds, out of the buckets of its caller and its environment, or says when there will
     /// be room for it.
-    pub(crate) fn check(&self, view: &View, caller: &Caller, asked: &impl Asked) -> Result<(), Box<Throttled>> {
+    pub(crate) fn check(&self, view: &View, caller: &Caller, asked: &dyn Asked) -> Result<(), Box<Throttled>> {
         if self.recorded.is_none() {
             return Ok(());
         }

@@ -13,6 +13,7 @@ pub(crate) mod transit;
 use crate::config::{Config, KeysConfig};
 use crate::engine::Engine;
 use crate::seal::Rotation;
+use futures::future::BoxFuture;
 use raft::Replica;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -57,8 +58,10 @@ pub(crate) fn until(
     work: impl Future<Output = ()> + Send + 'static,
 ) {
     let stop = stop.clone();
-    tasks.spawn(async move {
+    // Boxed, so that tokio's task is compiled once for all managers.
+    let task: BoxFuture<'static, _> = Box::pin(async move {
         let _ = stop.run_until_cancelled(work).await;
         Ok(())
     });
+    tasks.spawn(task);
 }

@@ -4,6 +4,7 @@
 //! the envelope lets another encoding take over without touching a caller (bincode is no longer maintained, so it must stay
 //! replaceable).
 
+use bincode::{BorrowDecode, de::BorrowDecoder, error::DecodeError, serde::BorrowCompat};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// What an envelope holds; a record of one kind never opens as another.
@@ -120,12 +121,30 @@ pub fn decode<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T, CodecE
     Ok(value)
 }
 
+/// What the largest record may ask for.
+const CLAIM_BYTES_MAX: usize = 64 << 20;
+
 /// The limit keeps a damaged length prefix from asking for more memory than a record of so many bytes may need: one byte stands for at most
-/// 16 (a number of 128 bits). Limits are types to bincode, so there are three.
-fn bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), bincode::error::DecodeError> {
-    match body.len() {
-        0..=0x1000 => bincode::serde::decode_from_slice(body, CONFIG.with_limit::<{ 64 << 10 }>()),
-        0x1001..=0x1_0000 => bincode::serde::decode_from_slice(body, CONFIG.with_limit::<{ 1 << 20 }>()),
-        _ => bincode::serde::decode_from_slice(body, CONFIG.with_limit::<{ 64 << 20 }>()),
+/// 16 (a number of 128 bits).
+fn bounded<T: DeserializeOwned>(body: &[u8]) -> Result<(T, usize), DecodeError> {
+    let limit = match body.len() {
+        0..=0x1000 => 64 << 10,
+        0x1001..=0x1_0000 => 1 << 20,
+        _ => CLAIM_BYTES_MAX,
+    };
+    let config = CONFIG.with_limit::<CLAIM_BYTES_MAX>();
+    let (Limited(value), used) = bincode::borrow_decode_from_slice_with_context(body, config, CLAIM_BYTES_MAX - limit)?;
+    Ok((value, used))
+}
+
+/// A value that is decoded under a lower limit than that of the configuration: the context says how many bytes count as claimed already.
+/// Limits are types to bincode, and all decoders would be compiled again for each.
+struct Limited<T>(T);
+
+impl<'de, T: DeserializeOwned> BorrowDecode<'de, usize> for Limited<T> {
+    fn borrow_decode<D: BorrowDecoder<'de, Context = usize>>(decoder: &mut D) -> Result<Limited<T>, DecodeError> {
+        let claimed = *decoder.context();
+        decoder.claim_bytes_read(claimed)?;
+        BorrowCompat::borrow_decode(decoder).map(|BorrowCompat(value)| Limited(value))
     }
 }
