@@ -25,7 +25,7 @@ fi
 
 if [ -z "${HOLDFAST_BIN:-}" ]; then
     step "1 of 4: build the server and the command line"
-    cargo build --profile demo -p node --bin holdfastd -p ops-cli --bin holdfast
+    cargo build --profile demo --no-default-features -p node --bin holdfastd -p ops-cli --bin holdfast
     echo "built after $(took)"
 fi
 

@@ -15,6 +15,7 @@
 pub mod aws;
 mod error;
 pub mod memory;
+mod settings;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -22,6 +23,7 @@ use std::pin::Pin;
 use storage_crypto::{Key, hex};
 
 pub use error::KmsError;
+pub use settings::{AwsSettings, Patience};
 
 /// The answer of a service, on its way.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, KmsError>> + Send + 'a>>;

@@ -6,8 +6,8 @@ use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_credential_types::provider::error::CredentialsError;
 use aws_credential_types::provider::{ProvideCredentials, future};
 use aws_sdk_kms::config::Credentials;
-use node_kms::aws::{AwsKms, AwsSettings, Patience};
-use node_kms::{Context, Kms, KmsError};
+use node_kms::aws::AwsKms;
+use node_kms::{AwsSettings, Context, Kms, KmsError, Patience};
 use storage_crypto::{Key, KmsReference, OsEntropy};
 
 const REGION: &str = "eu-west-1";

@@ -1,0 +1,42 @@
+//! Where a key of AWS KMS is, and how long a node waits for the service.
+
+use std::time::Duration;
+
+use storage_crypto::KmsReference;
+
+/// Where the key is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AwsSettings {
+    /// Id, ARN or alias of the service's key.
+    pub key_id: String,
+    /// The region, where the environment does not say it.
+    pub region: Option<String>,
+    /// Another address than the region's own.
+    pub endpoint: Option<String>,
+    /// How long anything may take.
+    pub patience: Patience,
+}
+
+/// How long a request may take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Patience {
+    /// Until there is a connection.
+    pub connect: Duration,
+    /// One try, answer included.
+    pub attempt: Duration,
+    /// All tries together, credentials included.
+    pub operation: Duration,
+}
+
+impl Default for Patience {
+    fn default() -> Patience {
+        Patience { connect: Duration::from_secs(3), attempt: Duration::from_secs(5), operation: Duration::from_secs(20) }
+    }
+}
+
+impl From<&KmsReference> for AwsSettings {
+    fn from(reference: &KmsReference) -> AwsSettings {
+        let KmsReference { key_id, region, endpoint, .. } = reference;
+        AwsSettings { key_id: key_id.clone(), region: region.clone(), endpoint: endpoint.clone(), patience: Patience::default() }
+    }
+}
