@@ -46,7 +46,7 @@ const NETWORKS_NAMED: usize = 3;
 pub(crate) struct Refusals {
     left: Mutex<Shares>,
     invalid: Mutex<Buckets<TokenHash>>,
-    intercepted: Mutex<Buckets<TokenHash>>,
+    intercepted: Arc<Mutex<Buckets<TokenHash>>>,
     unrecorded: Mutex<Unrecorded>,
     news: Notify,
 }
@@ -64,7 +64,7 @@ impl Refusals {
         Refusals {
             left: Mutex::new(Shares::new(RECORDS, Instant::now())),
             invalid: Mutex::new(Buckets::new(INVALID, TOKENS_MAX)),
-            intercepted: Mutex::new(Buckets::new(INTERCEPTED, TOKENS_MAX)),
+            intercepted: Arc::new(Mutex::new(Buckets::new(INTERCEPTED, TOKENS_MAX))),
             unrecorded: Mutex::default(),
             news: Notify::new(),
         }
@@ -148,22 +148,20 @@ impl Door {
     ) -> Result<Result<(Decided, Arc<View>), Lost>, Rejection> {
         let (network, records) = (caller.network(), records(&command));
         let taken = self.refusals.left.lock().take(network, records, Instant::now());
-        let mut intercepted = None;
-        if let Err(used_up) = taken
-            && let Some(rejection) = self.foreseen_refusal(caller, &command)
-        {
-            intercepted = opened_before(&command, &rejection)
-                .filter(|hash| self.refusals.intercepted.lock().take(hash, 1.0, Instant::now()).is_ok());
-            if intercepted.is_none() {
-                let refusal = self.refuse_unrecorded(caller, used_up);
-                return Err(if is_no_guess(&command, &rejection) { rejection } else { refusal });
+        if let Err(used_up) = taken {
+            let is_awaited = caller.shown.is_awaited || self.await_token(caller).await;
+            if let Some(rejection) = self.foreseen_refusal(caller, &command) {
+                if !self.record_interception(caller, &command, &rejection).await {
+                    self.count_unrecorded(caller);
+                }
+                return Err(match rejection {
+                    _ if is_awaited => Rejection::NotAuthenticated,
+                    rejection if is_no_guess(&command, &rejection) => rejection,
+                    _ => throttled(caller, used_up),
+                });
             }
         }
         let submitted = self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await;
-        if let (Some(hash), Err(_)) = (intercepted, &submitted) {
-            // The alert may not have been raised: the next try goes to the leader, too.
-            self.refusals.intercepted.lock().give_back(&hash, 1.0, Instant::now());
-        }
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
         match taken {
             Ok(()) if !is_refused => self.refusals.left.lock().give_back(network, records, Instant::now()),
@@ -188,14 +186,44 @@ impl Door {
         (!counts).then_some(rejection)
     }
 
-    fn refuse_unrecorded(&self, caller: &Caller, used_up: UsedUp) -> Rejection {
+    /// Waits for news of the caller's token as `look_closer` does, and says whether it did. Others may have used up the measure since that.
+    async fn await_token(&self, caller: &Caller) -> bool {
+        let Some(credential) = &caller.ask.credential else { return false };
+        let is_awaited = self.refusals.invalid.lock().take(credential, 1.0, Instant::now()).is_ok();
+        if is_awaited {
+            self.knows_soon(Some(credential), caller.ask.address).await;
+        }
+        is_awaited
+    }
+
+    /// Has the leader record the first try to open a wrapping again, and says whether this call is one.
+    ///
+    /// A task of its own does it: a caller who goes away, or has a short deadline, neither prevents the record nor gets more of them.
+    async fn record_interception(&self, caller: &Caller, command: &Command, rejection: &Rejection) -> bool {
+        let Some(hash) = opened_before(command, rejection) else { return false };
+        let (intercepted, now) = (self.refusals.intercepted.clone(), Instant::now());
+        if intercepted.lock().take(&hash, 1.0, now).is_err() {
+            return false;
+        }
+        let (engine, ask, command) = (self.engine.clone(), caller.ask.clone(), command.clone());
+        let recording = tokio::spawn(async move {
+            if let Err(lost) = engine.conduit.submit_for_caller(ask, command, (now + PATIENCE, PATIENCE)).await {
+                tracing::warn!(%lost, "a wrapping was asked for after it had been opened, and no record may say so");
+                intercepted.lock().give_back(&hash, 1.0, Instant::now());
+            }
+        });
+        // The caller is refused whether or not the record is there by then.
+        let _ = tokio::time::timeout_at(caller.deadline.min(now + LEADER_PATIENCE), recording).await;
+        true
+    }
+
+    fn count_unrecorded(&self, caller: &Caller) {
         // What a node asks for to know more goes with a call that is counted itself.
         if caller.operation != Operation::CatchUp {
             // Members of earlier releases read the record of it, too.
             let operation = caller.operation.as_known_at(self.view().state.members().level());
             self.refusals.count(caller.network(), operation);
         }
-        if caller.shown.is_awaited { Rejection::NotAuthenticated } else { throttled(caller, used_up) }
     }
 }
 
