@@ -29,17 +29,27 @@ start() { # name, folder of the program, first port
 # Ticks of the processor that the nodes have used.
 used() { sed 's/.*) //' $(sed 's:.*:/proc/&/stat:' "$home/$1.pids") | awk '{ticks += $12 + $13} END {print ticks}'; }
 records() { ask "$1" cluster status -o json | python3 -c 'import json, sys; print(json.load(sys.stdin)["seq"])'; }
+# Nodes go on storing values for a while after writes. That is a cost of their own round, and must not slow the next one.
+settle() {
+    local before
+    for _ in $(seq 20); do
+        before=$(used "$1")
+        sleep 0.5
+        [ $(($(used "$1") - before)) -gt 5 ] || return 0
+    done
+}
 round() { # name, work, where its figures go
-    local ticks records
+    local ticks records rate
     records=$(records "$1") ticks=$(used "$1")
     "$new/ops-bench" --attach "$home/$1/client.toml" --only "$2" --in-flight 64 --seconds 3 --rounds 1 --policies 0 --json "$home/round.json" > /dev/null
+    settle "$1"
     ticks=$(($(used "$1") - ticks)) records=$(($(records "$1") - records))
-    echo "$ticks $records $(python3 -c 'import json, sys; print(json.load(sys.stdin)["rows"][0]["per_second"])' < "$home/round.json")" >> "$3"
+    rate=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["rows"][0]["per_second"])' < "$home/round.json")
+    echo "$ticks $records $rate" >> "$3"
 }
 
 start old "$old" "$port"
 start new "$new" "$((port + 10))"
-# Writes come last: nodes go on storing values for a while after them.
 for work in reads writes; do
     for name in old new; do round $name $work /dev/null; done
     for number in $(seq "$rounds"); do

@@ -26,7 +26,8 @@ unset HOLDFAST_BIN CARGO_TARGET_DIR
 cat > "$home/timed-rustc" << 'END'
 #!/usr/bin/env bash
 TIMEFORMAT="%R %U %S ${CARGO_CRATE_NAME:-}"
-{ time "$@" 2>&3; } 3>&2 2>> "$(dirname "$0")/crates"
+exec {errors}>&2
+{ time "$@" 2>&"$errors"; } 2>> "$(dirname "$0")/crates"
 END
 chmod +x "$home/timed-rustc"
 
@@ -52,6 +53,7 @@ for revision in "${revisions[@]}"; do
     line "of that, the longest crate: $crate" "$seconds" "$user" "$system"
     if $with_tests; then
         timed 'ops/test.sh, the first time' ops/test.sh
+        rm -r target/debug
     fi
     # The first revisions have no quick tests.
     if [ -f ops/xtask/src/tasks.rs ]; then

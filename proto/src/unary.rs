@@ -2,6 +2,8 @@
 //!
 //! tonic's framing is generic over both messages, so it would be compiled anew for each of some 200 methods, in every program that uses
 //! them. Here it sees bytes that came, and a message of any type to be sent: it is compiled once. `build.rs` puts these functions in.
+//!
+//! So a message is decoded when its stream has ended, not when it has arrived.
 
 use bytes::{Buf, Bytes};
 use prost::Message;
