@@ -166,6 +166,13 @@ impl Door {
         view.state.authenticate(credential, address, view.state.stamp()).is_ok()
     }
 
+    /// Why the leader would refuse a command, as far as this node knows. Nothing is recorded.
+    pub(crate) fn foresee(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
+        let view = self.view();
+        let now = view.state.stamp().max(self.authn.clock.now());
+        node_domain::decide(&view.state, &caller.ask.at(now), command.clone()).err()
+    }
+
     /// Whether the holder of a token may see the cluster, as far as this node knows: for what is looked at just when nobody can record it.
     ///
     /// # Errors

@@ -176,9 +176,9 @@ impl Door {
 
     /// Why a request is refused, as far as this node knows. `None` where it succeeds, or is a failure that counts towards the lock of a user.
     fn foreseen_refusal(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
-        let (view, ask) = (self.view(), &caller.ask);
+        let rejection = self.foresee(caller, command)?;
+        let view = self.view();
         let stamp = view.state.stamp().max(self.authn.clock.now());
-        let rejection = node_domain::decide(&view.state, &ask.at(stamp), command.clone()).err()?;
         let Command::Login(login) = command else { return Some(rejection) };
         let LoginCommand::Password(login) = &**login else { return Some(rejection) };
         let user = view.state.identity().user(&login.user);

@@ -122,7 +122,12 @@ async fn what_was_refused_for_people_of_a_directory_comes_into_force_by_no_later
     let eve = Client { cluster: &cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() };
     let own = json!({ "policies": "ops", "groups": "dev" });
     assert_eq!(eve.is_refused("POST", "auth/corp/users/eve", own).await, 403);
-    assert_eq!(eve.is_refused("POST", "auth/corp/config", json!({ "token_policies": "ops" })).await, 403);
+    // Settings are not kept, because logins would use them at once.
+    let other = json!({ "token_policies": "ops", "url": "ldap://127.0.0.2", "bindpass": "hers" });
+    assert_eq!(eve.is_refused("POST", "auth/corp/config", other).await, 403);
+    assert_eq!(root.gets("GET", "auth/corp/config", Value::Null, &[]).await["data"]["url"], "ldap://127.0.0.1");
+    let password = v1::GetRequest { environment: "vault".into(), path: "~directories/corp".into(), version: 0 };
+    assert_eq!(grpc.secrets().get(password).await.unwrap_err().code, tonic::Code::NotFound);
     // What she may give is in force, and she guesses a group that others make later.
     eve.gets("POST", "auth/corp/users/max", json!({ "policies": "default", "groups": "dev" }), &[]).await;
 

@@ -6,6 +6,7 @@
 mod settings;
 
 use super::{MOUNTS, PROOF, ROLES, Role, naming, secrets};
+use crate::api::door::Caller;
 use crate::api::identity::{LoginService, ShownToDirectory, grants};
 use crate::authn::directories::{CASE, EVERYBODY, compared, role_name};
 use crate::doors::vault::answer::{Answer, Refusal, done_or};
@@ -17,11 +18,11 @@ use crate::doors::vault::mounts::LEASE_SECONDS;
 use crate::doors::vault::paths::to_holdfast;
 use crate::doors::vault::shelf::entry;
 use crate::doors::vault::{Vault, client};
-use node_domain::Command;
 use node_domain::identity::{GROUPS, IdentityCommand, Issuer, IssuerKeys, NO_AUDIENCE, PERSON, jwt_principal};
 use node_domain::ids::{IdentityName, PrincipalName, Stamp};
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::operation::{DIRECTORIES_LEVEL, Operation};
+use node_domain::{Command, Rejection};
 use proto::v1;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -265,6 +266,33 @@ impl Desk<'_> {
         claim: Option<(&str, &str)>,
         given: &v1::Grants,
     ) -> Result<(), Refusal> {
+        let (caller, asked, command) = self.issuer_request(name, url, claim, given)?;
+        self.vault.door.submit(&caller, &asked, command).await?;
+        Ok(())
+    }
+
+    /// Refuses a caller who may not give this to everybody, before anything is stored that logins would use.
+    async fn check_may_give(&self, name: IdentityName, url: String, given: &v1::Grants) -> Result<(), Refusal> {
+        let (caller, asked, command) = self.issuer_request(name, url, None, given)?;
+        // Other denials may depend on settings that are still to be stored.
+        let is_denied = |command: &Command| {
+            let foreseen = self.vault.door.foresee(&caller, command);
+            matches!(foreseen, Some(Rejection::Denied { capability, .. }) if capability == "grant")
+        };
+        if command.as_ref().map_or(true, is_denied) {
+            // The leader has the last word, and records the refusal.
+            self.vault.door.submit(&caller, &asked, command).await?;
+        }
+        Ok(())
+    }
+
+    fn issuer_request(
+        &self,
+        name: IdentityName,
+        url: String,
+        claim: Option<(&str, &str)>,
+        given: &v1::Grants,
+    ) -> Result<(Caller, v1::IssuerRequest, Result<Command, Rejection>), Refusal> {
         let (keys, view) = (self.keys(), self.vault.door.view());
         if view.state.identity().issuer(&name).is_some_and(|known| known.keys != keys) {
             let why = format!("{name} is there already, and was made by other means than this API: delete it first");
@@ -286,8 +314,7 @@ impl Desk<'_> {
             };
             Command::Identity(Box::new(IdentityCommand::PutIssuer(Box::new(issuer))))
         });
-        self.vault.door.submit(&caller, &asked, command).await?;
-        Ok(())
+        Ok((caller, asked, command))
     }
 
     async fn shut_out(&self, role: &IdentityName) -> Result<(), Refusal> {

@@ -180,6 +180,7 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     ]);
     let name = IdentityName::parse(&format!("{start}{EVERYBODY}"));
     let name = name.map_err(|_| Refusal::bad("the path of this mount is too long: use a shorter path").recorded())?;
+    desk.check_may_give(name.clone(), url.clone(), &wanted).await?;
     vault.make_home(call).await?;
     if let Some(password) = call.text("bindpass")? {
         secrets::keep(call, mount, &said.text("binddn")?.unwrap_or_default(), &password).await?;
