@@ -121,6 +121,31 @@ async fn rest_refuses_as_http_does_and_keeps_conditions() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_sends_events_and_goes_on_after_the_last_one_that_was_seen() {
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, token) = world(directory.path()).await;
+    // An empty key names no request: these are three changes.
+    let put = [&["--request", "PUT", "--header", &token, "--header", "idempotency-key;"][..], &JSON].concat();
+    let mut indexes = Vec::new();
+    for name in ["a", "b", "c"] {
+        let path = format!("/api/v1/environments/production/secrets/{name}");
+        let written = curl(&cluster, 0, &path, &put, br#"{"value":"hunter2"}"#).await;
+        assert_eq!(written.code, 200, "{written:?}");
+        indexes.push(written.json()["index"].to_string());
+    }
+    let last = format!("last-event-id: {}", indexes[0]);
+    let asked = ["--header", &token, "--header", "accept: text/event-stream", "--header", &last, "--max-time", "5"];
+    let watched = curl(&cluster, 0, "/api/v1/environments/production/watch", &asked, b"").await;
+    assert_eq!((watched.code, watched.headers["content-type"].as_str()), (200, "text/event-stream"), "{watched:?}");
+    let events = watched.body.split("\n\n").filter_map(|event| event.strip_prefix("id: ")?.split_once("\ndata: "));
+    let events = events.map(|(id, data)| (id, serde_json::from_str::<serde_json::Value>(data).unwrap()));
+    let changes = events.filter(|(_, event)| event["progress"] == false);
+    let changes: Vec<_> = changes.map(|(id, event)| format!("{id} {}", event["path"].as_str().unwrap())).collect();
+    assert_eq!(changes, [format!("{} b", indexes[1]), format!("{} c", indexes[2])], "{watched:?}");
+    assert!(!watched.body.contains("hunter2"));
+}
+
 /// Begins a request and never ends it.
 const HALF_A_REQUEST: &str = "
 import socket, ssl, sys, time

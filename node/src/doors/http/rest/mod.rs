@@ -72,7 +72,8 @@ fn routes(inside: Inside, is_served: impl Fn(&Operation) -> bool) -> Router {
 
 /// Answers, whatever comes of it, with the id of the request: who has no answer asks again by it.
 async fn respond(operation: &'static Operation, call: &'static Call, asker: Asker, request: Request) -> Response {
-    let key = request.headers().get(IDEMPOTENCY_KEY).map(|key| asker.id_of(key.as_bytes()));
+    // A variable that is not set makes an empty header, which names no request.
+    let key = request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty()).map(|key| asker.id_of(key.as_bytes()));
     let id = key.unwrap_or_else(Uuid::new_v4);
     let answered = answer(operation, call, asker.with_request_id(id), request).await;
     let mut answer = answered.unwrap_or_else(|refused| {
@@ -107,7 +108,7 @@ async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker
     }
     read_parameters(operation, &mut parts, &mut message).await?;
     let condition = versions::expect(&operation.method, &parts.headers, &mut message)?;
-    stream::go_on(&parts.headers, &mut message);
+    stream::go_on(&parts.headers, &mut message)?;
     if call.method.is_server_streaming() {
         return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
     }
@@ -300,6 +301,9 @@ mod tests {
             (Request::delete(secret), r#"{"versions": [7]}"#, "this request takes no body"),
             (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request takes no if-match"),
             (Request::put("/api/v1/policies/b").header("if-none-match", "\"3\""), "{}", "this request takes no if-match"),
+            (Request::delete(secret).header("if-match", "\"3\""), "", "this request takes no if-match"),
+            (Request::put(secret).header("if-match", "*"), "{}", "if-match takes one version"),
+            (Request::get("/api/v1/environments/development/watch").header("last-event-id", "x"), "", "last-event-id takes"),
             (Request::put("/api/v1/policies/b"), r#"{"name": "c"}"#, "name is \"b\" in the address"),
             (Request::post("/api/v1/wrappings"), r#"{"contents": 5}"#, "contents: text or an object is wanted"),
         ];

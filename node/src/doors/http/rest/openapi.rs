@@ -2,8 +2,9 @@
 
 use super::form::{self, BOXES, BYTES, FIELDS, Form, REFUSAL, VALUE};
 use super::table::{Body, OWN_TOKEN, Operation};
-use super::{BASE, CALLS, contract};
+use super::{BASE, CALLS, contract, stream};
 use axum::body::Bytes;
+use axum::http::Method;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor};
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
@@ -114,7 +115,21 @@ fn parameters(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
         let style = if field.is_map() { "deepObject" } else { "form" };
         json!({ "name": form::name(&field), "in": "query", "style": style, "explode": true, "schema": of(&field) })
     });
-    of_path.chain(behind).collect()
+    of_path.chain(behind).chain(headers(operation, input)).collect()
+}
+
+/// The headers that an operation takes. A generated client has no other way to send them.
+fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
+    let has = |field| input.get_field_by_name(field).is_some();
+    let (is_change, has_condition) = (operation.method != Method::GET, has("expect"));
+    let all = [
+        (is_change, "Idempotency-Key", "^.*$", "Names the request: sent again, a change is made once and answered again."),
+        (has_condition, "If-Match", r#"^"*\+?[0-9]+"*$"#, "The change is made only while this version is the newest."),
+        (has_condition, "If-None-Match", r"^\*$", "With `*`, the change is made only where there is nothing yet."),
+        (has(stream::AFTER), "Last-Event-ID", "^[0-9]*$", "The stream goes on after the event with this id."),
+    ];
+    let described = |(_, name, pattern, what)| json!({ "name": name, "in": "header", "description": what, "schema": { "type": "string", "pattern": pattern } });
+    all.into_iter().filter(|(is_taken, ..)| *is_taken).map(described).collect()
 }
 
 fn reference(name: &str) -> Value {
@@ -232,6 +247,8 @@ mod tests {
         assert_eq!(body, "#/components/schemas/SecretsPutBody");
         let members: Vec<&String> = schemas["SecretsPutBody"]["properties"].as_object().unwrap().keys().collect();
         assert_eq!(members, ["expect", "metadata", "value"]);
+        let headers = put["parameters"].as_array().unwrap().iter().filter(|parameter| parameter["in"] == "header");
+        assert_eq!(headers.map(|header| &header["name"]).collect::<Vec<_>>(), ["Idempotency-Key", "If-Match", "If-None-Match"]);
         assert_eq!(schemas["Expectation"]["not"], json!({ "anyOf": [{ "required": ["absent", "version"] }] }));
         let operations = CALLS.iter().map(|(operation, call)| id(operation, &call.method));
         let ids: std::collections::BTreeSet<String> = operations.collect();

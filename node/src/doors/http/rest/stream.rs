@@ -1,6 +1,7 @@
 //! Answers that go on: a line of JSON for each message, or server-sent events for callers who ask for those.
 
 use super::writing;
+use crate::doors::http::body::Refused;
 use crate::status::problem_text;
 use axum::body::{Body, Bytes};
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
@@ -12,6 +13,8 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tonic::{Status, Streaming};
 
+/// The field of a request that says where its stream goes on.
+pub(super) const AFTER: &str = "after_index";
 /// How often a silent stream of events shows that it is open.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 
@@ -60,11 +63,15 @@ fn place(message: &DynamicMessage) -> Option<u64> {
 }
 
 /// A watch goes on where the last event came from that the caller has seen.
-pub(super) fn go_on(headers: &HeaderMap, message: &mut DynamicMessage) {
-    let last = headers.get("last-event-id").and_then(|value| value.to_str().ok()?.parse().ok());
-    if let (Some(last), Some(after)) = (last, message.get_field_by_name_mut("after_index")) {
-        *after = Value::U64(last);
-    }
+///
+/// # Errors
+/// When that is no id of an event: to go on from now would miss changes.
+pub(super) fn go_on(headers: &HeaderMap, message: &mut DynamicMessage) -> Result<(), Refused> {
+    let Some(last) = headers.get("last-event-id").filter(|last| !last.is_empty()) else { return Ok(()) };
+    let Some(after) = message.get_field_by_name_mut(AFTER) else { return Ok(()) };
+    let last = last.to_str().ok().and_then(|last| last.parse().ok());
+    *after = Value::U64(last.ok_or_else(|| Refused::invalid("last-event-id takes the id of an event, such as 17"))?);
+    Ok(())
 }
 
 /// The answer that carries them.
