@@ -4,12 +4,12 @@ use crate::command_line::Desk;
 use serde_json::{Value, json};
 
 impl Desk {
-    fn told(&self, arguments: &[&str]) -> Value {
+    pub(crate) fn told(&self, arguments: &[&str]) -> Value {
         serde_json::from_str(&self.says(&[arguments, &["-o", "json"]].concat())).unwrap()
     }
 
     /// A token in this name, in a file; it may do this.
-    fn token_of(&self, name: &str, allowed: &str) -> String {
+    pub(crate) fn token_of(&self, name: &str, allowed: &str) -> String {
         self.says(&["policy", "put", name, "--allow", allowed]);
         let file = self.file(name).display().to_string();
         self.says(&["token", "create", name, "--policy", name, "--out", &file]);

@@ -1,8 +1,10 @@
 //! Secrets that change by themselves, with real processes.
 
+use crate::command_line::Desk;
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;
 use proto_client::{Client, ClientError};
+use serde_json::json;
 use std::time::Duration;
 use tonic::Code;
 
@@ -121,4 +123,28 @@ async fn a_leader_that_dies_while_secrets_change_leaves_none_half_changed() {
     cluster.start(leader);
     cluster.ready().await;
     assert_eq!(get(&root, "app/0", 0).await.unwrap().1, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_emergency_changes_the_secrets_that_a_principal_has_read_and_no_others() {
+    let desk = Desk::start(1).await;
+    let root = desk.cluster.client(None).await;
+    for path in ["app/a", "app/b", "app/c"] {
+        put(&root, path, "by hand").await;
+    }
+    schedule(&root, "app", 60_000).await;
+    let ana = desk.token_of("ana", "production:app/*:read");
+    for path in ["app/a", "app/c"] {
+        assert_eq!(desk.says(&["--token-file", &ana, "secret", "get", path, "-e", PLACE, "-o", "raw"]), "by hand");
+    }
+    // A read by another principal does not count.
+    get(&root, "app/b", 0).await.unwrap();
+
+    let emergency = ["rotate", "now", "--emergency", "--reason", "a laptop was stolen", "--yes", "-e", PLACE];
+    let asked = desk.told(&[&emergency[..], &["--seen-by", "ana", "--since", "1h"]].concat());
+    assert_eq!((&asked["paths"], &asked["refused"]), (&json!(["app/a", "app/c"]), &json!([])), "{asked}");
+    for path in ["app/a", "app/c"] {
+        assert_ne!(changed(&root, path, 2).await, "by hand", "{path}");
+    }
+    assert_eq!(get(&root, "app/b", 0).await.unwrap(), ("by hand".to_owned(), 1));
 }

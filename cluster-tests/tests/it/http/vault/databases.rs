@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::postgres::{PASSWORD, Postgres};
+use cluster_tests::waiting::until;
 use proto::v1;
 
 /// What a client says of a connection whose administrator is this user.
@@ -93,4 +94,40 @@ async fn a_mount_of_databases_leaves_no_password_to_the_next_one_at_its_path() {
     assert!(client.secrets().get(asked).await.is_err(), "the password of the administrator is destroyed");
     root.gets("POST", "sys/mounts/reports", json!({ "type": "database" }), &[]).await;
     assert_eq!(root.is_refused("GET", "reports/config/orders", Value::Null).await, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn credentials_are_a_user_of_the_database_whose_lease_is_looked_up_renewed_and_revoked() {
+    let Some(database) = Postgres::start() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    root.gets("POST", "database/config/orders", connection(&database, "postgres", PASSWORD), &[]).await;
+    let grant = "GRANT readers TO \"{{name}}\"";
+    let role = json!({ "db_name": "orders", "creation_statements": [grant], "default_ttl": "1h", "max_ttl": "4h" });
+    root.gets("POST", "database/roles/reader", role, &[]).await;
+
+    let made = root.gets("GET", "database/creds/reader", Value::Null, &[]).await;
+    let (user, password) = (made["data"]["username"].as_str().unwrap(), made["data"]["password"].as_str().unwrap());
+    let id = made["lease_id"].as_str().unwrap();
+    assert!(id.starts_with("database/creds/reader/"), "{id}");
+    assert_eq!(database.ask(user, password, "SELECT count(*) FROM orders").unwrap(), "0");
+
+    let lease = json!({ "lease_id": id });
+    let known = root.gets("PUT", "sys/leases/lookup", lease.clone(), &[]).await;
+    assert_eq!((&known["data"]["id"], &known["data"]["renewable"]), (&json!(id), &json!(true)));
+    assert!((3000..=3660).contains(&known["data"]["ttl"].as_u64().unwrap()), "{known}");
+
+    let renewed = root.gets("PUT", "sys/leases/renew", json!({ "lease_id": id, "increment": 7200 }), &[]).await;
+    assert_eq!(renewed["lease_id"], id);
+    let known = root.gets("PUT", "sys/leases/lookup", lease.clone(), &[]).await;
+    for seconds in [&renewed["lease_duration"], &known["data"]["ttl"]] {
+        assert!((6600..=7260).contains(&seconds.as_u64().unwrap()), "about two hours are left: {renewed} {known}");
+    }
+    assert_eq!(database.ask(user, password, "SELECT 1").unwrap(), "1");
+
+    root.gets("PUT", "sys/leases/revoke", lease, &[]).await;
+    let count = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
+    until("the user is removed from the database", async || database.ask("postgres", PASSWORD, &count).unwrap() == "0").await;
+    assert!(database.ask(user, password, "SELECT 1").is_err());
 }
