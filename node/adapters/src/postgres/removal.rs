@@ -2,7 +2,7 @@
 //!
 //! PostgreSQL keeps a user for as long as anything in any database belongs to it or was granted to it. So both are cleared in each of them.
 
-use super::roles::Standing;
+use super::roles::{Standing, freeing};
 use super::session::Session;
 use super::{BEGIN, Postgres, name, text};
 use crate::Fault;
@@ -12,7 +12,7 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     let Some(can_log_in) = Standing::of(&session, user, None).await?.can_log_in else { return Ok(()) };
     let quoted = name(user);
     // Logins end first: they stay ended when a later step fails.
-    let lock = if can_log_in { format!("ALTER ROLE {quoted} NOLOGIN;") } else { String::new() };
+    let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", freeing(user)) } else { String::new() };
     session.change(&format!("{BEGIN}{lock}COMMIT"), &format!("end the logins of {user}"), &[user]).await?;
     // Who has the user's rights may end its sessions and hand on what it owns.
     let take = format!("{BEGIN}GRANT {quoted} TO CURRENT_USER; COMMIT");

@@ -73,9 +73,9 @@ impl Standing {
 
     /// Begins a change, unless it comes late: then the division by zero ends it.
     pub(super) fn begin(&self) -> String {
-        let asked_at = text(&self.asked_at);
+        let (asked_at, freeing) = (text(&self.asked_at), freeing(&self.user));
         format!(
-            "{BEGIN_IN_TIME}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {asked_at}::numeric + {HELD_UP_SECONDS_MAX})::int;"
+            "{BEGIN_IN_TIME}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {asked_at}::numeric + {HELD_UP_SECONDS_MAX})::int;{freeing}"
         )
     }
 
@@ -101,6 +101,20 @@ impl Standing {
         let member = if self.follows { String::new() } else { format!("GRANT {} TO {};", name(like), name(user)) };
         Ok(member + &settings(session, user, like).await?)
     }
+}
+
+/// The statement that ends sessions which keep `user` from being changed.
+///
+/// Every user may change its own password and settings, and those of a role that it works as. While that transaction stays open, nobody else can
+/// change the role: whoever has stolen a login could keep it. Sessions of administrators are waited for.
+pub(super) fn freeing(user: &str) -> String {
+    format!(
+        "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a JOIN pg_roles o ON o.oid = a.usesysid, pg_roles u \
+         WHERE u.rolname = {} AND NOT o.rolsuper AND NOT o.rolcreaterole AND pg_has_role(o.oid, u.oid, 'MEMBER') AND a.pid <> pg_backend_pid() \
+         AND a.pid IN (SELECT pid FROM pg_locks WHERE mode = 'RowExclusiveLock' \
+         AND relation IN ('pg_authid'::regclass, 'pg_db_role_setting'::regclass));",
+        text(user)
+    )
 }
 
 /// Copies what `ALTER ROLE … SET` said for `like`. The server does not hand that on to members.

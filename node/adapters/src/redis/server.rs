@@ -92,7 +92,8 @@ impl Session {
     /// The server ends the sessions of a user that it removes.
     pub(super) async fn remove(&mut self, user: &str) -> Result<(), Fault> {
         if !self.exists(user).await? {
-            return Ok(());
+            // An earlier try may have removed it and not saved that: a restart would bring it back.
+            return self.save_if_kept().await.map(drop);
         }
         self.change(&["ACL", "DELUSER", user], &format!("remove {user}")).await
     }
@@ -161,19 +162,26 @@ impl Session {
 
     /// Saves users where the server keeps them: in a file of their own, or in the settings. Answers with the command that does it.
     async fn save(&mut self) -> Result<&'static [&'static [u8]], Fault> {
+        self.save_if_kept().await?.ok_or_else(|| {
+            Fault::Refused(format!(
+                "{} forgets its users at a restart, and old passwords would be back: start it with the setting `aclfile`",
+                self.server
+            ))
+        })
+    }
+
+    /// As `save`; `None` where the server keeps its users nowhere.
+    async fn save_if_kept(&mut self) -> Result<Option<&'static [&'static [u8]]>, Fault> {
         let file = self.ask(SAVE_FILE).await?;
         match &file {
             Reply::Error(said) if said.contains("not configured to use an ACL file") => {}
             Reply::Error(_) => return Err(self.fault(SAVING, &file)),
-            _ => return Ok(SAVE_FILE),
+            _ => return Ok(Some(SAVE_FILE)),
         }
         match self.ask(SAVE_SETTINGS).await? {
-            Reply::Error(said) if said.contains("without a config file") => Err(Fault::Refused(format!(
-                "{} forgets its users at a restart, and old passwords would be back: start it with the setting `aclfile`",
-                self.server
-            ))),
+            Reply::Error(said) if said.contains("without a config file") => Ok(None),
             refused @ Reply::Error(_) => Err(self.fault(SAVING, &refused)),
-            _ => Ok(SAVE_SETTINGS),
+            _ => Ok(Some(SAVE_SETTINGS)),
         }
     }
 

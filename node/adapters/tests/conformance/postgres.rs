@@ -201,6 +201,31 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
 }
 
 #[tokio::test]
+async fn an_open_transaction_of_a_user_keeps_neither_its_password_nor_its_login() {
+    let Some(server) = Postgres::start() else { return };
+    let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));
+    let hold = |user: &str, password: &str| {
+        let change = format!("BEGIN; SET ROLE NONE; ALTER ROLE {user} PASSWORD 'its own'");
+        stay(psql.application(user, password).args(["-c", &change, "-c", "SELECT 'here'", "-c", "SELECT pg_sleep(600)"]), "here")
+    };
+    let sessions =
+        || psql.owner("postgres", "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND query LIKE '%pg_sleep%'");
+    let (_ordinary, _holding) = (psql.stay("app", "set by hand"), hold("app", "set by hand"));
+    until("both sessions wait", || sessions() == "2");
+    outside.set(&login("app", "first-password"), None).await.unwrap();
+    until("only the session that held the role has ended", || sessions() == "1");
+
+    let _holding = hold("app", "first-password");
+    outside.shut_out("app").await.unwrap();
+    assert_eq!(outside.test(&login("app", "first-password")).await, Ok(false));
+
+    outside.create(&login("guest", "of-the-guest"), &Rights { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
+    let _holding = hold("guest", "of-the-guest");
+    outside.remove("guest").await.unwrap();
+    assert_eq!(psql.owner("postgres", "SELECT count(*) FROM pg_roles WHERE rolname = 'guest'"), "0");
+}
+
+#[tokio::test]
 async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
     let Some(server) = Postgres::start() else { return };
     let (psql, outside) = (server.psql(), server.outside("holdfast", PASSWORD));

@@ -145,6 +145,18 @@ async fn wherever_redis_breaks_off_one_password_works_and_a_restart_remembers_it
 }
 
 #[tokio::test]
+async fn a_removal_that_was_not_saved_is_saved_by_the_next_try() {
+    let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
+    for command in ["ACL SETUSER guest on", "ACL SAVE", "ACL DELUSER guest"] {
+        server.shell().owner(command);
+    }
+    let is_kept = || std::fs::read_to_string(server.server.folder.join("users")).unwrap().contains("user guest ");
+    assert!(is_kept());
+    server.outside().remove("guest").await.unwrap();
+    assert!(!is_kept());
+}
+
+#[tokio::test]
 async fn a_server_that_would_forget_its_users_is_not_changed() {
     let Some(server) = Redis::start(&[]) else { return };
     server.shell().owner("ACL SETUSER app on");
