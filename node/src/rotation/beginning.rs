@@ -123,6 +123,13 @@ impl Rotator {
         schedule: &Schedule,
         newest: &Version,
     ) -> Result<(Option<Account>, Sealed), String> {
+        if let Some(connection) = job.rotation.cut_off_by(schedule, &job.secret.path) {
+            let name = &connection.name;
+            return Err(format!(
+                "connection {name} logs in by it, and its system would not get the new value: give this secret a schedule of its own, with \
+                 `--connection {name}` or with `--never`"
+            ));
+        }
         let current = read(&self.engine, &job.home.about, job.secret.id, newest).await?;
         let account = account_of(schedule, &current, job)?;
         self.check_account(job, schedule, account.as_ref(), &current).await?;

@@ -284,6 +284,7 @@ impl Desk<'_> {
             return Err(Rejection::Exists { what: "secret".into(), name: to.to_string() });
         }
         self.permit_giving(&environment, &to, None)?;
+        self.check_leaving(&environment, secret, &to)?;
         check_arrival(home, secret, &to)?;
         let (read, alert) = self.check_standing(&environment, (&to, secret.about.kind), secret, held)?;
         let answer = Answer::Versions(vec![secret.newest]);

@@ -1,6 +1,6 @@
 //! What one environment knows of rotations: nothing of it is ever used for another.
 
-use super::connection::Connection;
+use super::connection::{Connection, SystemKind};
 use super::emergency::Emergency;
 use super::run::{Asked, Run};
 use super::schedule::{Schedule, Target, When};
@@ -72,6 +72,20 @@ impl Home {
     #[must_use]
     pub fn schedule(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.schedule_of(&secret.path, secret.about.kind)
+    }
+
+    /// The connections that log in by what stands there.
+    pub fn administered_by<'a>(&'a self, path: &'a SecretPath) -> impl Iterator<Item = &'a Arc<Connection>> {
+        self.connections.values().filter(move |connection| connection.admin.as_ref() == Some(path))
+    }
+
+    /// A connection that would not get in any more if this schedule drew a value there, because its system would not be told. The program behind
+    /// a webhook may read its key from Holdfast, so a schedule for that very secret may change it.
+    #[must_use]
+    pub fn cut_off_by<'a>(&'a self, schedule: &Schedule, path: &'a SecretPath) -> Option<&'a Arc<Connection>> {
+        let is_own = matches!(schedule.target, Target::Secret(_));
+        let is_cut_off = |connection: &&Arc<Connection>| !is_own || connection.kind != SystemKind::Webhook;
+        if schedule.outside.is_some() { None } else { self.administered_by(path).find(is_cut_off) }
     }
 
     /// Whether somebody wants a secret changed who cannot wait until programs have moved over from its old value.

@@ -23,7 +23,7 @@ pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, 
     match event {
         Event::Keys(event) => of_keys(state, token, event),
         Event::Recovery(event) => of_recovery(state, event),
-        Event::Rotation(event) => of_rotation(state, context, event),
+        Event::Rotation(event) => of_rotation(state, context, event).or_else(|| of_emergency(state, event)),
         Event::Repair(RepairEvent::Repair { node, part, step }) => of_repair(state, node, *part, step),
         Event::Identity(IdentityEvent::LoginFailed { user: Some(name), cause, .. }) if locks(state, context, name, *cause) => {
             let text = format!("{name} failed to log in too often and is locked for a while");
@@ -157,4 +157,29 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
          (manual: operate/alerts.md#a-secret-does-not-change)"
     );
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
+}
+
+/// An emergency that ends without a new value leaves one in use that somebody may know.
+fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
+    let (environment, path, why) = match event {
+        RotationEvent::RunStepped {
+            environment,
+            path,
+            secret,
+            step: RunStep::GivenUp { why } | RunStep::Cancelled { why },
+            ..
+        } => {
+            let home = state.rotation.of(environment);
+            (home.runs.get(secret)?.is_emergency() && !home.is_urgent(*secret)).then_some((environment, path, why))?
+        }
+        RotationEvent::Unwanted { environment, path, secret, why } => {
+            state.rotation.of(environment).is_urgent(*secret).then_some((environment, path, why))?
+        }
+        _ => return None,
+    };
+    let text = format!(
+        "{path} in {environment} was to change in an emergency, and Holdfast has not changed it ({why}): unless somebody else has replaced it, \
+         run `holdfast rotate now {path} -e {environment} --emergency` with a reason"
+    );
+    alert(state, AlertKind::Rotation, Severity::Critical, &format!("{environment}:{path} emergency ended"), text)
 }

@@ -2,6 +2,7 @@
 
 mod emergency;
 mod entry;
+mod moving;
 mod upkeep;
 mod visibility;
 

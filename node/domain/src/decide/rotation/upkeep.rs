@@ -96,8 +96,10 @@ impl<'a> Bench<'a> {
         if beginning.asked != home.wishes.get(&self.secret.id).map(|wish| wish.asked.clone()) {
             return Err(self.moved("other wishes", "those that it begins for"));
         }
-        if home.unfinished().len() >= limits::UNFINISHED_RUNS_MAX {
-            return Err(Rejection::Limit(format!("{} rotations are under way there already", limits::UNFINISHED_RUNS_MAX)));
+        // Rotations that fail again and again leave room for those that somebody asks for.
+        let most = limits::UNFINISHED_RUNS_MAX + if beginning.asked.is_some() { limits::ASKED_RUNS_MAX } else { 0 };
+        if home.unfinished().len() >= most {
+            return Err(Rejection::Limit(format!("{most} rotations are under way there already")));
         }
         if let Some(account) = &beginning.account {
             let connection = home.connections.get(&account.connection);

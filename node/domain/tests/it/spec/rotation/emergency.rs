@@ -184,3 +184,34 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
         assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told), "{told}");
     }
 }
+
+#[test]
+fn an_emergency_that_ends_without_a_new_value_raises_an_alert_and_an_ordinary_rotation_does_not() {
+    let ends = || {
+        let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
+        [("root", cancel), ("nobody", step("db/a", RunStep::GivenUp { why: "somebody put v2 meanwhile".into() }))]
+    };
+    let alerts = |world: &World| {
+        let critical = world.state.guard().outbox.alerts().filter(|alert| alert.severity == Severity::Critical);
+        critical.filter(|alert| alert.text.contains("Holdfast has not changed it")).count()
+    };
+    let ordinary = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let urgent = ordinary.clone().when("root", emergency("db/a")).then_is_done();
+    for (world, raised) in [(ordinary, 0), (urgent, 1)] {
+        for (who, end) in ends() {
+            assert_eq!(alerts(&world.clone().when(who, end).then_is_done()), raised);
+        }
+    }
+}
+
+#[test]
+fn rotations_that_do_not_end_leave_room_for_an_emergency() {
+    let all = put_schedule(sending(Target::Folder("db/".into())));
+    let mut world = given([done(ask(put_connection(None))), done(ask(all)), added("db/a", 1)]);
+    for number in 0..node_domain::limits::UNFINISHED_RUNS_MAX {
+        let at: &'static str = format!("db/{number}").leak();
+        world.establish_all([put(at), begin(at, "drawn")]);
+    }
+    let refused = world.when("nobody", begin("db/a", "drawn")).then_refuses("1000 rotations are under way there already");
+    refused.when("root", emergency("db/a")).then_is_done().when("nobody", begin("db/a", "drawn")).then_is_done();
+}

@@ -5,6 +5,7 @@ pub(crate) mod emergency;
 pub(crate) mod entry;
 mod golden;
 mod levels;
+mod paths;
 mod steps;
 mod walk;
 

@@ -1,0 +1,45 @@
+//! Schedules and connections know secrets by their paths. A move must not take a secret from them unnoticed.
+
+use crate::decide::Desk;
+use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
+use crate::rejection::Rejection;
+use crate::rotation::{Schedule, Target};
+use crate::secret::Secret;
+
+fn is_own(schedule: &Schedule) -> bool {
+    matches!(schedule.target, Target::Secret(_))
+}
+
+fn system(schedule: &Schedule) -> Option<&ConnectionName> {
+    schedule.outside.as_ref().map(|outside| &outside.connection)
+}
+
+impl Desk<'_> {
+    /// Refuses to move the administrator of a connection, and a secret that would lose its own schedule or its outside system.
+    pub(in crate::decide) fn check_leaving(
+        &self,
+        environment: &EnvironmentName,
+        secret: &Secret,
+        to: &SecretPath,
+    ) -> Result<(), Rejection> {
+        let home = self.state.rotation.of(environment);
+        let held = |found: &str, remedy: String| {
+            Err(Rejection::Conflict {
+                path: secret.path.to_string(),
+                found: found.to_owned(),
+                expected: format!("free to move: {remedy}"),
+            })
+        };
+        if home.administered_by(&secret.path).next().is_some() {
+            return held("work for a connection", format!("copy it to {to}, and name that as the administrator"));
+        }
+        let Some(before) = home.schedule(secret).filter(|before| is_own(before) || before.outside.is_some()) else {
+            return Ok(());
+        };
+        let after = home.schedule_of(to, secret.about.kind);
+        if after.is_some_and(|after| system(after) == system(before) && (is_own(after) || !is_own(before))) {
+            return Ok(());
+        }
+        held("work for a schedule", format!("first give {to} the same schedule, or delete this one"))
+    }
+}

@@ -1,0 +1,38 @@
+//! Schedules and connections know secrets by their paths.
+
+use super::*;
+
+fn folder(name: &str) -> Target {
+    Target::Folder(name.to_owned())
+}
+
+#[test]
+fn a_secret_does_not_move_away_from_its_own_schedule_or_its_outside_system() {
+    let words =
+        |to| format!("db/a is at work for a schedule, not free to move: first give {to} the same schedule, or delete this one");
+    let own = given([added("db/a", 1), daily("db/a")]).when("root", rename("db/a", "db/b")).then_refuses(&words("db/b"));
+    own.when("root", ask(put_schedule(schedule(of("db/b"), When::Every(DAY_MS)))))
+        .when("root", rename("db/a", "db/b"))
+        .then_is_done();
+
+    let schedules =
+        [put_connection(None), put_schedule(sending(folder("db/"))), put_schedule(schedule(folder("app/"), When::Every(DAY_MS)))];
+    let world =
+        schedules.into_iter().fold(given([added("db/a", 1), added("app/c", 1)]), |world, asked| world.and(done(ask(asked))));
+    for to in ["app/a", "other"] {
+        world.clone().when("root", rename("db/a", to)).then_refuses(&words(to));
+    }
+    world.when("root", rename("db/a", "db/b")).then_is_done().when("root", rename("app/c", "other")).then_is_done();
+}
+
+#[test]
+fn the_administrator_of_a_connection_neither_moves_nor_changes_behind_the_back_of_its_system() {
+    let world = given([added("db/admin", 1), done(ask(put_connection(Some("db/admin"))))]);
+    let home = world.state.rotation().of(&environment(HOME));
+    let cuts_off = |schedule: Schedule, at: &str| home.cut_off_by(&schedule, &path(at)).is_some();
+    let alone = |target| schedule(target, When::Every(DAY_MS));
+    assert!(cuts_off(alone(folder("db/")), "db/admin") && cuts_off(alone(of("db/admin")), "db/admin"));
+    assert!(!cuts_off(sending(folder("db/")), "db/admin") && !cuts_off(alone(folder("db/")), "db/a"));
+    let words = "db/admin is at work for a connection, not free to move: copy it to admin, and name that as the administrator";
+    world.when("root", rename("db/admin", "admin")).then_refuses(words);
+}
