@@ -4,7 +4,8 @@
 # `cargo clippy` and `cargo doc` find the same, but check all packages of others once more, apart from building them: minutes on two processors.
 set -euo pipefail
 
-CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings clippy-driver "$@"
+: "${CLIPPY_ARGS:?ops/test.sh sets it}"
+clippy-driver "$@"
 
 case " $* " in
     *" --crate-type lib "*) ;;

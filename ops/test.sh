@@ -32,8 +32,9 @@ fi
 
 # Each thing is built once here: what a second build would reuse only fills the disk.
 export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
-# Each crate is linted as it is built.
-export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh
+# Each crate is linted as it is built. Cargo has to see the arguments of clippy, too: otherwise it takes them for changed, and each of its
+# commands builds all crates again.
+export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings
 
 cargo xtask verify --except clippy,doc
 # What could not be checked is said again at the end.
