@@ -142,9 +142,13 @@ async fn a_token_revoked_on_one_node_answers_nowhere_after_that_nor_do_those_tha
     let mut readers = Vec::new();
     for (client, text) in world.clients.iter().flat_map(|client| [(client, &parent.token), (client, &child.token)]) {
         let (client, stop) = (as_token(client, text), stop.clone());
+        client.secrets().get(get("app/one")).await.expect("it reads while it may");
         readers.push(tokio::spawn(async move {
             let mut begun = Vec::new();
-            while !stop.load(Ordering::Relaxed) {
+            // The last read begins after the stop, however slow the machine is.
+            let mut is_last = false;
+            while !is_last {
+                is_last = stop.load(Ordering::Relaxed);
                 let at = Instant::now();
                 let read = client.secrets().get(get("app/one")).await;
                 begun.push((at, read.map(drop).map_err(|error| error.code)));
@@ -152,7 +156,6 @@ async fn a_token_revoked_on_one_node_answers_nowhere_after_that_nor_do_those_tha
             begun
         }));
     }
-    tokio::time::sleep(Duration::from_millis(300)).await;
     let accessor = parent.details.unwrap().accessor;
     c.tokens().revoke(v1::RevokeTokenRequest { accessor }).await.unwrap();
     let revoked = Instant::now();
@@ -160,7 +163,6 @@ async fn a_token_revoked_on_one_node_answers_nowhere_after_that_nor_do_those_tha
     stop.store(true, Ordering::Relaxed);
     for reader in readers {
         let reads = reader.await.unwrap();
-        assert!(reads.iter().any(|(at, read)| *at < revoked && read.is_ok()), "it read while it could");
         let after: Vec<_> = reads.iter().filter(|(at, _)| *at > revoked).collect();
         assert!(!after.is_empty(), "it went on asking");
         assert!(after.iter().all(|(_, read)| *read == Err(Code::Unauthenticated)), "{after:?}");
