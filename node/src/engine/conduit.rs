@@ -1,11 +1,14 @@
 //! Brings a command to whoever leads, and its outcome back, until it is decided or its deadline has passed.
 //!
-//! A second try carries the same request id: the receipts in the state make writing exactly once.
+//! A second try carries the same request id: the receipts in the state make writing exactly once. The opening of a wrapping has no receipt, so it is
+//! not tried again once it may have happened.
 
 use crate::engine::contact::Contact;
 use crate::engine::forward::Forwarder;
 use crate::engine::proposer::{Decided, Outcome, ReplyTo, Submission, Undecided};
 use crate::engine::{Published, View};
+use crate::fault;
+use node_domain::identity::LoginCommand;
 use node_domain::ids::Stamp;
 use node_domain::{Ask, Command, Head};
 use raft::{Replica, Role};
@@ -26,6 +29,14 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) const PATIENCE_OF_ONE_ADDRESS: Duration = Duration::from_secs(5);
 /// How often a try that takes long looks whether this node still hears its cluster.
 const LOOK: Duration = Duration::from_millis(500);
+
+/// A test loses the outcome of each opening, as a leader does that dies before it answers.
+const OPENING_LOST: &str = "conduit: the outcome of an opening is lost";
+
+/// Whether a command opens a wrapping. A second try would be refused as an interception.
+fn is_opening(command: &Command) -> bool {
+    matches!(command, Command::Login(login) if matches!(**login, LoginCommand::Unwrap { .. }))
+}
 
 /// A command without an outcome at its deadline.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -137,7 +148,11 @@ impl Conduit {
             // What happens from here on is news; all that came before is not, or the wait below would never be one.
             role.mark_unchanged();
             let last = match self.try_until(&ask, &command, deadline, &is_alone).await {
+                Some(Ok(decided)) if is_opening(&command) && decided.answer.is_ok() && fault::is_set(OPENING_LOST) => {
+                    return Err(Lost::Unknown(OPENING_LOST.into()));
+                }
                 Some(Ok(decided)) => return Ok(decided),
+                Some(Err(Undecided::Unknown(why))) if is_opening(&command) => return Err(Lost::Unknown(why)),
                 Some(Err(Undecided::NotHappened(why))) => why,
                 Some(Err(Undecided::Unknown(why))) => {
                     doubt = Some(why.clone());

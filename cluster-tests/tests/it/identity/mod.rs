@@ -169,6 +169,25 @@ async fn a_token_revoked_on_one_node_answers_nowhere_after_that_nor_do_those_tha
     }
 }
 
+#[cfg(debug_assertions)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrapping_is_handed_over_once_and_without_an_alert_when_the_leader_does_not_answer() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    cluster.set_variable("HOLDFAST_FAULT", Some("conduit: the outcome of an opening is lost"));
+    cluster.start_all();
+    cluster.ready().await;
+    let client = cluster.client(None).await.with_request_id(uuid::Uuid::new_v4());
+    let wrap = v1::WrapRequest { contents: "a password".into(), ttl_ms: 600_000, ..Default::default() };
+    let shown = v1::UnwrapRequest { token: cluster.client(None).await.wrapping().wrap(wrap).await.unwrap().token };
+    let opened = client.wrapping().unwrap(shown.clone()).await.unwrap();
+    assert!(opened.contents == Some(v1::unwrap_response::Contents::Given("a password".into())));
+    let alerts = cluster.client(None).await.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
+    assert!(alerts.iter().all(|alert| alert.kind != "unwrap-twice"), "{alerts:?}");
+    // The same request id opens nothing a second time.
+    assert_eq!(code(client.wrapping().unwrap(shown).await), Code::PermissionDenied);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_machine_is_handed_its_secret_id_once_and_logs_in_as_often_as_it_says() {
     let world = world(&[]).await;
