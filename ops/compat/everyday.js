@@ -130,9 +130,9 @@ async function loginsFromElsewhere(root, folder) {
     const web = { bound_service_account_names: 'web', bound_service_account_namespaces: 'shop', audience: 'holdfast' };
     await root.write(`auth/${kubernetes}/role/web`, { ...web, token_policies: [name] });
     assert.ok(`${jwt}/` in (await root.auths()).data);
-    await root.write(`auth/cert/certs/${name}`, { certificate: read('client.pem'), token_policies: [name] });
+    await root.write(`auth/cert/certs/${name}`, { certificate: read(`client-${name}.pem`), token_policies: [name] });
     const [pipeline, pod] = [client(), client()];
-    const server = client(undefined, { cert: read('client.pem'), key: read('client.key') });
+    const server = client(undefined, { cert: read(`client-${name}.pem`), key: read(`client-${name}.key`) });
     await pipeline.jwtLogin({ mount_point: jwt, role: 'deploy', jwt: signed });
     // Its own functions for these two end before they ask anything.
     pod.token = (await pod.write(`auth/${kubernetes}/login`, { role: 'web', jwt: signed })).auth.client_token;

@@ -139,7 +139,7 @@ def logins_from_elsewhere(root: hvac.Client, name: str, folder: Path) -> None:
     root.auth.kubernetes.configure("https://127.0.0.1:1", pem_keys=[key], issuer=issuer, mount_point=kubernetes)
     root.auth.kubernetes.create_role("web", "web", "shop", policies=[name], audience="holdfast", mount_point=kubernetes)
     assert {f"{jwt}/", f"{kubernetes}/"} <= root.sys.list_auth_methods()["data"].keys()
-    certificate = (str(folder / "client.pem"), str(folder / "client.key"))
+    certificate = (str(folder / f"client-{name}.pem"), str(folder / f"client-{name}.key"))
     root.auth.cert.create_ca_certificate_role(name, certificate_file=certificate[0], token_policies=[name])
     pipeline, pod, server = client(), client(), client()
     pipeline.auth.jwt.jwt_login("deploy", signed, path=jwt)

@@ -2,7 +2,8 @@
 
 usage: logins.py FOLDER NAME...      a token for each name, of the issuer https://NAME.example.org
 
-FOLDER has `issuer.pem`, a certificate of the key that signed the tokens; `NAME.jwt`; `client.pem` and `client.key`; and `clients.pem`, the authority of those.
+FOLDER has `issuer.pem`, a certificate of the key that signed the tokens; `NAME.jwt`; `client.pem` and `client.key`; `client-NAME.pem` and
+`client-NAME.key`; and `clients.pem`, the authority of those.
 All of it is good for a month, or for as many days as the variable DAYS says.
 """
 
@@ -49,6 +50,9 @@ def main() -> None:
     openssl(folder, f"{new} -subj /CN=clients -keyout clients.key -out clients.pem")
     leaf = "-CA clients.pem -CAkey clients.key -addext basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth"
     openssl(folder, f"{new} -subj /CN=backup {leaf} -keyout client.key -out client.pem")
+    # vaultrs does not name the role that it wants. With a shared certificate it would get that of another program, which deletes it.
+    for name in names:
+        openssl(folder, f"{new} -subj /CN={name} {leaf} -keyout client-{name}.key -out client-{name}.pem")
 
 
 if __name__ == "__main__":

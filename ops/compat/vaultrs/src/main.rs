@@ -192,14 +192,14 @@ async fn logins_from_elsewhere(root: &VaultClient, name: &str, folder: &Path) ->
     auth::kubernetes::role::create(root, kubernetes, "web", Some(&mut role)).await?;
     let pod = auth::kubernetes::login(&stranger, kubernetes, "web", &signed).await?;
 
-    let certificate = text("client.pem")?;
+    let certificate = text(&format!("client-{name}.pem"))?;
     let mut role = CreateCaCertificateRoleRequest::builder();
     auth::cert::ca_cert_role::set(root, "cert", name, &certificate, Some(role.token_policies(policies))).await?;
-    let identity = Identity::from_pem([certificate, text("client.key")?].concat().as_bytes())?;
+    let identity = Identity::from_pem([certificate, text(&format!("client-{name}.key"))?].concat().as_bytes())?;
     let server = auth::cert::login(&client("", Some(identity))?, "cert", name).await?;
 
-    for made in [pipeline, pod, server] {
-        assert!(is_known(&client(&made.client_token, None)?).await?);
+    for (kind, made) in [("jwt", pipeline), ("kubernetes", pod), ("cert", server)] {
+        assert!(is_known(&client(&made.client_token, None)?).await?, "the token of the login by {kind} has ended");
     }
     auth::cert::ca_cert_role::delete(root, "cert", name).await?;
     sys::auth::disable(root, jwt).await?;
