@@ -3,6 +3,7 @@
 pub(crate) use crate::api::call::{Call, Reply};
 pub(crate) use crate::api::caller::{Asked, Caller, OneAddress, Shown};
 use crate::api::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
+use crate::api::identity::opening::Openings;
 use crate::api::refusals::Refusals;
 use crate::api::streams::Streams;
 use crate::api::throttle::Throttle;
@@ -55,6 +56,8 @@ pub(crate) struct Door {
     pub(crate) streams: Streams,
     /// How many refusals of callers without a valid token are recorded.
     pub(crate) refusals: Refusals,
+    /// Wrappings that are being opened.
+    pub(crate) openings: Openings,
     /// What is told of requests to a collector.
     pub(crate) traces: Traces,
     pub(crate) authn: Authn,

@@ -30,6 +30,8 @@ const TOLD_EVERY: Duration = Duration::from_secs(60);
 const TOLD_FIRST: Duration = Duration::from_secs(5);
 /// How long that record may take to commit.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// The wait before the record of an interception is asked for again.
+const RETRY: Duration = Duration::from_secs(1);
 /// How long the leader may take to say whether a token is valid, while its call waits to be read.
 const LEADER_PATIENCE: Duration = Duration::from_secs(2);
 /// How often the holder of a token is told that it is not valid, rather than to come again later: it has to log in, and many tokens of
@@ -150,7 +152,8 @@ impl Door {
         let taken = self.refusals.left.lock().take(network, records, Instant::now());
         if let Err(used_up) = taken {
             let is_awaited = caller.shown.is_awaited || self.await_token(caller).await;
-            if let Some(rejection) = self.foreseen_refusal(caller, &command) {
+            let is_known = self.knows(caller.ask.credential.as_ref(), caller.ask.address);
+            if !is_known && let Some(rejection) = self.foreseen_refusal(caller, &command) {
                 if !self.record_interception(caller, &command, &rejection).await {
                     self.count_unrecorded(caller);
                 }
@@ -207,7 +210,14 @@ impl Door {
         }
         let (engine, ask, command) = (self.engine.clone(), caller.ask.clone(), command.clone());
         let recording = tokio::spawn(async move {
-            if let Err(lost) = engine.conduit.submit_for_caller(ask, command, (now + PATIENCE, PATIENCE)).await {
+            let submit = || engine.conduit.submit_for_caller(ask.clone(), command.clone(), (now + PATIENCE, PATIENCE));
+            let mut submitted = submit().await;
+            // The conduit does not repeat an opening that may have happened. This one is refused in any case.
+            while matches!(submitted, Err(Lost::Unknown(_))) && Instant::now() + RETRY < now + PATIENCE {
+                tokio::time::sleep(RETRY).await;
+                submitted = submit().await;
+            }
+            if let Err(lost) = submitted {
                 tracing::warn!(%lost, "a wrapping was asked for after it had been opened, and no record may say so");
                 intercepted.lock().give_back(&hash, 1.0, Instant::now());
             }

@@ -2,6 +2,7 @@
 
 use crate::ambient::{Ambient, BootError, failed};
 use crate::api::door::Door;
+use crate::api::identity::opening::Openings;
 use crate::api::refusals::Refusals;
 use crate::api::streams::Streams;
 use crate::api::throttle::Throttle;
@@ -109,6 +110,7 @@ pub(super) fn open_door(
         throttle: Throttle::new(&config.limits),
         streams: Streams::new(&config.limits),
         refusals: Refusals::new(),
+        openings: Openings::default(),
         traces: Traces::new(&config.telemetry),
         gate: gate.clone(),
         lists: Lists::default(),

@@ -186,6 +186,12 @@ async fn a_wrapping_is_handed_over_once_and_without_an_alert_when_the_leader_doe
     assert!(alerts.iter().all(|alert| alert.kind != "unwrap-twice"), "{alerts:?}");
     // The same request id opens nothing a second time.
     assert_eq!(code(client.wrapping().unwrap(shown).await), Code::PermissionDenied);
+
+    // Nor do calls with the same id at the same time.
+    let wrap = v1::WrapRequest { contents: "another".into(), ttl_ms: 600_000, ..Default::default() };
+    let shown = v1::UnwrapRequest { token: cluster.client(None).await.wrapping().wrap(wrap).await.unwrap().token };
+    let twins = futures::future::join_all((0..8).map(|_| async { client.wrapping().unwrap(shown.clone()).await })).await;
+    assert_eq!(twins.iter().filter(|opened| opened.is_ok()).count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,7 @@ mod cubbyhole;
 mod kept_claims;
 mod login;
 mod machines;
+pub(crate) mod opening;
 mod roles;
 mod users;
 mod wrapping;

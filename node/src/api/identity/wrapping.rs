@@ -3,31 +3,21 @@
 use super::{identity, without_token};
 use crate::api::door::{Call, Caller, Reply};
 use crate::api::{Door, served};
-use crate::engine::Lost;
 use crate::engine::sealing::{WRAP_PREFIX, new_text};
 use crate::status::Refused;
 use node_domain::identity::{IdentityAnswer, IdentityCommand, LoginCommand, WrapWish, Wrapped};
 use node_domain::ids::{EnvironmentName, SecretId, TokenHash};
 use node_domain::operation::Operation;
-use node_domain::{Answer, Ask, Command, Rejection, limits};
+use node_domain::{Answer, Rejection, limits};
 use prost::Message as _;
 use proto::v1;
 use proto::v1::unwrap_response::Contents;
-use proto_record::leaf::{Leaf, Outcome};
-use std::ops::Range;
 use std::sync::Arc;
-use storage::journal::JournalError;
-use storage::journal_index::{Search, Wanted};
-use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 const PURPOSE: &str = "wrapping";
 /// How the words begin that stand for what somebody brought.
 const GIVEN: &str = "bytes";
-/// How often an opening is brought to a leader, when leaders are lost one after the other.
-const OPENINGS_MAX: u32 = 3;
-/// Records of one request that are read at a time.
-const SEARCHED_AT_ONCE: usize = 16;
 
 /// The service of wrapping, behind the door.
 pub(crate) struct WrappingService(pub(crate) Arc<Door>);
@@ -61,49 +51,6 @@ impl Door {
             Refused::failed_precondition(why)
         })?;
         Ok(v1::WrapToken { token: text.to_string(), ..show(wrapped) })
-    }
-
-    /// Has the cluster hand over what is wrapped. If the leader is lost before it answers, the journal says whether it has done that for this very
-    /// call. The contents then come from the state that this node had before, because the newer one has them no more.
-    async fn open_once(&self, caller: &Caller, asked: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
-        let mut tries = 1;
-        loop {
-            let before = self.view();
-            let doubt = match self.submit(caller, asked, Ok(without_token(LoginCommand::Unwrap { hash }))).await {
-                Err(doubt @ Refused::Lost(Lost::Unknown(_))) if tries < OPENINGS_MAX && Instant::now() < caller.deadline => doubt,
-                done => return handed_over(done?.answer),
-            };
-            // Whatever the lost leader has committed stands before the next record.
-            let ask = Ask { request: uuid::Uuid::new_v4().into_bytes(), ..caller.ask.clone() };
-            let next = self.conduit.submit_for_caller(ask, Command::CatchUp, (caller.deadline, caller.patience)).await;
-            let Ok((_, after)) = next else { return Err(doubt) };
-            let is_opened = after.state.identity().wrapped(&hash).is_some_and(|wrapped| wrapped.unwrapped.is_some());
-            if is_opened && self.has_opened(caller, before.state.revision().0 + 1..after.state.revision().0 + 1).await? {
-                let waiting = before.state.identity().wrapped(&hash).filter(|wrapped| wrapped.unwrapped.is_none());
-                return waiting.cloned().ok_or(doubt);
-            }
-            tries += 1;
-        }
-    }
-
-    /// Whether one of these records says that this call, at this node, has opened a wrapping.
-    async fn has_opened(&self, caller: &Caller, records: Range<u64>) -> Reply<bool> {
-        let (request, source, index) = (caller.ask.request, caller.ask.source.clone(), self.index.clone());
-        let wanted = Wanted { request: Some(request), ..Wanted::default() };
-        let is_opening = move |leaf: Leaf<'_>| {
-            (leaf.operation, leaf.outcome, leaf.source) == (Operation::Unwrap as u16, Outcome::Done, source.as_str())
-        };
-        let searched = raft::offload(move || {
-            let mut search = Search::new(index, wanted, records, true);
-            while let Some(found) = search.next(SEARCHED_AT_ONCE)? {
-                if found.iter().any(|(_, leaf)| Leaf::decode(leaf).is_ok_and(&is_opening)) {
-                    return Ok(true);
-                }
-            }
-            Ok::<_, JournalError>(false)
-        });
-        let unread = |error: &dyn std::fmt::Display| Refused::fault("read the journal", error);
-        searched.await.map_err(|error| unread(&error))?.map_err(|error| unread(&error))
     }
 
     fn unwrapped(&self, hash: &TokenHash, wrapped: &Wrapped) -> Reply<v1::UnwrapResponse> {
@@ -161,7 +108,7 @@ fn show(wrapped: &Wrapped) -> v1::WrapToken {
     }
 }
 
-fn handed_over(answer: Answer) -> Result<Wrapped, Refused> {
+pub(super) fn handed_over(answer: Answer) -> Result<Wrapped, Refused> {
     match answer {
         Answer::Identity(answer) => match *answer {
             IdentityAnswer::Unwrapped(wrapped) => Ok(*wrapped),
