@@ -15,7 +15,7 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", freeing(user)) } else { String::new() };
     session.change(&format!("{BEGIN}{lock}COMMIT"), &format!("end the logins of {user}"), &[user]).await?;
     // Who has the user's rights may end its sessions and hand on what it owns.
-    let take = format!("{BEGIN}GRANT {quoted} TO CURRENT_USER; COMMIT");
+    let take = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", freeing(user));
     session.change(&take, &format!("hand over what {user} owns"), &[user]).await?;
     session.end_sessions(user).await?;
 

@@ -75,7 +75,7 @@ impl Standing {
     pub(super) fn begin(&self) -> String {
         let (asked_at, freeing) = (text(&self.asked_at), freeing(&self.user));
         format!(
-            "{BEGIN_IN_TIME}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {asked_at}::numeric + {HELD_UP_SECONDS_MAX})::int;{freeing}"
+            "{BEGIN_IN_TIME}{freeing}SELECT 1 / (extract(epoch FROM clock_timestamp()) < {asked_at}::numeric + {HELD_UP_SECONDS_MAX})::int;"
         )
     }
 
@@ -109,10 +109,11 @@ impl Standing {
 /// change the role: whoever has stolen a login could keep it. Sessions of administrators are waited for.
 pub(super) fn freeing(user: &str) -> String {
     format!(
-        "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a JOIN pg_roles o ON o.oid = a.usesysid, pg_roles u \
-         WHERE u.rolname = {} AND NOT o.rolsuper AND NOT o.rolcreaterole AND pg_has_role(o.oid, u.oid, 'MEMBER') AND a.pid <> pg_backend_pid() \
+        "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a, pg_roles u \
+         WHERE u.rolname = {} AND pg_has_role(a.usesysid, u.oid, 'MEMBER') AND a.pid <> pg_backend_pid() \
+         AND NOT EXISTS (SELECT FROM pg_roles s WHERE (s.rolsuper OR s.rolcreaterole) AND pg_has_role(a.usesysid, s.oid, 'MEMBER')) \
          AND a.pid IN (SELECT pid FROM pg_locks WHERE mode = 'RowExclusiveLock' \
-         AND relation IN ('pg_authid'::regclass, 'pg_db_role_setting'::regclass));",
+         AND relation IN ('pg_authid'::regclass, 'pg_db_role_setting'::regclass, 'pg_auth_members'::regclass));",
         text(user)
     )
 }
