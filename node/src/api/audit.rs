@@ -203,7 +203,10 @@ impl Answer {
 }
 
 /// Reads the journal off the threads that serve.
-async fn offloaded<T: Send + 'static>(work: impl FnOnce() -> Result<T, JournalError> + Send + 'static) -> Result<T, Refused> {
+/// Reads the journal off the threads that serve.
+pub(super) async fn offloaded<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, JournalError> + Send + 'static,
+) -> Result<T, Refused> {
     let done = raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))?;
     done.map_err(|error| unread(&error))
 }

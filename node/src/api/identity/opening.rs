@@ -5,6 +5,7 @@
 
 use super::without_token;
 use super::wrapping::handed_over;
+use crate::api::audit::offloaded;
 use crate::api::door::{Caller, Door, Reply};
 use crate::engine::Lost;
 use crate::status::Refused;
@@ -18,7 +19,6 @@ use proto_record::leaf::Leaf;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::time::Duration;
-use storage::journal::JournalError;
 use storage::journal_index::{Search, Wanted};
 use tokio::time::Instant;
 
@@ -84,17 +84,16 @@ impl Door {
     async fn has_opened(&self, caller: &Caller, wrapping: Accessor, records: Range<u64>) -> Reply<bool> {
         let (source, index) = (caller.ask.source.clone(), self.index.clone());
         let wanted = Wanted { request: Some(caller.ask.request), ..Wanted::default() };
-        let searched = raft::offload(move || {
+        offloaded(move || {
             let mut search = Search::new(index, wanted, records, true);
             while let Some(found) = search.next(SEARCHED_AT_ONCE)? {
                 if found.iter().any(|(_, record)| opened_by(record, &source) == Some(wrapping)) {
                     return Ok(true);
                 }
             }
-            Ok::<_, JournalError>(false)
-        });
-        let searched = searched.await.map_err(|error| Refused::fault("read the journal", &error))?;
-        searched.map_err(|error| Refused::fault("read the journal", &error))
+            Ok(false)
+        })
+        .await
     }
 }
 
