@@ -285,7 +285,7 @@ pub const EMERGENCY_AGE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 pub const CANDIDATE_BYTES_MAX: usize = 64 << 10;
 /// Most rotations of one environment that readers do not have the value of yet.
 pub const UNFINISHED_RUNS_MAX: usize = 1_000;
-/// Most rotations beyond those that begin because somebody asks for them.
+/// How far rotations that somebody has requested may exceed `UNFINISHED_RUNS_MAX`.
 pub const ASKED_RUNS_MAX: usize = 1_000;
 /// How long a rotation waits after its first failure while an outside system may have either value, in milliseconds …
 pub const DOUBT_WAIT_MS_MIN: u64 = 5 * 1000;

@@ -237,7 +237,7 @@ impl Door {
     }
 }
 
-/// The wrapping token of a command, if it is refused because somebody has opened the wrapping already.
+/// Returns the hash of the wrapping token if the command is refused as a second opening.
 fn opened_before(command: &Command, rejection: &Rejection) -> Option<TokenHash> {
     let (Command::Login(login), Rejection::UnwrappedBefore { .. }) = (command, rejection) else { return None };
     match &**login {

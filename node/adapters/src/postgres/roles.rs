@@ -105,8 +105,8 @@ impl Standing {
 
 /// The statement that ends sessions which keep `user` from being changed.
 ///
-/// Every user may change its own password and settings, and those of a role that it works as. While that transaction stays open, nobody else can
-/// change the role: whoever has stolen a login could keep it. Sessions of administrators are waited for.
+/// A user can run `BEGIN; ALTER ROLE` on itself and never commit. That locks the role, so a thief could block the change of a stolen password.
+/// The statement never ends sessions of superusers, or of users with `CREATEROLE`.
 pub(super) fn freeing(user: &str) -> String {
     format!(
         "SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a, pg_roles u \

@@ -159,7 +159,7 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
 }
 
-/// An emergency that ends without a new value leaves one in use that somebody may know.
+/// Raises a critical alert when an emergency rotation ends without a new value. The leaked value may still be in use then.
 fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
     let (environment, path, why) = match event {
         RotationEvent::RunStepped {

@@ -96,7 +96,7 @@ impl<'a> Bench<'a> {
         if beginning.asked != home.wishes.get(&self.secret.id).map(|wish| wish.asked.clone()) {
             return Err(self.moved("other wishes", "those that it begins for"));
         }
-        // Rotations that fail again and again leave room for those that somebody asks for.
+        // Requested rotations have a higher limit, so that scheduled ones that keep failing cannot block an emergency.
         let most = limits::UNFINISHED_RUNS_MAX + if beginning.asked.is_some() { limits::ASKED_RUNS_MAX } else { 0 };
         if home.unfinished().len() >= most {
             return Err(Rejection::Limit(format!("{most} rotations are under way there already")));
