@@ -127,7 +127,8 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
         let seqs = text.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()?["seq"].as_u64());
         seqs.collect::<Vec<_>>()
     };
-    until("the journal is followed", async || !followed().is_empty()).await;
+    // Until then it is not known that all members prove who they are, and none is followed elsewhere.
+    until("the feature level is known", async || std::fs::read_to_string(&records).unwrap().contains("level.raised")).await;
 
     // The node that the journal is followed at comes back elsewhere.
     let cluster = &mut desk.cluster;
@@ -136,11 +137,7 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
     cluster.start(0);
     let client = cluster.client_from(1).await;
     put(&client, "app/key", b"kept").await;
-    until("the log has the new address", async || {
-        let status = client.cluster().status(v1::StatusRequest {}).await;
-        status.is_ok_and(|status| status.members.iter().any(|member| member.peer_address == cluster.peer_address(0)))
-    })
-    .await;
+    until_the_log_has_all_addresses(cluster).await;
     let seen = followed().len();
     until("the journal is followed by another node", async || {
         put(&client, "app/other", b"news").await;
@@ -160,6 +157,17 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
     moved::tell(&storage::RealDisk, &cluster.home(0).join("data"), &others.into()).unwrap();
     cluster.ready().await;
     assert_eq!(get(&cluster.client(None).await, "app/key").await, b"kept");
+    // Whichever of them leads has moved, too.
+    until_the_log_has_all_addresses(cluster).await;
+}
+
+async fn until_the_log_has_all_addresses(cluster: &ProcessCluster) {
+    let client = cluster.client_from(1).await;
+    until("the log has the new addresses", async || {
+        let Ok(status) = client.cluster().status(v1::StatusRequest {}).await else { return false };
+        (0..3).all(|node| status.members.iter().any(|member| member.peer_address == cluster.peer_address(node)))
+    })
+    .await;
 }
 
 /// The image of a machine is started a second time: with the number, the certificate and the log of a member.

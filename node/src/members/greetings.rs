@@ -134,8 +134,13 @@ impl Greetings {
                 let under_way = u64::try_from(asked.elapsed().as_micros() / 2).unwrap_or(0);
                 self.clock.note(member.id, Some(Stamp(now_us.saturating_add(under_way))));
                 if self.follows_places() {
-                    let others = moved.into_iter().filter(|place| place.node_id != self.replica.id());
-                    others.for_each(|place| self.places.hint(place.node_id, place.peer_address));
+                    for place in moved {
+                        if place.node_id == self.replica.id() {
+                            self.places.found_at(place.peer_address);
+                        } else {
+                            self.places.hint(place.node_id, place.peer_address);
+                        }
+                    }
                 }
             }
             // It is there, and runs an older release, or has not heard of this node yet.

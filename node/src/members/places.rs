@@ -43,6 +43,8 @@ struct Known {
     claims: BTreeMap<u64, Member>,
     /// What others, or people, say of them: the address for other nodes alone.
     hints: BTreeMap<u64, String>,
+    /// Where another member has found this node since the last look, if that is not where the log says.
+    own_found: Option<String>,
     /// What the log said when it was last looked at.
     logged: BTreeMap<u64, String>,
     /// When members last answered a greeting, or were first looked for.
@@ -135,6 +137,11 @@ impl Places {
         }
     }
 
+    /// Another member says that it reaches this node elsewhere than the log says.
+    pub(crate) fn found_at(&self, peer_address: String) {
+        self.known.lock().own_found = Some(peer_address);
+    }
+
     /// Finds members where they are said to be, and writes down on the log where they say they are, if this node leads.
     pub(crate) async fn settle(&self, replica: &Replica, channels: &PeerChannels, is_led: bool) {
         let members = replica.members();
@@ -146,8 +153,9 @@ impl Places {
         }
         let others = members.values().filter(|member| member.id != replica.id());
         join_all(others.map(|member| self.find(member, channels))).await;
+        let own_found = self.known.lock().own_found.take();
         if replica.leads() {
-            self.write_down(replica, &members, channels).await;
+            self.write_down(replica, &members, channels, own_found).await;
         }
     }
 
@@ -205,13 +213,20 @@ impl Places {
         }
     }
 
-    /// Writes down where this node has found others. Its own new address is for the next leader to write, which has found it there.
-    async fn write_down(&self, replica: &Replica, members: &BTreeMap<u64, MemberState>, channels: &PeerChannels) {
-        let claims: Vec<(u64, Member)> = self.known.lock().claims.iter().map(|(id, place)| (*id, place.clone())).collect();
+    /// Writes down where this node has found others, and where another has found this one: its own word is not enough, as it may be a copy.
+    async fn write_down(
+        &self,
+        replica: &Replica,
+        members: &BTreeMap<u64, MemberState>,
+        channels: &PeerChannels,
+        own_found: Option<String>,
+    ) {
+        let mut claims = self.known.lock().claims.clone();
+        claims.extend(self.own(replica).map(|own| (replica.id(), own)));
         for (id, mut place) in claims {
             let Some(known) = members.get(&id).map(|known| &known.member) else { continue };
-            let reached = channels.redirected(id).unwrap_or_else(|| known.peer_address.clone());
-            if reached != place.peer_address {
+            let found = if id == replica.id() { own_found.clone() } else { channels.redirected(id) };
+            if *found.as_ref().unwrap_or(&known.peer_address) != place.peer_address {
                 continue;
             }
             place.zone = zone(&place.zone, known);
