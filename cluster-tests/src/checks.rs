@@ -1,16 +1,17 @@
-//! What must hold after anything: each promise is a function with its name.
+//! What must hold after anything: asks the nodes what they have, and lets `chaos-history` judge it.
 
 use crate::processes::ProcessCluster;
-use crate::workload::{ENVIRONMENT, History, path_of};
+use crate::workload::{ENVIRONMENT, History, text};
+use chaos_history::{Call, FinalRegister, FinalVersion, Held, Operation, Record, Verdict};
+use chaos_history::{
+    exactly_once, journal_is_the_history, never_stale, nothing_acknowledged_is_lost, nothing_revealed_without_record,
+};
 use proto::v1;
 use proto_client::Client;
 use proto_record::chain;
-use proto_record::leaf::{Leaf, Outcome};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use proto_record::leaf::Leaf;
 use std::time::{Duration, Instant};
 
-/// The operation number of a read in a leaf.
-const SECRET_READ: u16 = 12;
 /// How long nodes may take to stand at the same record once nothing is asked of them.
 const SETTLE: Duration = Duration::from_secs(30);
 
@@ -50,102 +51,27 @@ pub async fn the_journal_verifies(client: &Client) -> Journal {
     Journal { leaves, chain: link.to_vec() }
 }
 
-/// Every acknowledged write is there, once, at its version; what was not acknowledged is there at most once.
-///
-/// # Panics
-/// When one was lost, doubled or changed.
-pub async fn no_acknowledged_write_is_lost(client: &Client, history: &History) {
-    for (writer, writes) in history.writes.iter().enumerate() {
-        let mut at_version = BTreeMap::new();
-        for write in writes {
-            if let Some(version) = write.version {
-                let before = at_version.insert(version, write.value.clone());
-                assert_eq!(before, None, "two writes of writer {writer} were told that they are v{version}");
-            }
+/// The secrets of the writers as they stand, each with the versions that are kept.
+async fn final_secrets(client: &Client, history: &History) -> Vec<FinalRegister> {
+    let mut secrets = Vec::new();
+    let written = history.writes.iter().filter_map(|writes| writes.iter().find(|write| write.is_answered()));
+    for key in written.map(|write| write.key.clone()) {
+        let request = v1::HistoryRequest { environment: ENVIRONMENT.into(), path: key.clone() };
+        let found = client.secrets().history(request).await.expect("an acknowledged secret has a history");
+        let mut versions = Vec::new();
+        for version in found.versions.iter().map(|kept| kept.version) {
+            let request = v1::GetRequest { environment: ENVIRONMENT.into(), path: key.clone(), version };
+            let answer = client.secrets().get(request).await.expect("a kept version is readable");
+            let value = text(answer);
+            let is_put =
+                |write: &Operation| matches!(&write.call, Call::Put { value: put, .. } if *put == value && write.key == key);
+            assert!(history.writes.iter().flatten().any(is_put), "{key} v{version} holds {value}, which no write put there");
+            versions.push(FinalVersion { version, held: Held::Value(value) });
         }
-        let Some((newest_acknowledged, _)) = at_version.last_key_value() else { continue };
-        let request = v1::HistoryRequest { environment: ENVIRONMENT.into(), path: path_of(writer) };
-        let versions = client.secrets().history(request).await.expect("an acknowledged secret has a history");
-        let newest = versions.secret.expect("a history names its secret").newest_version;
-        assert!(
-            newest >= *newest_acknowledged,
-            "writer {writer}: v{newest_acknowledged} was acknowledged, v{newest} is the newest"
-        );
-        assert!(newest <= writes.len() as u64, "writer {writer}: {} writes were tried, v{newest} is the newest", writes.len());
-        for kept in versions.versions {
-            let request = v1::GetRequest { environment: ENVIRONMENT.into(), path: path_of(writer), version: kept.version };
-            let found = text(client.secrets().get(request).await.expect("a kept version is readable"));
-            match at_version.get(&kept.version) {
-                Some(expected) => assert_eq!(&found, expected, "writer {writer} v{}", kept.version),
-                None => assert!(
-                    writes.iter().any(|write| write.version.is_none() && write.value == found),
-                    "writer {writer} v{} holds {found}, which no unacknowledged write put there",
-                    kept.version
-                ),
-            }
-        }
+        let secret = found.secret.expect("a history names its secret");
+        secrets.push(FinalRegister { key, newest: secret.newest_version, versions_kept: secret.max_versions.into(), versions });
     }
-}
-
-fn text(answer: v1::GetResponse) -> String {
-    match answer.value.and_then(|value| value.kind) {
-        Some(v1::value::Kind::Bytes(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
-        _ => String::new(),
-    }
-}
-
-/// Every answered read stands in the journal as done, under its request id.
-///
-/// # Panics
-/// When one is missing.
-pub fn every_answered_read_is_journalled(journal: &Journal, history: &History) {
-    let mut journalled = HashSet::new();
-    for leaf in &journal.leaves {
-        let leaf = Leaf::decode(leaf).expect("a verified leaf decodes");
-        if leaf.operation == SECRET_READ && leaf.outcome == Outcome::Done {
-            journalled.insert((leaf.request, leaf.version));
-        }
-    }
-    for read in &history.reads {
-        let record = (read.request.into_bytes(), read.version);
-        assert!(
-            journalled.contains(&record),
-            "the read {} of v{} was answered and is not on the journal",
-            read.request,
-            read.version
-        );
-    }
-}
-
-/// Every acknowledged write stands in the journal exactly once.
-///
-/// # Panics
-/// When one is missing or doubled.
-pub fn every_acknowledged_write_is_journalled_once(journal: &Journal, history: &History) {
-    let mut count: HashMap<[u8; 16], u32> = HashMap::new();
-    for leaf in &journal.leaves {
-        let leaf = Leaf::decode(leaf).expect("a verified leaf decodes");
-        // A version's record names its secret; the record of a repeated request does not.
-        if leaf.outcome == Outcome::Done && leaf.secret != 0 && leaf.operation != SECRET_READ {
-            *count.entry(leaf.request).or_default() += 1;
-        }
-    }
-    for write in history.writes.iter().flatten() {
-        let found = count.get(&write.request.into_bytes()).copied().unwrap_or(0);
-        let expected = if write.version.is_some() { 1..=1 } else { 0..=1 };
-        assert!(expected.contains(&found), "write {} ({:?}) stands {found} times on the journal", write.request, write.version);
-    }
-}
-
-/// No read answered less than what had been acknowledged before it began.
-///
-/// # Panics
-/// When one did.
-pub fn reads_are_never_stale(history: &History) {
-    for read in &history.reads {
-        let (version, floor) = (read.version, read.floor);
-        assert!(version >= floor, "read {} answered v{version} though v{floor} had been acknowledged before it", read.request);
-    }
+    secrets
 }
 
 /// All nodes come to stand at the same record, with the same chain and the same digest.
@@ -194,11 +120,19 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
         clients.push(cluster.client(Some(node)).await);
     }
     all_nodes_agree(&clients).await;
-    no_acknowledged_write_is_lost(&clients[0], history).await;
-    reads_are_never_stale(history);
+    let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
+    is_kept(&nothing_acknowledged_is_lost(&operations, &final_secrets(&clients[0], history).await));
+    is_kept(&never_stale(&operations));
     for client in &clients {
         let journal = the_journal_verifies(client).await;
-        every_answered_read_is_journalled(&journal, history);
-        every_acknowledged_write_is_journalled_once(&journal, history);
+        let leaves = journal.leaves.iter().map(|leaf| Leaf::decode(leaf).expect("a verified leaf decodes"));
+        let records: Vec<Record> = leaves.map(|leaf| Record::of(&leaf)).collect();
+        is_kept(&exactly_once(&operations, &records));
+        is_kept(&nothing_revealed_without_record(&operations, &records));
+        is_kept(&journal_is_the_history(&operations, &records));
     }
+}
+
+fn is_kept(verdict: &Verdict) {
+    assert!(verdict.is_kept(), "{verdict}");
 }

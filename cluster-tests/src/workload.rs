@@ -1,47 +1,28 @@
 //! Writers and readers that remember what they were told, to hold the cluster to it afterwards.
 
+use chaos_history::{Call, Expect, Operation, Outcome};
 use proto::v1;
 use proto_client::Client;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock, Mutex};
+use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 /// The environment that the workload uses.
 pub const ENVIRONMENT: &str = "development";
-
-/// A write that was tried; acknowledged when it has a version.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Write {
-    /// Its request id.
-    pub request: Uuid,
-    /// The value.
-    pub value: String,
-    /// The version that the cluster acknowledged.
-    pub version: Option<u64>,
-}
-
-/// A read that was answered.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Read {
-    /// Its request id.
-    pub request: Uuid,
-    /// Whose secret.
-    pub writer: usize,
-    /// The version that was answered.
-    pub version: u64,
-    /// The newest version that had been acknowledged when the read began.
-    pub floor: u64,
-}
+/// How long a caller waits after a call that failed.
+const AGAIN: Duration = Duration::from_millis(20);
+/// What the times of operations count from.
+static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// What one run of the workload was told.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// By writer, in the order tried.
-    pub writes: Vec<Vec<Write>>,
+    /// By writer, in the order tried. The outcome of a write that was not acknowledged is unknown.
+    pub writes: Vec<Vec<Operation>>,
     /// All answered reads.
-    pub reads: Vec<Read>,
+    pub reads: Vec<Operation>,
     /// Why reads were not answered, after all retries.
     pub unanswered_reads: Vec<String>,
 }
@@ -50,7 +31,21 @@ impl History {
     /// Acknowledged writes.
     #[must_use]
     pub fn acknowledged(&self) -> usize {
-        self.writes.iter().flatten().filter(|write| write.version.is_some()).count()
+        self.writes.iter().flatten().filter(|write| write.is_answered()).count()
+    }
+
+    /// Writes that were tried and not acknowledged.
+    #[must_use]
+    pub fn unacknowledged(&self) -> usize {
+        self.writes.iter().flatten().filter(|write| !write.is_answered()).count()
+    }
+
+    /// Adds the writes that were tried since, without what they were told: they may have happened.
+    pub fn add_tries(&mut self, later: &History) {
+        for (writes, later) in self.writes.iter_mut().zip(&later.writes) {
+            let tries = later[writes.len()..].iter().map(|write| Operation { outcome: Outcome::Unknown, ..write.clone() });
+            writes.extend(tries);
+        }
     }
 }
 
@@ -72,17 +67,15 @@ impl Workload {
     #[must_use]
     pub fn start(clients: &[Client], writers: usize, readers: usize, mut history: History) -> Workload {
         history.writes.resize_with(writers, Vec::new);
-        let acknowledged: Arc<Vec<AtomicU64>> =
-            Arc::new(history.writes.iter().map(|writes| AtomicU64::new(newest(writes))).collect());
         let (stop, history) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(history)));
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
             let client = clients[writer % clients.len()].clone();
-            tasks.spawn(write(client, writer, stop.clone(), history.clone(), acknowledged.clone()));
+            tasks.spawn(write(client, writer, stop.clone(), history.clone()));
         }
         for reader in 0..readers {
             let client = clients[reader % clients.len()].clone();
-            tasks.spawn(read(client, reader, stop.clone(), history.clone(), acknowledged.clone()));
+            tasks.spawn(read(client, reader, stop.clone(), history.clone()));
         }
         Workload { stop, history, tasks }
     }
@@ -94,6 +87,15 @@ impl Workload {
     #[must_use]
     pub fn so_far(&self) -> History {
         self.history.lock().expect("no task panicked").clone()
+    }
+
+    /// Writes that have been acknowledged so far.
+    ///
+    /// # Panics
+    /// When a task panicked.
+    #[must_use]
+    pub fn acknowledged(&self) -> usize {
+        self.history.lock().expect("no task panicked").acknowledged()
     }
 
     /// Stops and returns everything that was told.
@@ -114,26 +116,40 @@ impl Workload {
     }
 }
 
-fn newest(writes: &[Write]) -> u64 {
-    writes.iter().filter_map(|write| write.version).max().unwrap_or(0)
+/// What a value of the workload says.
+pub(crate) fn text(answer: v1::GetResponse) -> String {
+    match answer.value.and_then(|value| value.kind) {
+        Some(v1::value::Kind::Bytes(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
+        _ => String::new(),
+    }
 }
 
-async fn write(
-    client: Client,
-    writer: usize,
-    stop: Arc<AtomicBool>,
-    history: Arc<Mutex<History>>,
-    acknowledged: Arc<Vec<AtomicU64>>,
-) {
+fn now_ns() -> u64 {
+    u64::try_from(ORIGIN.elapsed().as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// An operation on a writer's secret that begins now.
+fn begun(client: usize, writer: usize, call: Call) -> Operation {
+    Operation {
+        client: client as u32,
+        request: Uuid::new_v4(),
+        record: None,
+        called_ns: now_ns(),
+        returned_ns: u64::MAX,
+        key: path_of(writer),
+        call,
+        outcome: Outcome::Unknown,
+        words: String::new(),
+    }
+}
+
+async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Arc<Mutex<History>>) {
+    let history = || history.lock().expect("no task panicked");
     while !stop.load(Ordering::Relaxed) {
-        let request = Uuid::new_v4();
-        let at = {
-            let mut history = history.lock().expect("no task panicked");
-            let writes = &mut history.writes[writer];
-            writes.push(Write { request, value: format!("w{writer}-{}", writes.len()), version: None });
-            writes.len() - 1
-        };
+        let at = history().writes[writer].len();
         let value = format!("w{writer}-{at}");
+        let tried = begun(writer, writer, Call::Put { value: value.clone(), expect: Expect::Anything });
+        history().writes[writer].push(tried.clone());
         let put = v1::PutRequest {
             environment: ENVIRONMENT.into(),
             path: path_of(writer),
@@ -141,42 +157,37 @@ async fn write(
             expect: None,
             metadata: None,
         };
-        match client.with_request_id(request).secrets().put(put).await {
+        match client.with_request_id(tried.request).secrets().put(put).await {
             Ok(done) => {
-                history.lock().expect("no task panicked").writes[writer][at].version = Some(done.version);
-                acknowledged[writer].fetch_max(done.version, Ordering::SeqCst);
+                let outcome = Outcome::Written { version: done.version };
+                history().writes[writer][at] = Operation { returned_ns: now_ns(), outcome, ..tried };
             }
-            Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
+            Err(_) => tokio::time::sleep(AGAIN).await,
         }
     }
 }
 
-async fn read(
-    client: Client,
-    reader: usize,
-    stop: Arc<AtomicBool>,
-    history: Arc<Mutex<History>>,
-    acknowledged: Arc<Vec<AtomicU64>>,
-) {
+async fn read(client: Client, reader: usize, stop: Arc<AtomicBool>, history: Arc<Mutex<History>>) {
+    let history = || history.lock().expect("no task panicked");
+    let writers = history().writes.len();
     let mut turn = reader;
     while !stop.load(Ordering::Relaxed) {
         turn += 1;
-        let writer = turn % acknowledged.len();
-        let floor = acknowledged[writer].load(Ordering::SeqCst);
-        let request = Uuid::new_v4();
+        let writer = turn % writers;
+        let is_written = history().writes[writer].iter().any(Operation::is_answered);
+        let tried = begun(writers + reader, writer, Call::Get);
         let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: path_of(writer), version: 0 };
-        match client.with_request_id(request).secrets().get(get).await {
+        match client.with_request_id(tried.request).secrets().get(get).await {
             Ok(answer) => {
-                let version = answer.version.map_or(0, |version| version.version);
-                history.lock().expect("no task panicked").reads.push(Read { request, writer, version, floor });
+                let version = answer.version.as_ref().map_or(0, |version| version.version);
+                let outcome = Outcome::Found { version, value: text(answer) };
+                history().reads.push(Operation { returned_ns: now_ns(), outcome, ..tried });
             }
             // A secret that nobody has written yet is answered: it is not there.
-            Err(error) if error.code == tonic::Code::NotFound && floor == 0 => {
-                tokio::time::sleep(Duration::from_millis(20)).await
-            }
+            Err(error) if error.code == tonic::Code::NotFound && !is_written => tokio::time::sleep(AGAIN).await,
             Err(error) => {
-                history.lock().expect("no task panicked").unanswered_reads.push(error.to_string());
-                tokio::time::sleep(Duration::from_millis(20)).await;
+                history().unanswered_reads.push(error.to_string());
+                tokio::time::sleep(AGAIN).await;
             }
         }
     }

@@ -5,14 +5,14 @@
 mod members;
 mod owner;
 
-use crate::ambient::{self, Ambient};
-use crate::certificates::{Certificates, Left, expires, lacking_purpose};
-use crate::config::Config;
-use crate::files;
-use crate::health::{Grade, exposure, room::Room};
-use crate::network::{self, check_address};
-use crate::seal::desk::own_seal;
-use crate::seal::unsealing::open_by_key_file;
+use node_core::ambient::{self, Ambient};
+use node_core::certificates::{Certificates, Left, expires, lacking_purpose};
+use node_core::config::Config;
+use node_core::network::{self, check_address};
+use node_core::seal::desk::own_seal;
+use node_core::seal::unsealing::open_by_key_file;
+use node_services::files;
+use node_services::health::{Grade, exposure, room::Room};
 use rustls::client::verify_server_name;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -117,7 +117,7 @@ fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {
     match Identity::exists(disk, &config.node.data) {
         Ok(true) => {}
         // A node of a kit without keys gets its identity with them.
-        Ok(false) if config.node.data.join(crate::seal::PLAN_FILE).exists() => {
+        Ok(false) if config.node.data.join(node_core::seal::PLAN_FILE).exists() => {
             return Finding::good("data", format!("{place} is that of a new node without keys"));
         }
         Ok(false) => {
@@ -334,8 +334,8 @@ fn mend(error: &str, otherwise: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kit::{self, NodePlan};
-    use crate::seal::SealDesk;
+    use node_core::kit::{self, NodePlan};
+    use node_core::seal::SealDesk;
 
     fn found(config: &Config, about: &str) -> Finding {
         node(config, &Ambient::real()).into_iter().find(|finding| finding.about == about).unwrap()

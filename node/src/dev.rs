@@ -1,9 +1,9 @@
 //! A cluster for developers: three nodes in three zones in this process, with real sockets, real TLS and real files.
 
-use crate::ambient::{Ambient, BootError};
 use crate::boot::Node;
-use crate::config::Config;
-use crate::kit::{self, KitError, NodePlan};
+use node_core::ambient::{Ambient, BootError};
+use node_core::config::Config;
+use node_core::kit::{self, KitError, NodePlan};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub enum DevError {
     Kit(#[from] KitError),
     /// A node's settings could not be read.
     #[error(transparent)]
-    Config(#[from] crate::config::ConfigError),
+    Config(#[from] node_core::config::ConfigError),
     /// A node did not start.
     #[error("node {id}: {cause}")]
     Boot {

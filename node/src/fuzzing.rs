@@ -1,17 +1,17 @@
 //! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: parsers that stand behind a login, a leader or a seal.
 
-use crate::api::{policy_rules, value_rules};
-use crate::authn::{certificate, jwt, key_sets};
-use crate::engine::proposer::Outcome;
-use crate::engine::rules;
-use crate::engine::standing::Record;
-use crate::managers::alerts::target::Target;
-use crate::repair::address_book;
+use node_core::engine::proposer::Outcome;
+use node_core::engine::rules;
+use node_core::engine::standing::Record;
+use node_core::repair::address_book;
 use node_domain::Rejection;
 use node_domain::guard::ValueRule;
 use node_domain::identity::{Grants, Issuer, IssuerKeys};
 use node_domain::ids::{BadName, IdentityName, Stamp};
 use node_domain::policy::Rule;
+use node_services::api::{policy_rules, value_rules};
+use node_services::authn::{certificate, jwt, key_sets};
+use node_services::managers::alerts::target::Target;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use std::collections::BTreeMap;

@@ -2,7 +2,7 @@
 
 mod outlet;
 
-use crate::config::{LogConfig, LogFormat, check_level};
+use node_core::config::{LogConfig, LogFormat, check_level};
 pub use outlet::Outlet;
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
@@ -170,8 +170,17 @@ fn directives(level: &str) -> String {
         openraft::core::raft_core=error,openraft::engine::handler::replication_handler=error,openraft::raft::raft_inner=off";
     const SILENT: &str = "tokio_postgres=info,tokio_postgres::simple_query=info,ldap3_proto=off";
     // The library would take `info` with a blank beside it for the name of a module, and log only that.
-    let level: String = level.split_whitespace().collect();
+    let level = in_every_crate(&level.split_whitespace().collect::<String>());
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
+}
+
+/// `node::engine=debug` means that module in whichever crate of the server it is.
+fn in_every_crate(level: &str) -> String {
+    let twins = level.split(',').filter_map(|word| word.strip_prefix("node::")).map(|part| match part.strip_prefix("doors") {
+        Some(rest) => format!(",node_doors{rest}"),
+        None => format!(",node_core::{part},node_services::{part}"),
+    });
+    std::iter::once(level.to_owned()).chain(twins).collect()
 }
 
 #[cfg(test)]
@@ -188,6 +197,23 @@ mod tests {
             assert!(directives(level).starts_with("warn,node=debug,openraft=warn"), "{level:?}");
             EnvFilter::try_new(directives(level)).unwrap();
         }
+    }
+
+    #[test]
+    fn a_part_of_the_node_is_found_in_whichever_crate_it_is() {
+        use tracing_subscriber::layer::SubscriberExt;
+        let told = |level| {
+            tracing::subscriber::with_default(tracing_subscriber::registry().with(filter(level).unwrap()), || {
+                [
+                    tracing::enabled!(target: "node_core::engine::fold", Level::DEBUG),
+                    tracing::enabled!(target: "node_services::api", Level::DEBUG),
+                    tracing::enabled!(target: "node_doors::vault", Level::DEBUG),
+                ]
+            })
+        };
+        assert_eq!(told("warn,node=debug"), [true; 3]);
+        assert_eq!(told("warn,node::engine=debug"), [true, false, false]);
+        assert_eq!(told("warn,node::api=debug,node::doors::vault"), [false, true, true]);
     }
 
     #[test]

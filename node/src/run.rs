@@ -3,17 +3,17 @@
 //! The port is bound once. While the node is uninitialized, sealed or starting, only health, reflection and the seal's service answer
 //! there; everything else is told so, as unavailable, and clients go on to another node.
 
-use crate::ambient::{Ambient, BootError};
-use crate::api::seal::SealService;
 use crate::boot::Node;
-use crate::certificates::ClientTls;
-use crate::config::Config;
-use crate::health::port::{self, Board};
-use crate::network;
-use crate::seal::unsealing::{Hindrance, by_itself};
-use crate::seal::{SealDesk, Unsealed};
 use crate::serve;
-use crate::status::Refused;
+use node_core::ambient::{Ambient, BootError};
+use node_core::certificates::ClientTls;
+use node_core::config::Config;
+use node_core::network;
+use node_core::seal::unsealing::{Hindrance, by_itself};
+use node_core::seal::{SealDesk, Unsealed};
+use node_core::status::Refused;
+use node_services::api::seal::SealService;
+use node_services::health::port::{self, Board};
 use proto::v1::seal_server::SealServer;
 use std::sync::Arc;
 use std::time::Duration;

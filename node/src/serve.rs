@@ -1,26 +1,18 @@
 //! The port for clients: TLS, the services, health and reflection, and plain HTTP beside them.
 
-use crate::api::cluster::ClusterService;
-use crate::api::keys::KeysService;
-use crate::api::seal::SealService;
-use crate::api::snapshots::SnapshotsService;
-use crate::api::{self, Door, gated, sized};
-use crate::backups::Saving;
-use crate::certificates::ClientTls;
-use crate::clock::Clock;
-use crate::config::{Config, VaultConfig};
-use crate::connections::Doorway;
-use crate::connections::calls::Received;
-use crate::doors::inside::Inside;
-use crate::doors::vault::{self, Vault};
-use crate::doors::{Doors, http};
-use crate::files;
-use crate::health::Health;
-use crate::health::port::Board;
-use crate::members::silence::Silence;
-use crate::seal::Rotation;
-use proto::v1;
-use raft::Replica;
+use node_core::certificates::ClientTls;
+use node_core::clock::Clock;
+use node_core::config::{Config, VaultConfig};
+use node_doors::inside::Inside;
+use node_doors::vault::{self, Vault};
+use node_doors::{Doors, http};
+use node_services::api::seal::SealService;
+use node_services::api::{Door, Services};
+use node_services::connections::Doorway;
+use node_services::connections::calls::Received;
+use node_services::files;
+use node_services::health::Health;
+use node_services::health::port::Board;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -46,43 +38,6 @@ const PROBE: Duration = Duration::from_millis(250);
 const PROBED: [&str; 5] = ["", "holdfast.v1.Secrets", "holdfast.v1.Login", "holdfast.v1.Audit", "holdfast.v1.Environments"];
 const WINDOW_BYTES: u32 = 4 << 20;
 
-/// What clients are served with.
-pub(crate) struct Services {
-    pub(crate) door: Arc<Door>,
-    pub(crate) replica: Replica,
-    pub(crate) seal: SealService,
-    pub(crate) rotation: Arc<Rotation>,
-    pub(crate) health: Arc<Health>,
-    pub(crate) silence: Arc<Silence>,
-    pub(crate) saving: Arc<Saving>,
-}
-
-impl Services {
-    /// What clients are served by: these services, and what plain HTTP needs beside them.
-    pub(crate) fn served(self, config: &Config, board: Board) -> Serving {
-        let (door, health, seal) = (self.door.clone(), self.health.clone(), self.seal.clone());
-        let (connections_max, vault) = (config.limits.connections_max, config.vault);
-        board.set(Some(health.clone()));
-        Serving { routes: self.routes(), door, health, board, connections_max, seal, vault }
-    }
-
-    /// All of them, each behind the gate where it has to be. Those that need nothing but the door are in `api`.
-    pub(crate) fn routes(self) -> Routes {
-        let Services { door, replica, seal, rotation, saving, health, silence } = self;
-        let gate = door.gate.clone();
-        let keys = KeysService { door: door.clone(), rotation, seal: seal.clone() };
-        let cluster = ClusterService { door: door.clone(), replica, health, silence };
-        api::services(&door)
-            .add_service(gated!(
-                gate,
-                v1::snapshots_server::SnapshotsServer::new(SnapshotsService { door: door.clone(), saving })
-            ))
-            .add_service(sized!(v1::cluster_server::ClusterServer::new(cluster)))
-            .add_service(gated!(gate, v1::keys_server::KeysServer::new(keys)))
-            .add_service(v1::seal_server::SealServer::new(seal))
-    }
-}
-
 /// How the port for clients is served.
 pub(crate) struct Serving {
     pub(crate) routes: Routes,
@@ -94,6 +49,16 @@ pub(crate) struct Serving {
     pub(crate) connections_max: u32,
     pub(crate) seal: SealService,
     pub(crate) vault: VaultConfig,
+}
+
+impl Serving {
+    /// These services, and what plain HTTP needs beside them.
+    pub(crate) fn new(services: Services, config: &Config, board: Board) -> Serving {
+        let (door, health, seal) = (services.door.clone(), services.health.clone(), services.seal.clone());
+        let (connections_max, vault) = (config.limits.connections_max, config.vault);
+        board.set(Some(health.clone()));
+        Serving { routes: services.routes(), door, health, board, connections_max, seal, vault }
+    }
 }
 
 /// Serves clients until `stop`, and then until the calls under way are answered.

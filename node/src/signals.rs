@@ -1,9 +1,9 @@
 //! Signals to the server. SIGTERM, SIGINT and SIGQUIT stop it in good order, and so do SIGPWR, by which LXC stops a container, and SIGXCPU, which
 //! comes before a limit of processor time ends the process. SIGHUP has it read its settings again. Others that would end the process do nothing.
 
-use crate::config::{Config, ConfigError};
 use crate::logging;
 use futures::future::{join_all, select_all};
+use node_core::config::{Config, ConfigError};
 use rustix::process::Signal;
 use std::sync::Arc;
 use tokio::signal::unix::{SignalKind, signal};

@@ -101,7 +101,7 @@ async fn cutting_the_power_of_all_disks_at_once_loses_nothing_acknowledged() {
             disk.cut_power().unwrap();
         }
         cluster.kill_all();
-        merge_tries(&mut history, &workload.so_far());
+        history.add_tries(&workload.so_far());
         workload.abandon();
         for disk in &disks {
             disk.unmount().unwrap();
@@ -114,15 +114,6 @@ async fn cutting_the_power_of_all_disks_at_once_loses_nothing_acknowledged() {
     assert!(history.acknowledged() > 50, "the workload did work");
     everything_holds(&cluster, &history).await;
     cluster.kill_all();
-}
-
-/// Writes that were tried after the acknowledgements were taken count as tried: they may have happened.
-fn merge_tries(history: &mut History, later: &History) {
-    for (writes, later) in history.writes.iter_mut().zip(&later.writes) {
-        for write in &later[writes.len()..] {
-            writes.push(cluster_tests::workload::Write { version: None, ..write.clone() });
-        }
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,7 +130,7 @@ async fn a_stopped_node_answers_what_is_under_way_and_hands_leadership_over() {
     cluster.start(leader);
     cluster.ready().await;
     let history = workload.finish().await;
-    let lost = history.writes.iter().flatten().filter(|write| write.version.is_none()).count();
+    let lost = history.unacknowledged();
     assert_eq!(lost, 0, "every write was acknowledged after retries");
     everything_holds(&cluster, &history).await;
 }

@@ -16,16 +16,16 @@ const READERS: usize = 6;
 
 /// No call ended without its answer, retries included.
 pub(crate) fn no_call_failed(history: &History) {
-    let unanswered = history.writes.iter().flatten().filter(|write| write.version.is_none()).count();
+    let unanswered = history.unacknowledged();
     assert_eq!(unanswered, 0, "every write was acknowledged after retries");
     assert_eq!(history.unanswered_reads, Vec::<String>::new(), "every read was answered after retries");
 }
 
 /// Waits until the workload has been told of this many more writes.
 pub(crate) async fn goes_on(workload: &Workload, writes: usize) {
-    let before = workload.so_far().acknowledged();
+    let before = workload.acknowledged();
     let deadline = Instant::now() + Duration::from_secs(60);
-    while workload.so_far().acknowledged() < before + writes {
+    while workload.acknowledged() < before + writes {
         assert!(Instant::now() < deadline, "the workload does not go on");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

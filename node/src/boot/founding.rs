@@ -1,11 +1,11 @@
 //! Founding a cluster, at the node that carries what it starts from.
 
-use crate::ambient::{Ambient, BootError, failed};
-use crate::api::door::Door;
-use crate::bootstrap::Bootstrap;
-use crate::config::Config;
-use crate::opening::Local;
+use node_core::ambient::{Ambient, BootError, failed};
+use node_core::bootstrap::Bootstrap;
+use node_core::config::Config;
+use node_core::opening::Local;
 use node_domain::Command;
+use node_services::api::door::Door;
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;

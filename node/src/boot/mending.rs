@@ -1,13 +1,13 @@
 //! What a running node does to keep itself whole.
 
-use crate::ambient::Ambient;
-use crate::api::door::Door;
-use crate::config::Config;
-use crate::managers::until;
-use crate::opening::Opened;
-use crate::repair::records::RecordRepair;
-use crate::repair::scrub::{self, Holdings};
-use crate::repair::{self, address_book, checks};
+use node_core::ambient::Ambient;
+use node_core::config::Config;
+use node_core::opening::Opened;
+use node_core::repair::records::RecordRepair;
+use node_core::repair::scrub::{self, Holdings};
+use node_core::repair::{self, address_book, checks};
+use node_services::api::door::Door;
+use node_services::managers::until;
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,35 +1,35 @@
 //! The parts that a node consists of, made from its settings and from what was opened.
 
-use crate::ambient::{Ambient, BootError, failed};
-use crate::api::door::Door;
-use crate::api::identity::opening::Openings;
-use crate::api::refusals::Refusals;
-use crate::api::streams::Streams;
-use crate::api::throttle::Throttle;
-use crate::archive::Archive;
-use crate::authn::Authn;
-use crate::backups::{Backups, Place};
-use crate::certificates::Certificates;
-use crate::clock::agreed::AgreedClock;
-use crate::config::Config;
-use crate::engine::contact::Contact;
-use crate::engine::forward::{Forwarder, forward_service};
-use crate::engine::proposer::Submission;
-use crate::engine::rules::RuleChecker;
-use crate::engine::{Conduit, Engine, Published};
-use crate::gate::Gate;
-use crate::health::{Health, Watched};
-use crate::members::AdmittedPeers;
-use crate::members::greetings::{Greetings, greetings_service};
-use crate::opening::{Local, Opened};
-use crate::outgoing::Outgoing;
-use crate::pki::Lists;
-use crate::repair::peers::RepairPeers;
-use crate::repair::service::repair_service;
-use crate::repair::values::ValueRepair;
-use crate::seal::peers::{Holdings, keys_service};
-use crate::strangers::threads;
-use crate::traces::Traces;
+use node_core::ambient::{Ambient, BootError, failed};
+use node_core::archive::Archive;
+use node_core::backups::{Backups, Place};
+use node_core::certificates::Certificates;
+use node_core::clock::agreed::AgreedClock;
+use node_core::config::Config;
+use node_core::engine::contact::Contact;
+use node_core::engine::forward::{Forwarder, forward_service};
+use node_core::engine::proposer::Submission;
+use node_core::engine::rules::RuleChecker;
+use node_core::engine::{Conduit, Engine, Published};
+use node_core::gate::Gate;
+use node_core::members::AdmittedPeers;
+use node_core::members::greetings::{Greetings, greetings_service};
+use node_core::opening::{Local, Opened};
+use node_core::repair::peers::RepairPeers;
+use node_core::repair::service::repair_service;
+use node_core::repair::values::ValueRepair;
+use node_core::seal::peers::{Holdings, keys_service};
+use node_core::strangers::threads;
+use node_services::api::door::Door;
+use node_services::api::identity::opening::Openings;
+use node_services::api::refusals::Refusals;
+use node_services::api::streams::Streams;
+use node_services::api::throttle::Throttle;
+use node_services::authn::Authn;
+use node_services::health::{Health, Watched};
+use node_services::outgoing::Outgoing;
+use node_services::pki::Lists;
+use node_services::traces::Traces;
 use raft::Replica;
 use raft::timeline::LogPayloads;
 use raft::transport::grpc::{PeerChannels, PeerListener, PeerTrust, raft_service, serve_peer};
@@ -109,7 +109,7 @@ pub(super) fn open_door(
         rules: RuleChecker::default(),
         throttle: Throttle::new(&config.limits),
         streams: Streams::new(&config.limits),
-        refusals: Refusals::new(),
+        refusals: Refusals::default(),
         openings: Openings::default(),
         traces: Traces::new(&config.telemetry),
         gate: gate.clone(),

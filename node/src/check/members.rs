@@ -1,12 +1,12 @@
 //! The other members, as this machine reaches them, and what time it is there.
 
 use super::Finding;
-use crate::ambient::{self, Ambient};
-use crate::clock::agreed::TOLERANCE;
-use crate::config::Config;
-use crate::repair::address_book;
 use hyper_util::rt::TokioIo;
 use jiff::fmt::rfc2822;
+use node_core::ambient::{self, Ambient};
+use node_core::clock::agreed::TOLERANCE;
+use node_core::config::Config;
+use node_core::repair::address_book;
 use raft::transport::grpc::connect_tcp;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -75,7 +75,7 @@ async fn time_at(config: &Config, address: &str) -> Result<u64, String> {
         async move { tls.connect(name, connect_tcp(&address).await?).await.map(TokioIo::new) }
     });
     let channel = Endpoint::from_static("http://member").connect_with_connector(connect).await;
-    let channel = channel.map_err(|error| crate::outgoing::chain(&error))?;
+    let channel = channel.map_err(|error| node_services::outgoing::chain(&error))?;
     let answer = HealthClient::new(channel).check(HealthCheckRequest::default()).await;
     let answered = answer.map_or_else(|status| status.metadata().clone(), |answer| answer.metadata().clone());
     let date = answered.get("date").and_then(|date| date.to_str().ok()).ok_or("its answer has no date")?;

@@ -1,8 +1,8 @@
 //! Whose the node's files are. What root copied or restored may be closed to the user who runs the node.
 
 use super::Finding;
-use crate::config::Config;
-use crate::health::exposure;
+use node_core::config::Config;
+use node_services::health::exposure;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use std::os::unix::fs::MetadataExt;

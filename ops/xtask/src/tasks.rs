@@ -37,7 +37,8 @@ pub(crate) fn bless(out: &mut impl io::Write) -> io::Result<bool> {
     let defaults = workspace.text_of(manual::DEFAULTS).unwrap_or_default();
     let known = |name: &String| defaults.lines().any(|line| line.starts_with(&format!("{name}:")));
     // The server takes long to compile: only when a setting is new.
-    if !names.iter().all(known) && !cargo_test(&workspace.root, &["node"], &settings, &["--lib".into(), "config::".into()])? {
+    if !names.iter().all(known) && !cargo_test(&workspace.root, &["node-core"], &settings, &["--lib".into(), "config::".into()])?
+    {
         return Ok(false);
     }
     if !cargo_test(&workspace.root, GOLDEN, &settings, &[])? {

@@ -1,4 +1,4 @@
-//! What a node shows beside its certificate: the ring of the cluster, as `node` uses it.
+//! What a node shows beside its certificate: the ring of the cluster, as the server uses it.
 
 use std::{
     io,

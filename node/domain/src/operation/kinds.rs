@@ -27,7 +27,7 @@ pub const KEEPING_LEVEL: u32 = 6;
 /// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
 pub const DIRECTORIES_LEVEL: u32 = 6;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
-/// `node/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
+/// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
 pub const NEWEST_LEVEL: u32 = 6;
 

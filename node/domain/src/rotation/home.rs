@@ -83,8 +83,7 @@ impl Home {
     /// a webhook may read its key from Holdfast, so a schedule for that very secret may change it.
     #[must_use]
     pub fn cut_off_by<'a>(&'a self, schedule: &Schedule, path: &'a SecretPath) -> Option<&'a Arc<Connection>> {
-        let is_own = matches!(schedule.target, Target::Secret(_));
-        let is_cut_off = |connection: &&Arc<Connection>| !is_own || connection.kind != SystemKind::Webhook;
+        let is_cut_off = |connection: &&Arc<Connection>| !schedule.is_of_one() || connection.kind != SystemKind::Webhook;
         if schedule.outside.is_some() { None } else { self.administered_by(path).find(is_cut_off) }
     }
 

@@ -210,6 +210,11 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    /// Whether it names one secret, and no folder or type.
+    pub(crate) fn is_of_one(&self) -> bool {
+        matches!(self.target, Target::Secret(_))
+    }
+
     /// What is drawn, where that is the same for all of its secrets.
     #[must_use]
     pub fn draws(&self) -> Option<GeneratorKind> {
@@ -240,7 +245,7 @@ impl Schedule {
         if !outside.user.is_empty() && outside.user == outside.second_user {
             return Err(Rejection::invalid("two users take turns: the second one is another one"));
         }
-        let is_about_many = !matches!(self.target, Target::Secret(_));
+        let is_about_many = !self.is_of_one();
         if is_about_many && users.iter().any(|user| !user.is_empty()) {
             return Err(Rejection::invalid(
                 "several secrets with one user would shut each other out: leave the user out, and each value names its own",

@@ -1,4 +1,4 @@
-//! The page of metrics, from the table in `node/src/counted.rs`.
+//! The page of metrics, from the table in `node/services/src/counted.rs`.
 
 use std::fmt::Write;
 
@@ -7,7 +7,7 @@ use syn::{Expr, Item};
 use super::{Page, cell, text_of};
 use crate::{finding::Finding, workspace::Workspace};
 
-const SOURCE: &str = "node/src/counted.rs";
+const SOURCE: &str = "node/services/src/counted.rs";
 
 const HEAD: &str = "\
 # Metrics
@@ -36,7 +36,7 @@ with the package: [watch it](../operate/install.md#watch-it).
 ";
 
 const TAIL: &str = "
-This page is made from `node/src/counted.rs` by `cargo xtask bless`.
+This page is made from `node/services/src/counted.rs` by `cargo xtask bless`.
 ";
 
 /// A line of the table.

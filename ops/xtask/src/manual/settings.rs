@@ -1,5 +1,5 @@
-//! The page of settings: names and meanings from the doc comments of `node/src/config`, defaults from a golden file that a test of
-//! `node` keeps.
+//! The page of settings: names and meanings from the doc comments of `node/core/src/config`, defaults from a golden file that a test of
+//! `node-core` keeps.
 
 use std::{collections::HashMap, fmt::Write};
 
@@ -8,9 +8,9 @@ use syn::{Attribute, Field, ItemStruct, Type};
 use super::{Page, cell, doc};
 use crate::{finding::Finding, workspace::Workspace};
 
-const FOLDER: &str = "node/src/config/";
+const FOLDER: &str = "node/core/src/config/";
 /// Every setting with its default, a line each.
-pub(crate) const GOLDEN: &str = "node/tests/golden/settings.txt";
+pub(crate) const GOLDEN: &str = "node/core/tests/golden/settings.txt";
 
 const HEAD: &str = "\
 # Settings
@@ -29,7 +29,7 @@ A changed setting counts from the next start of the node. Only `log.level` count
 
 Settings of the command line are [options of every command](commands.md#options-of-every-command).
 
-This page is made from the doc comments in `node/src/config` by `cargo xtask bless`.
+This page is made from the doc comments in `node/core/src/config` by `cargo xtask bless`.
 ";
 
 /// Names of all settings, as `table.key`.
@@ -52,7 +52,7 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
                 LeftOut::Default => {
                     let known = defaults.get(name.as_str());
                     let advice =
-                        || format!("{name} has no line here: `HOLDFAST_BLESS=1 cargo test -p node --lib config` adds it");
+                        || format!("{name} has no line here: `HOLDFAST_BLESS=1 cargo test -p node-core --lib config` adds it");
                     shown(&setting.name, known.ok_or_else(|| Finding::new("manual", GOLDEN, 0, advice()))?)
                 }
             };
@@ -161,7 +161,8 @@ mod tests {
     fn settings_come_with_their_table_their_meaning_and_what_holds_without_them() {
         let top = "pub struct Config {\n    /// Who.\n    pub node: NodeConfig,\n}\n";
         let node = "pub struct NodeConfig {\n    /// Its\n    /// number.\n    pub id: u64,\n    /// Place.\n    #[serde(default)]\n    pub zone: String,\n    pub data: Option<u8>,\n}\n";
-        let workspace = Workspace::of(vec![source("node/src/config/mod.rs", top), source("node/src/config/node.rs", node)]);
+        let workspace =
+            Workspace::of(vec![source("node/core/src/config/mod.rs", top), source("node/core/src/config/node.rs", node)]);
         let tables = tables(&workspace).unwrap_or_default();
         assert_eq!((tables[0].name.as_str(), tables[0].about.as_str()), ("node", "Who."));
         let [id, zone, data] = &tables[0].settings[..] else { panic!("three settings") };

@@ -57,7 +57,7 @@ fn undescribed(workspace: &Workspace) -> Vec<Finding> {
                     "manual",
                     &source.path,
                     words[6].line,
-                    format!("{name} is not in node/src/counted.rs"),
+                    format!("{name} is not in node/services/src/counted.rs"),
                 ));
             }
         }

@@ -8,6 +8,9 @@ use crate::{finding::Finding, source::Source, workspace::Workspace};
 /// Crates that are held to it, by the folder of their sources.
 const ORDERED: &[&str] = &[
     "node/src/",
+    "node/core/src/",
+    "node/services/src/",
+    "node/doors/src/",
     "node/domain/src/",
     "node/kms/src/",
     "node/adapters/src/",

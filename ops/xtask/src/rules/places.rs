@@ -13,17 +13,17 @@ struct Place {
 }
 
 const BOOT: &[&str] = &[
-    "node/src/ambient.rs",
+    "node/core/src/ambient.rs",
     "node/src/boot.rs",
     "node/src/boot/",
-    "node/src/opening/",
+    "node/core/src/opening/",
     "node/src/main.rs",
     "node/src/dev.rs",
     "node/src/dev/",
-    "node/src/kit.rs",
+    "node/core/src/kit.rs",
 ];
 /// The one implementation of the clock that boot hands out.
-const CLOCK: &[&str] = &["node/src/clock.rs", "node/src/ambient.rs", "node/src/main.rs", "node/src/dev.rs"];
+const CLOCK: &[&str] = &["node/core/src/clock.rs", "node/core/src/ambient.rs", "node/src/main.rs", "node/src/dev.rs"];
 /// A file with one of these imports measures on the runtime's clock, which a test can hold still.
 const RUNTIME_CLOCK: [&[&str]; 2] =
     [&["tokio", ":", ":", "time", ":", ":", "Instant"], &["tokio", ":", ":", "time", ":", ":", "{", "Instant"]];
@@ -35,9 +35,9 @@ const CODEC: &str = "bytes are made in proto/record/src/codec.rs alone: use its 
 const PLACES: &[Place] = &[
     Place { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC },
     Place { words: &["sled"], within: "", allowed: &["storage/"], advice: "sled stays behind storage: use its types" },
-    Place { words: &["tonic"], within: "node/src/api/", allowed: &["node/src/api/grpc.rs"], advice: PROTOCOL },
+    Place { words: &["tonic"], within: "node/services/src/api/", allowed: &["node/services/src/api/grpc.rs"], advice: PROTOCOL },
     // Nodes speak gRPC among themselves.
-    Place { words: &["tonic"], within: "node/src/seal/", allowed: &["node/src/seal/peers.rs"], advice: PROTOCOL },
+    Place { words: &["tonic"], within: "node/core/src/seal/", allowed: &["node/core/src/seal/peers.rs"], advice: PROTOCOL },
     Place { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT, advice: WORLD },
     Place { words: &["SystemTime", ":", ":", "now"], within: "node/", allowed: CLOCK, advice: WORLD },
     Place { words: &["OsEntropy"], within: "node/", allowed: BOOT, advice: WORLD },
@@ -94,11 +94,11 @@ mod tests {
     #[test]
     fn the_clock_is_named_by_boot_alone() {
         let text = "fn a() { let _ = std::time::Instant::now(); }";
-        assert_eq!(check_source(&source("node/src/engine/view.rs", text)).len(), 1);
+        assert_eq!(check_source(&source("node/core/src/engine/view.rs", text)).len(), 1);
         assert!(check_source(&source("node/src/boot.rs", text)).is_empty());
         for import in ["use tokio::time::Instant;", "use tokio::time::{Instant, Interval};"] {
             let on_runtime = format!("{import} fn a() {{ let _ = Instant::now(); }}");
-            assert!(check_source(&source("node/src/engine/view.rs", &on_runtime)).is_empty());
+            assert!(check_source(&source("node/core/src/engine/view.rs", &on_runtime)).is_empty());
         }
         assert!(check_source(&source("ops/cli/src/main.rs", text)).is_empty());
         assert_eq!(check_source(&source("node/domain/src/state.rs", text)).len(), 2);
@@ -113,8 +113,8 @@ mod tests {
     #[test]
     fn a_handler_that_names_a_protocol_is_found() {
         let text = "use tonic::Status;";
-        assert_eq!(check_source(&source("node/src/api/leases/making.rs", text)).len(), 1);
-        assert!(check_source(&source("node/src/api/grpc.rs", text)).is_empty());
+        assert_eq!(check_source(&source("node/services/src/api/leases/making.rs", text)).len(), 1);
+        assert!(check_source(&source("node/services/src/api/grpc.rs", text)).is_empty());
     }
 
     #[test]

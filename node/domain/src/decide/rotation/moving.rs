@@ -3,12 +3,8 @@
 use crate::decide::Desk;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::rejection::Rejection;
-use crate::rotation::{Schedule, Target};
+use crate::rotation::Schedule;
 use crate::secret::Secret;
-
-fn is_own(schedule: &Schedule) -> bool {
-    matches!(schedule.target, Target::Secret(_))
-}
 
 fn system(schedule: &Schedule) -> Option<&ConnectionName> {
     schedule.outside.as_ref().map(|outside| &outside.connection)
@@ -33,11 +29,11 @@ impl Desk<'_> {
         if home.administered_by(&secret.path).next().is_some() {
             return held("work for a connection", format!("copy it to {to}, and name that as the administrator"));
         }
-        let Some(before) = home.schedule(secret).filter(|before| is_own(before) || before.outside.is_some()) else {
+        let Some(before) = home.schedule(secret).filter(|before| before.is_of_one() || before.outside.is_some()) else {
             return Ok(());
         };
         let after = home.schedule_of(to, secret.about.kind);
-        if after.is_some_and(|after| system(after) == system(before) && (is_own(after) || !is_own(before))) {
+        if after.is_some_and(|after| system(after) == system(before) && (after.is_of_one() || !before.is_of_one())) {
             return Ok(());
         }
         held("work for a schedule", format!("first give {to} the same schedule, or delete this one"))

@@ -1,0 +1,151 @@
+//! The archive of the journal: old records that lie in the backup store, so that nodes may let go of theirs.
+//!
+//! The node that leads copies a segment out once it is old enough, reads it back, and says on the log what lies in the store. Every node holds that
+//! file against the log and against its own records before it removes them ([`moving`]). Whoever asks for older records gets them from
+//! the store ([`reading`], [`search`]). A file that is missing or changed is named, and never passed over.
+
+mod moving;
+mod reading;
+mod search;
+
+pub use moving::keep_moving;
+pub use reading::Reader;
+pub use search::PastSearch;
+
+use crate::backups::{BackupError, Place};
+use crate::engine::Engine;
+use node_domain::areas::archive::ArchivedSegment;
+use node_domain::ids::Revision;
+use parking_lot::Mutex;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use storage::Disk;
+use storage::journal::{CopyError, OpenCopy};
+use storage_crypto::key::Key;
+use tokio::sync::Semaphore;
+
+/// Streams that read from the store at once: each has a file of it on this node's disk.
+const READERS_MAX: usize = 8;
+
+/// The archive, as one node reaches it.
+pub struct Archive {
+    engine: Arc<Engine>,
+    place: Arc<Place>,
+    disk: Arc<dyn Disk>,
+    /// Where the node keeps its data.
+    data: PathBuf,
+    /// Opens what any member has sealed.
+    identity_key: Key,
+    /// How old records become on this node's disk, in milliseconds; 0: they stay.
+    keep_ms: u64,
+    readers: Arc<Semaphore>,
+    copies: AtomicU64,
+    /// Why old records do not leave.
+    trouble: Mutex<Option<String>>,
+}
+
+/// Why old records cannot be read. None of these means that there were none.
+#[derive(Debug, thiserror::Error)]
+pub enum Unreached {
+    #[error("records {} to {} lie in the backup store, and {} is missing there", .0.first.0, .0.last.0, .0.file())]
+    Missing(ArchivedSegment),
+    #[error("records {} to {} lie in the backup store, and {} is not what was put there: {why}", .segment.first.0, .segment.last.0, .segment.file())]
+    Changed { segment: ArchivedSegment, why: String },
+    #[error("records {} to {} lie in the backup store, which does not give them now: {why}", .segment.first.0, .segment.last.0)]
+    Away { segment: ArchivedSegment, why: String },
+    #[error("record {0} is neither on this node's disk nor in the backup store")]
+    Nowhere(u64),
+    #[error("{READERS_MAX} others are reading from the backup store by this node: ask another node, or again later")]
+    Busy,
+}
+
+/// A file of the store that was held against what the log says of it, on this node's disk for as long as somebody reads it.
+struct Opened {
+    segment: ArchivedSegment,
+    copy: OpenCopy,
+    _scratch: Scratch,
+}
+
+/// A file that goes with its owner. What a crash leaves is swept at the next start.
+struct Scratch(PathBuf);
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        // Best effort: the next start sweeps.
+        let _ = std::fs::remove_file(&self.0);
+    }
+}
+
+impl Archive {
+    /// `scratch` is for files on their way in or out, and lies in `data`.
+    pub fn new(
+        engine: Arc<Engine>,
+        place: Arc<Place>,
+        (disk, data): (Arc<dyn Disk>, PathBuf),
+        identity_key: Key,
+        keep_ms: u64,
+    ) -> Archive {
+        let (readers, copies, trouble) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
+        Archive { engine, place, disk, data, identity_key, keep_ms, readers, copies, trouble }
+    }
+
+    /// Where this node's backup store is.
+    pub fn place(&self) -> Arc<Place> {
+        self.place.clone()
+    }
+
+    /// The oldest record that can be read without a gap before the newest: from this node's disk, or from the store.
+    pub fn first_seq(&self) -> u64 {
+        let held = Revision(self.engine.journal.first_seq());
+        self.engine.view().state.areas().archive.oldest_before(held).0
+    }
+
+    /// Whether records are to leave once they are old.
+    pub fn is_wanted(&self) -> bool {
+        self.keep_ms > 0
+    }
+
+    /// Whether they can.
+    pub fn has_place(&self) -> bool {
+        self.place.setting().is_some()
+    }
+
+    /// Why old records do not leave, where they should.
+    pub fn trouble(&self) -> Option<String> {
+        self.trouble.lock().clone()
+    }
+
+    /// The file of the store that holds a record, as the log names it.
+    fn segment(&self, record: u64) -> Result<ArchivedSegment, Unreached> {
+        let view = self.engine.view();
+        view.state.areas().archive.holding(Revision(record)).copied().ok_or(Unreached::Nowhere(record))
+    }
+
+    /// Fetches a file, and holds it against what the log says of it.
+    async fn open(&self, segment: ArchivedSegment) -> Result<Opened, Unreached> {
+        let away = |error: BackupError| Unreached::Away { segment, why: error.to_string() };
+        let scratch = self.scratch();
+        let store = self.place.store().await.map_err(away)?;
+        let fetched = store.fetch_file(&segment.file(), &scratch.0).await;
+        if !fetched.map_err(|error| away(error.into()))? {
+            return Err(Unreached::Missing(segment));
+        }
+        let (disk, path, key) = (self.disk.clone(), scratch.0.clone(), self.identity_key.duplicate());
+        let opened = raft::offload(move || OpenCopy::open(disk, &path, &segment.digest, &key)).await;
+        let copy = opened.map_err(|error| Unreached::Away { segment, why: error.to_string() })?.map_err(|error| match error {
+            CopyError::Io(error) => Unreached::Away { segment, why: error.to_string() },
+            changed => Unreached::Changed { segment, why: changed.to_string() },
+        })?;
+        if (copy.first_seq(), copy.next_seq(), copy.chain()) != (segment.first.0, segment.last.0 + 1, segment.chain) {
+            return Err(Unreached::Changed { segment, why: "it holds other records".to_owned() });
+        }
+        Ok(Opened { segment, copy, _scratch: scratch })
+    }
+
+    /// A name for a file on its way in or out, beside snapshots that are on theirs.
+    fn scratch(&self) -> Scratch {
+        let number = self.copies.fetch_add(1, Ordering::Relaxed);
+        Scratch(self.data.join("backups").join(format!("{number:08}.segment")))
+    }
+}

@@ -1,0 +1,180 @@
+//! The work that moves old records: the leader brings them to the store, and every node lets go of its own once it has seen them there.
+
+use super::{Archive, Unreached};
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::archive::{ArchiveUpkeep, ArchivedSegment};
+use node_domain::command::Upkeep;
+use node_domain::ids::{Revision, Stamp};
+use node_domain::operation::ARCHIVE_LEVEL;
+use node_domain::{Command, State};
+use proto_record::leaf::Leaf;
+use raft::Replica;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::Identity;
+use storage::journal::{JournalError, JournalSpan};
+
+/// How often it is looked whether records are old enough.
+const LOOK: Duration = Duration::from_secs(2);
+/// How long to wait between two segments: others read and write as well.
+const PAUSE: Duration = Duration::from_millis(20);
+/// How long to wait after a failure; it doubles up to [`RETRY_MAX`].
+const RETRY_MIN: Duration = Duration::from_secs(10);
+const RETRY_MAX: Duration = Duration::from_secs(3600);
+/// How long the log may take to hear of a segment.
+const TELLING: Duration = Duration::from_secs(30);
+
+/// What one node knows while it works.
+struct Mover {
+    archive: Arc<Archive>,
+    replica: Replica,
+    /// The last record of the segment that leaves next, and its stamp.
+    next: Option<(u64, Stamp)>,
+    /// Up to this record the store was seen to hold what this node has.
+    compared: u64,
+}
+
+/// Moves what is old, for as long as the node runs. Without a time after which records leave, or without a store, nothing ever does.
+pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
+    if !archive.is_wanted() || !archive.has_place() {
+        return;
+    }
+    let mut mover = Mover { archive, replica, next: None, compared: 0 };
+    let mut wait = RETRY_MIN;
+    loop {
+        let moved = mover.work().await;
+        let (trouble, pause) = match moved {
+            Ok(true) => (None, PAUSE),
+            Ok(false) => (None, LOOK),
+            Err(why) => {
+                tracing::warn!(why, "old records stay on this node's disk for now");
+                (Some(why), wait)
+            }
+        };
+        wait = if trouble.is_some() { (wait * 2).min(RETRY_MAX) } else { RETRY_MIN };
+        *mover.archive.trouble.lock() = trouble;
+        tokio::time::sleep(pause).await;
+    }
+}
+
+impl Mover {
+    /// Moves one segment; whether there was one.
+    async fn work(&mut self) -> Result<bool, String> {
+        let view = self.archive.engine.view();
+        if view.state.members().level() < ARCHIVE_LEVEL {
+            return Ok(false);
+        }
+        metrics::gauge!("holdfast_journal_archived_seq").set(view.state.areas().archive.newest().0 as f64);
+        if self.replica.leads()
+            && let Some((span, stamp)) = self.due(&view.state).await?
+        {
+            self.store(&span, stamp).await?;
+            return Ok(true);
+        }
+        self.let_go(&view.state).await
+    }
+
+    /// Whether a record leaves, by the time of the log: one that idles has no new records either.
+    fn is_old(&self, stamp: Stamp, state: &State) -> bool {
+        stamp.plus_ms(self.archive.keep_ms) <= state.stamp()
+    }
+
+    /// The segment that comes next in the archive, with the stamp of its last record, once that is old enough.
+    async fn due(&mut self, state: &State) -> Result<Option<(JournalSpan, Stamp)>, String> {
+        let (journal, newest) = (self.archive.engine.journal.clone(), state.areas().archive.newest().0);
+        let span = journal.spans().into_iter().find(|span| span.next_seq.is_some_and(|next| next > newest + 1));
+        let Some((span, next)) = span.and_then(|span| Some((span.clone(), span.next_seq?))) else { return Ok(None) };
+        let last = next - 1;
+        let stamp = match self.next.filter(|(known, _)| *known == last) {
+            Some((_, stamp)) => stamp,
+            None => {
+                offloaded(move || {
+                    let records = journal.read(last, 1, 0)?;
+                    let leaf = records.first().and_then(|record| Leaf::decode(&record.leaf).ok());
+                    leaf.map(|leaf| Stamp(leaf.stamp_us))
+                        .ok_or(JournalError::NotKept { seq: last, first_seq: journal.first_seq() })
+                })
+                .await?
+            }
+        };
+        self.next = Some((last, stamp));
+        Ok(self.is_old(stamp, state).then_some((span, stamp)))
+    }
+
+    /// Brings a segment to the store, and says so once it was read back from there.
+    async fn store(&self, span: &JournalSpan, stamp: Stamp) -> Result<(), String> {
+        let (archive, number) = (&self.archive, span.segment);
+        let (scratch, journal) = (archive.scratch(), archive.engine.journal.clone());
+        let identity = Identity::sealed(&*archive.disk, &archive.data).map_err(text)?;
+        let to = scratch.0.clone();
+        let copied = offloaded(move || journal.copy_out(number, &identity, &to)).await?;
+        let segment = ArchivedSegment {
+            first: Revision(copied.first_seq),
+            last: Revision(copied.next_seq - 1),
+            chain: copied.chain,
+            stamp,
+            digest: copied.digest,
+            bytes: copied.bytes,
+        };
+        archive.engine.view().state.check_archivable(&segment).map_err(text)?;
+        let store = archive.place.store().await.map_err(text)?;
+        store.put_file(&scratch.0, &segment.file()).await.map_err(text)?;
+        drop(scratch);
+        // As everybody else will read it.
+        archive.open(segment).await.map_err(text)?;
+        let upkeep = Upkeep::Area(AreaUpkeep::Archive(ArchiveUpkeep::Stored(segment)));
+        let told = archive.engine.submit_own("archive", Command::Upkeep(Box::new(upkeep)), TELLING).await;
+        // Where nobody knows whether it was told, the next look at the state does.
+        told.map_err(text)?.0.answer.map_err(text)?;
+        tracing::info!(
+            first = segment.first.0,
+            last = segment.last.0,
+            file = segment.file(),
+            "old records lie in the backup store"
+        );
+        Ok(())
+    }
+
+    /// Lets go of the oldest segment here, once all of its records are old and lie in the store as they lie here; whether it did.
+    async fn let_go(&mut self, state: &State) -> Result<bool, String> {
+        let (journal, index) = (self.archive.engine.journal.clone(), self.archive.engine.index.clone());
+        let span = journal.spans().into_iter().next();
+        let Some((first, next)) = span.and_then(|span| Some((span.first_seq, span.next_seq?))) else { return Ok(false) };
+        let mut at = first;
+        while at < next {
+            let segment = state.areas().archive.holding(Revision(at)).filter(|segment| self.is_old(segment.stamp, state));
+            let Some(segment) = segment else { return Ok(false) };
+            if segment.last.0 > self.compared {
+                self.compare(*segment).await?;
+                self.compared = segment.last.0;
+            }
+            at = segment.last.0 + 1;
+        }
+        let is_gone = offloaded(move || {
+            let is_gone = journal.let_go_before(next)?;
+            if let Err(error) = index.forget_before(journal.first_seq()) {
+                tracing::warn!(%error, "the index of the journal still holds rows that nobody needs");
+            }
+            Ok(is_gone)
+        });
+        is_gone.await
+    }
+
+    /// Holds a file of the store against the log, and the log against this node's own records. A link stands for all before it.
+    async fn compare(&self, segment: ArchivedSegment) -> Result<(), String> {
+        self.archive.open(segment).await.map_err(|error: Unreached| error.to_string())?;
+        let (journal, next) = (self.archive.engine.journal.clone(), segment.last.0 + 1);
+        if offloaded(move || journal.link_before(next)).await? == segment.chain {
+            return Ok(());
+        }
+        Err(format!("record {} of this node's journal has another link than the one in the backup store", segment.last.0))
+    }
+}
+
+async fn offloaded<T: Send + 'static>(work: impl FnOnce() -> Result<T, JournalError> + Send + 'static) -> Result<T, String> {
+    raft::offload(work).await.map_err(text)?.map_err(text)
+}
+
+fn text(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}

@@ -1,0 +1,78 @@
+//! The backup store of this node.
+
+use super::BackupError;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use storage_backup::Store;
+use tokio::sync::Mutex;
+
+/// How long a place may take to answer. A directory whose file server is away says nothing at all, for as long as that is away.
+const ANSWER: Duration = Duration::from_secs(10);
+
+/// Where setting `backup.to` says.
+pub struct Place {
+    setting: Option<String>,
+    /// It, once it could be opened.
+    store: OnceLock<Store>,
+    /// Whoever asks the place holds it until there is an answer: a place that hangs takes one thread, however often somebody asks.
+    turn: Arc<Mutex<()>>,
+}
+
+impl Place {
+    pub fn new(setting: Option<String>) -> Place {
+        Place { setting, store: OnceLock::new(), turn: Arc::default() }
+    }
+
+    /// As the setting has it.
+    pub(crate) fn setting(&self) -> Option<&str> {
+        self.setting.as_deref()
+    }
+
+    /// As the journal has it. Only the first to ask waits for the place.
+    pub async fn name(&self) -> Result<String, BackupError> {
+        match self.store.get() {
+            Some(store) => Ok(store.place().to_owned()),
+            None => Ok(self.store().await?.place().to_owned()),
+        }
+    }
+
+    /// The store, if it answers now.
+    pub async fn store(&self) -> Result<Store, BackupError> {
+        let setting = self.setting().ok_or(BackupError::NoPlace)?;
+        let asked = async {
+            let turn = self.turn.clone().lock_owned().await;
+            let (known, place) = (self.store.get().cloned(), setting.to_owned());
+            raft::offload(move || {
+                let _turn = turn;
+                let Some(store) = known else { return Store::open(&place) };
+                // An error is an answer, too. The work that follows meets it again, and reports it.
+                drop(store.local("").map(std::fs::read_dir));
+                Ok(store)
+            })
+            .await
+        };
+        let answer = tokio::time::timeout(ANSWER, asked).await;
+        let store = answer.map_err(|_| BackupError::Silent(setting.to_owned()))?.map_err(super::failed)??;
+        Ok(self.store.get_or_init(|| store).clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_place_that_hangs_is_named_and_takes_no_second_thread() {
+        let directory = tempfile::tempdir().unwrap();
+        let place = Place::new(Some(directory.path().display().to_string()));
+        // As the thread does that waits for a file server.
+        let hangs = place.turn.clone().lock_owned().await;
+        let silent = place.store().await.unwrap_err();
+        assert!(matches!(silent, BackupError::Silent(_)), "{silent}");
+        assert!(silent.to_string().contains(&directory.path().display().to_string()), "{silent}");
+        drop(hangs);
+        let name = place.store().await.unwrap().place().to_owned();
+        let _hangs = place.turn.clone().lock_owned().await;
+        assert_eq!(place.name().await.unwrap(), name, "whoever needs only the name does not wait");
+    }
+}

@@ -1,0 +1,391 @@
+//! What a node shows other nodes and clients: read at the start, and again while it runs, so that certificates change without a restart.
+//!
+//! All files are taken together or not at all: a certificate whose key is not there yet waits for the next look, and what is in use stays
+//! in use until what replaces it was found good. Connections that are open keep what they were made with.
+
+mod alarms;
+mod clients;
+mod verified;
+
+pub use alarms::{Left, REVOCATIONS, expires, outdated};
+pub use verified::lacking_purpose;
+
+use crate::ambient::{self, BootError, failed};
+use crate::clock::Clock;
+use crate::config::TlsConfig;
+use arc_swap::ArcSwap;
+use clients::Clients;
+use parking_lot::Mutex;
+use proto_text::pem;
+use raft::transport::grpc::{PeerCredentials, PeerTls};
+use rustls::crypto::aws_lc_rs;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{RootCertStore, ServerConfig};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_rustls::TlsAcceptor;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+use zeroize::Zeroizing;
+
+/// How often the files are looked at.
+const LOOK: Duration = Duration::from_secs(2);
+const DAY: f64 = 86_400.0;
+/// The certificates of a running node.
+pub struct Certificates {
+    files: TlsConfig,
+    peer: Arc<PeerTls>,
+    client: Arc<ClientTls>,
+    standing: Mutex<Standing>,
+}
+
+/// When each certificate ends and when it began, in seconds since 1970, by its name.
+type Lives = Vec<(&'static str, (i64, i64))>;
+
+/// What is in use, and why what lies in the files is not.
+struct Standing {
+    /// Of the files that are in use.
+    fingerprint: blake3::Hash,
+    /// Of the certificates in use.
+    ends: Lives,
+    /// The same of the revocation list that is outdated first.
+    lists_end: Option<i64>,
+    refused: Option<String>,
+}
+
+/// How long what is in use is still good.
+pub struct Lifetimes {
+    /// Each certificate.
+    pub certificates: Vec<(&'static str, Left)>,
+    /// Days until the first revocation list is outdated, negative once one is; nothing where there are no lists.
+    pub revocations: Option<f64>,
+    /// Why newer files are not in use.
+    pub refused: Option<String>,
+}
+
+/// What a node shows clients, and whose certificates they may show.
+pub struct ClientTls {
+    current: ArcSwap<Shown>,
+}
+
+struct Shown {
+    config: Arc<ServerConfig>,
+    /// Nothing where clients show no certificates.
+    clients: Option<Arc<dyn ClientCertVerifier>>,
+    /// Whose certificates they may show.
+    authorities: Vec<CertificateDer<'static>>,
+}
+
+/// The files as they lay there at one moment.
+struct Read {
+    peer: PeerCredentials,
+    client_certificate: Vec<u8>,
+    client_key: Zeroizing<Vec<u8>>,
+    clients: Option<Clients>,
+}
+
+impl ClientTls {
+    /// What is shown to clients of a node with these settings.
+    ///
+    /// # Errors
+    /// When a file is missing, or the certificate and its key do not belong together.
+    pub fn load(files: &TlsConfig) -> Result<ClientTls, BootError> {
+        let read = Read::new(files)?;
+        read.check()?;
+        Ok(ClientTls { current: ArcSwap::from_pointee(read.shown()?) })
+    }
+
+    /// For one handshake.
+    pub fn acceptor(&self) -> TlsAcceptor {
+        TlsAcceptor::from(self.current.load().config.clone())
+    }
+
+    /// Whose certificates clients may show.
+    pub fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.current.load().authorities.clone()
+    }
+
+    /// Makes sure that a certificate counts now which a client showed when it connected, maybe long ago.
+    ///
+    /// # Errors
+    /// When it has expired or was revoked since, or its authority is trusted no more.
+    pub fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        let shown = self.current.load();
+        let clients = shown.clients.as_ref().ok_or(rustls::Error::NoCertificatesPresented)?;
+        clients::check(&**clients, chain)
+    }
+}
+
+impl Certificates {
+    /// Reads the certificates of node `id`.
+    ///
+    /// # Errors
+    /// When a file is missing or damaged, the parts do not belong together, or a certificate is another node's.
+    pub fn load(files: &TlsConfig, id: u64) -> Result<Certificates, BootError> {
+        let read = Read::new(files)?;
+        read.check()?;
+        let peer = PeerTls::new(id, &read.peer).map_err(failed("certificates between nodes"))?;
+        let client = ClientTls { current: ArcSwap::from_pointee(read.shown()?) };
+        let standing = read.standing()?;
+        Ok(Certificates { files: files.clone(), peer: Arc::new(peer), client: Arc::new(client), standing: Mutex::new(standing) })
+    }
+
+    /// What is shown to other nodes.
+    pub fn peer(&self) -> Arc<PeerTls> {
+        self.peer.clone()
+    }
+
+    /// What is shown to clients.
+    pub fn client(&self) -> Arc<ClientTls> {
+        self.client.clone()
+    }
+
+    /// How long what is in use is still good.
+    pub fn lifetimes(&self, clock: &dyn Clock) -> Lifetimes {
+        let now = clock.now().0 as f64 / 1e6;
+        let days = |end: i64| (end as f64 - now) / DAY;
+        let left = |(end, begin): (i64, i64)| Left { days: days(end), life: end.saturating_sub(begin) as f64 / DAY };
+        let standing = self.standing.lock();
+        Lifetimes {
+            certificates: standing.ends.iter().map(|(name, ends)| (*name, left(*ends))).collect(),
+            revocations: standing.lists_end.map(days),
+            refused: standing.refused.clone(),
+        }
+    }
+
+    /// Looks at the files again and again.
+    pub async fn keep_fresh(self: Arc<Self>) {
+        let mut next = tokio::time::interval(LOOK);
+        next.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            next.tick().await;
+            let own = Arc::clone(&self);
+            if let Err(error) = raft::offload(move || own.look()).await {
+                tracing::error!(%error, "the certificates were not looked at");
+            }
+        }
+    }
+
+    /// Takes what lies in the files, where it is new and good.
+    fn look(&self) {
+        let tried = Read::new(&self.files).and_then(|read| {
+            let fingerprint = read.fingerprint();
+            if self.standing.lock().fingerprint == fingerprint {
+                return Ok(None);
+            }
+            // Everything is tried before anything is replaced.
+            read.check()?;
+            let (shown, standing) = (read.shown()?, read.standing()?);
+            self.peer.replace(&read.peer).map_err(failed("certificates between nodes"))?;
+            self.client.current.store(Arc::new(shown));
+            Ok(Some(standing))
+        });
+        let mut standing = self.standing.lock();
+        match tried {
+            Ok(None) => standing.refused = None,
+            Ok(Some(new)) => {
+                *standing = new;
+                tracing::info!("certificates were replaced: connections made from now on use the new ones");
+            }
+            Err(refused) => {
+                let refused = refused.to_string();
+                if standing.refused.as_ref() != Some(&refused) {
+                    tracing::warn!(reason = refused, "new certificates are not used; the ones before stay in use");
+                    standing.refused = Some(refused);
+                }
+            }
+        }
+    }
+}
+
+impl Read {
+    fn new(files: &TlsConfig) -> Result<Read, BootError> {
+        let peer = PeerCredentials {
+            ca_pem: ambient::read("tls.ca", &files.ca)?,
+            cert_pem: ambient::read("tls.peer_certificate", &files.peer_certificate)?,
+            key_pem: ambient::read("tls.peer_key", &files.peer_key)?,
+        };
+        Ok(Read {
+            peer,
+            client_certificate: ambient::read("tls.client_certificate", &files.client_certificate)?,
+            client_key: Zeroizing::new(ambient::read("tls.client_key", &files.client_key)?),
+            clients: Clients::read(files)?,
+        })
+    }
+
+    /// Whether others will believe it.
+    fn check(&self) -> Result<(), BootError> {
+        private_key("tls.peer_key", &self.peer.key_pem)?;
+        verified::check(&self.peer, &self.client_certificate)
+    }
+
+    fn fingerprint(&self) -> blake3::Hash {
+        let PeerCredentials { ca_pem, cert_pem, key_pem } = &self.peer;
+        let authorities = self.clients.as_ref().map_or(&[][..], |clients| &clients.authorities);
+        let revoked = self.clients.as_ref().and_then(|clients| clients.revoked.as_deref()).unwrap_or_default();
+        let mut hasher = blake3::Hasher::new();
+        for part in [ca_pem, cert_pem, key_pem, &self.client_certificate, &*self.client_key, authorities, revoked] {
+            hasher.update(&(part.len() as u64).to_le_bytes()).update(part);
+        }
+        hasher.finalize()
+    }
+
+    /// When each certificate ends and when it began; of several in one file, the first that ends.
+    fn ends(&self) -> Result<Lives, BootError> {
+        let files = [
+            ("certificate-peer", "tls.peer_certificate", &self.peer.cert_pem),
+            ("certificate-client", "tls.client_certificate", &self.client_certificate),
+            ("certificate-authority", "tls.ca", &self.peer.ca_pem),
+        ];
+        files.into_iter().map(|(name, key, pem)| Ok((name, first_end(key, pem)?))).collect()
+    }
+
+    fn standing(&self) -> Result<Standing, BootError> {
+        let lists_end = self.clients.as_ref().map_or(Ok(None), Clients::lists_end)?;
+        Ok(Standing { fingerprint: self.fingerprint(), ends: self.ends()?, lists_end, refused: None })
+    }
+
+    fn shown(&self) -> Result<Shown, BootError> {
+        let builder = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+        let builder = builder.with_safe_default_protocol_versions().map_err(failed("tls for clients"))?;
+        let clients = self.clients.as_ref().map(Clients::verifier).transpose()?;
+        let builder = match &clients {
+            None => builder.with_no_client_auth(),
+            Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
+        };
+        let chain = certificates("tls.client_certificate", &self.client_certificate)?;
+        let key = private_key("tls.client_key", &self.client_key)?;
+        let config = builder.with_single_cert(chain, key);
+        let mut config = config.map_err(failed("settings tls.client_certificate and tls.client_key do not fit together"))?;
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        let authorities = self.clients.as_ref().map(|clients| certificates("tls.client_ca", &clients.authorities)).transpose()?;
+        Ok(Shown { config: Arc::new(config), clients, authorities: authorities.unwrap_or_default() })
+    }
+}
+
+/// At least one certificate.
+fn certificates(key: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, BootError> {
+    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let read = read.map_err(|error| failed(format!("setting {key}: read a certificate"))(pem::flaw(&error)))?;
+    if read.is_empty() {
+        let why = "there is no certificate in the file: as PEM, one begins with -----BEGIN CERTIFICATE-----";
+        return Err(failed(format!("setting {key}"))(why));
+    }
+    Ok(read)
+}
+
+/// The first private key in a file.
+fn private_key(key: &str, pem: &[u8]) -> Result<PrivateKeyDer<'static>, BootError> {
+    let read = PrivateKeyDer::from_pem_slice(pem);
+    read.map_err(|error| failed(format!("setting {key}: read the private key"))(pem::flaw(&error)))
+}
+
+/// The authorities in a file.
+fn roots(key: &str, pem: &[u8]) -> Result<Arc<RootCertStore>, BootError> {
+    let mut roots = RootCertStore::empty();
+    for authority in certificates(key, pem)? {
+        roots.add(authority).map_err(failed(format!("setting {key}")))?;
+    }
+    Ok(Arc::new(roots))
+}
+
+/// When the certificate ends that does so first, and when it began.
+fn first_end(key: &str, pem: &[u8]) -> Result<(i64, i64), BootError> {
+    let end = |certificate: CertificateDer<'_>| {
+        let (_, parsed) =
+            X509Certificate::from_der(&certificate).map_err(failed(format!("setting {key}: read a certificate")))?;
+        Ok((parsed.validity().not_after.timestamp(), parsed.validity().not_before.timestamp()))
+    };
+    let ends: Result<Vec<(i64, i64)>, BootError> = certificates(key, pem)?.into_iter().map(end).collect();
+    // There is at least one.
+    Ok(ends?.into_iter().min().unwrap_or((i64::MIN, i64::MIN)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::SystemClock;
+    use crate::kit::{self, NodePlan};
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+    use std::path::Path;
+
+    #[test]
+    fn the_certificate_that_expires_first_counts() {
+        let until = |year| {
+            let mut params = CertificateParams::new(vec!["a".to_owned()]).unwrap();
+            params.not_after = date_time_ymd(year, 1, 1);
+            params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem()
+        };
+        let year_of = |pem: String| 1970 + first_end("tls.ca", pem.as_bytes()).unwrap().0 / 31_556_952;
+        assert_eq!(year_of(until(2200) + &until(2101)), 2101);
+        assert_eq!(year_of(until(2200)), 2200);
+        assert!(first_end("tls.ca", b"none").unwrap_err().to_string().contains("tls.ca: there is no certificate"));
+    }
+
+    #[test]
+    fn a_key_is_read_however_it_was_saved_and_never_quoted() {
+        let directory = tempfile::tempdir().unwrap();
+        let kit = directory.path().join("kit");
+        kit::create_without_keys(&kit, &NodePlan::local(1, 7000)).unwrap();
+        let home = kit::node_directory(&kit, 1);
+        let config = crate::config::Config::load(&home.join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
+        for file in ["client.key", "peer.key"].map(|name| home.join("tls").join(name)) {
+            let key = std::fs::read_to_string(&file).unwrap();
+            for bytes in proto_text::samples::saved(&key) {
+                std::fs::write(&file, bytes).unwrap();
+                assert!(Certificates::load(&config.tls, 1).is_ok());
+            }
+            std::fs::write(&file, key.replace('\n', "")).unwrap();
+            let refused = Certificates::load(&config.tls, 1).err().unwrap().to_string();
+            // The library shows bytes as numbers.
+            assert!(refused.contains("line breaks") && !refused.contains(|sign: char| sign.is_ascii_digit()), "{refused}");
+            std::fs::write(&file, key).unwrap();
+        }
+    }
+
+    /// Every file of one kit, over those of another.
+    fn lay_over(from: &Path, to: &Path, names: &[&str]) {
+        for name in names {
+            std::fs::copy(from.join("tls").join(name), to.join("tls").join(name)).unwrap();
+        }
+    }
+
+    #[test]
+    fn new_files_are_taken_together_or_not_at_all() {
+        let directory = tempfile::tempdir().unwrap();
+        let [one, other] = ["one", "other"].map(|name| {
+            let kit = directory.path().join(name);
+            kit::create_without_keys(&kit, &NodePlan::local(2, 7000)).unwrap();
+            kit
+        });
+        let home = kit::node_directory(&one, 1);
+        let config = crate::config::Config::load(&home.join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
+        let certificates = Certificates::load(&config.tls, 1).unwrap();
+        let shown = || (Arc::as_ptr(&certificates.client.current.load_full()), Arc::as_ptr(&certificates.peer.server_config()));
+        let refused = || certificates.lifetimes(&SystemClock).refused;
+        let before = shown();
+        certificates.look();
+        assert_eq!((shown(), refused()), (before, None), "nothing is new");
+
+        let new = kit::node_directory(&other, 1);
+        lay_over(&new, &home, &["peer.pem", "client.pem", "ca.pem"]);
+        certificates.look();
+        assert_eq!(shown(), before);
+        assert!(refused().unwrap().contains("do not fit together"), "{:?}", refused());
+        lay_over(&new, &home, &["peer.key", "client.key"]);
+        certificates.look();
+        assert_eq!(refused(), None);
+        assert!(shown().0 != before.0 && shown().1 != before.1);
+
+        let before = shown();
+        lay_over(&kit::node_directory(&other, 2), &home, &["peer.pem", "peer.key"]);
+        certificates.look();
+        assert_eq!(shown(), before);
+        assert!(refused().unwrap().contains("certificate is for node 2"), "{:?}", refused());
+        std::fs::remove_file(home.join("tls/ca.pem")).unwrap();
+        certificates.look();
+        assert!(refused().unwrap().contains("tls.ca"), "{:?}", refused());
+    }
+}

@@ -1,0 +1,215 @@
+//! The members' time: this node's clock, put right by the others' where it is wrong.
+//!
+//! Members read each other's clocks every few seconds. The clock in the middle is right; of an even number, the earlier of the two in the
+//! middle, so that one machine never carries the log's time ahead. A clock that leaps is not believed until the others have been asked.
+//! Once a node has compared, only a majority that agrees changes its time: one other clock alone does not.
+
+use super::{Clock, Pace};
+use node_domain::ids::Stamp;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Clocks that differ by less agree.
+pub const TOLERANCE: Duration = Duration::from_secs(2);
+/// What a member's clock said this long ago says nothing any more.
+const FORGOTTEN: Duration = Duration::from_secs(30);
+
+/// The clock that a node stamps records with.
+pub struct AgreedClock {
+    own: Arc<dyn Clock>,
+    known: Mutex<Known>,
+}
+
+struct Known {
+    /// By member, what its clock said; none of a member that answers and cannot say.
+    others: BTreeMap<u64, (Instant, Option<Pace>)>,
+    verdict: Verdict,
+    /// What the members' time was when they were last compared.
+    since: Pace,
+    is_compared: bool,
+}
+
+/// What the members' clocks say together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Verdict {
+    /// To be added to this node's clock.
+    correction_us: i64,
+    /// Whether more than half of all clocks agree, and this node's does not.
+    is_wrong: bool,
+}
+
+impl Verdict {
+    /// `ahead`: how far each of the other clocks is ahead of this node's.
+    fn of(ahead: impl Iterator<Item = i64>) -> Verdict {
+        let mut all: Vec<i64> = ahead.chain([0]).collect();
+        all.sort_unstable();
+        let middle = all[(all.len() - 1) / 2];
+        let agrees = |ahead: i64| ahead.abs_diff(middle) <= us(TOLERANCE);
+        if agrees(0) {
+            return Verdict::default();
+        }
+        let agreeing = all.iter().filter(|ahead| agrees(**ahead)).count();
+        Verdict { correction_us: middle, is_wrong: 2 * agreeing > all.len() }
+    }
+}
+
+fn us(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+impl AgreedClock {
+    pub fn new(own: Arc<dyn Clock>) -> AgreedClock {
+        let since = Pace::new(own.now());
+        let known = Known { others: BTreeMap::new(), verdict: Verdict::default(), since, is_compared: false };
+        AgreedClock { own, known: Mutex::new(known) }
+    }
+
+    /// What this node's own clock says, right or wrong.
+    pub fn own(&self) -> Stamp {
+        self.own.now()
+    }
+
+    /// Takes down what a member's clock says now; none where it answers and cannot say.
+    pub fn note(&self, member: u64, now: Option<Stamp>) {
+        self.known.lock().others.insert(member, (Instant::now(), now.map(Pace::new)));
+    }
+
+    /// Compares the clocks of `voters`, of which this node `own` may be one.
+    pub fn compare(&self, own: u64, voters: &[u64]) {
+        let mut known = self.known.lock();
+        known.others.retain(|member, (at, _)| at.elapsed() < FORGOTTEN && voters.contains(member));
+        let answering = known.others.len() + usize::from(voters.contains(&own));
+        let before = known.is_compared;
+        known.is_compared |= 2 * answering > voters.len();
+        let now = self.own.now();
+        let ahead = |said: &Pace| said.at_full_pace().0.checked_signed_diff(now.0).unwrap_or(i64::MAX);
+        let verdict = Verdict::of(known.others.values().filter_map(|(_, said)| said.as_ref().map(ahead)));
+        if before && verdict.correction_us != 0 && !verdict.is_wrong {
+            return;
+        }
+        known.verdict = verdict;
+        known.since = Pace::new(corrected(now, verdict));
+    }
+
+    /// Whether a majority was asked since this node started: what it stamps before may be wrong.
+    pub(crate) fn is_compared(&self) -> bool {
+        self.known.lock().is_compared
+    }
+
+    /// Whether a member's clock agreed with the members' time when it was last asked.
+    pub(crate) fn is_right(&self, member: u64) -> bool {
+        let (now, known) = (self.now(), self.known.lock());
+        let said = known.others.get(&member).and_then(|(_, said)| said.as_ref());
+        said.is_some_and(|said| said.at_full_pace().0.abs_diff(now.0) <= us(TOLERANCE))
+    }
+
+    /// How far this node's clock is ahead of the others', in seconds, where it is wrong; less than zero where it is behind.
+    pub fn wrong_by(&self) -> Option<f64> {
+        let verdict = self.known.lock().verdict;
+        verdict.is_wrong.then_some(-(verdict.correction_us as f64) / 1e6)
+    }
+}
+
+fn corrected(own: Stamp, verdict: Verdict) -> Stamp {
+    Stamp(own.0.saturating_add_signed(verdict.correction_us))
+}
+
+impl Clock for AgreedClock {
+    fn now(&self) -> Stamp {
+        let known = self.known.lock();
+        let (now, expected) = (corrected(self.own.now(), known.verdict), known.since.at_full_pace());
+        if now.0.abs_diff(expected.0) <= us(TOLERANCE) { now } else { expected }
+    }
+}
+
+/// What is wrong with a clock that is so far ahead, in words.
+pub fn wrong_in_words(ahead_s: f64) -> String {
+    let (off, way) = (ahead_s.abs(), if ahead_s > 0.0 { "ahead of" } else { "behind" });
+    let off = match off {
+        off if off < 120.0 => format!("{off:.0} s"),
+        off if off < 7200.0 => format!("{:.0} min", off / 60.0),
+        off if off < 172_800.0 => format!("{:.0} h", off / 3600.0),
+        off => format!("{:.0} days", off / 86_400.0),
+    };
+    format!("its clock is {off} {way} the other members'")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicI64, Ordering};
+
+    const HOUR: i64 = 3_600_000_000;
+
+    #[test]
+    fn the_clock_in_the_middle_is_right() {
+        let of = |others: &[i64]| {
+            let verdict = Verdict::of(others.iter().copied());
+            (verdict.correction_us, verdict.is_wrong)
+        };
+        assert_eq!(of(&[]), (0, false), "it is alone");
+        assert_eq!(of(&[300_000, -400_000]), (0, false), "clocks are never quite the same");
+        assert_eq!(of(&[-2 * HOUR, -2 * HOUR + 1000]), (-2 * HOUR + 1000, true), "this one is two hours ahead");
+        assert_eq!(of(&[0, 2 * HOUR]), (0, false), "another one is");
+        assert_eq!(of(&[-HOUR, HOUR]), (0, false));
+        assert_eq!(of(&[-HOUR]), (-HOUR, false), "nobody knows which of the two is wrong, and the log does not leap ahead");
+        assert_eq!(of(&[HOUR]), (0, false));
+    }
+
+    #[derive(Default)]
+    struct Machine(AtomicI64);
+
+    impl Clock for Machine {
+        fn now(&self) -> Stamp {
+            Stamp(1_790_000_000_000_000_u64.saturating_add_signed(self.0.load(Ordering::Relaxed)))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_clock_that_leaps_is_believed_only_when_the_others_agree() {
+        let machine = Arc::new(Machine::default());
+        let clock = AgreedClock::new(machine.clone());
+        let begin = clock.now();
+        assert!(!clock.is_compared());
+        let compare = || {
+            for other in [2, 3] {
+                clock.note(other, Some(begin));
+            }
+            clock.compare(1, &[1, 2, 3]);
+        };
+        compare();
+        assert!(clock.is_compared());
+        machine.0.store(48 * HOUR, Ordering::Relaxed);
+        assert_eq!(clock.now(), begin);
+        compare();
+        assert_eq!((clock.now(), clock.wrong_by()), (begin, Some(172_800.0)));
+        machine.0.store(0, Ordering::Relaxed);
+        assert_eq!(clock.now(), begin, "it was put right");
+        compare();
+        assert_eq!((clock.now(), clock.wrong_by()), (begin, None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_other_clock_alone_takes_no_node_along() {
+        let clock = AgreedClock::new(Arc::new(Machine::default()));
+        let begin = clock.now();
+        for other in [2, 3] {
+            clock.note(other, Some(begin));
+        }
+        clock.compare(1, &[1, 2, 3]);
+        // Node 3 is gone, and node 2 an hour behind.
+        clock.note(2, Some(Stamp(begin.0.saturating_add_signed(-HOUR))));
+        clock.compare(1, &[1, 2]);
+        assert_eq!((clock.now(), clock.wrong_by()), (begin, None));
+        assert!(!clock.is_right(2));
+    }
+
+    #[test]
+    fn how_wrong_a_clock_is_can_be_read() {
+        assert_eq!(wrong_in_words(7205.0), "its clock is 2 h ahead of the other members'");
+        assert_eq!(wrong_in_words(-61.0), "its clock is 61 s behind the other members'");
+    }
+}

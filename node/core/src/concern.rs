@@ -1,0 +1,37 @@
+//! Alerts that a node raises by itself. Each says what is wrong, and which section of the manual helps.
+
+use crate::engine::Engine;
+use node_domain::Command;
+use node_domain::command::Upkeep;
+use node_domain::guard::{AlertKind, GuardUpkeep, Severity};
+use std::time::Duration;
+
+/// How long an alert may take to commit.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// An alert before it is raised.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Concern {
+    pub kind: AlertKind,
+    pub severity: Severity,
+    pub subject: String,
+    pub text: String,
+    /// Page and section below `ops/docs/operate`.
+    pub manual: &'static str,
+}
+
+impl Concern {
+    /// Has the cluster raise the alert. Returns whether it was recorded. `who` is the part of this node that the record names as its source.
+    pub async fn raise(self, engine: &Engine, who: &str) -> bool {
+        let subject = self.subject.clone();
+        let raised = engine.submit_own(who, self.command(), PATIENCE).await;
+        raised.inspect_err(|lost| tracing::warn!(%lost, subject, "no alert is raised yet; trying on")).is_ok()
+    }
+
+    /// The command that raises the alert.
+    pub fn command(self) -> Command {
+        let Concern { kind, severity, subject, text, manual } = self;
+        let text = format!("{text} (manual: operate/{manual})");
+        Command::Upkeep(Box::new(Upkeep::Guard(GuardUpkeep::Raise { kind, severity, subject, text })))
+    }
+}

@@ -1,0 +1,35 @@
+//! Which levels of log lines there are.
+
+/// A misspelt level would be taken for the name of a part, and everything else, errors too, be silent.
+///
+/// # Errors
+/// When a word is neither a level nor says for which part one is.
+pub fn check_level(level: &str) -> Result<(), String> {
+    const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "off"];
+    let is_level = |word: &str| LEVELS.contains(&word.trim().to_ascii_lowercase().as_str());
+    // After `PART=` the library also takes a number or nothing, and conditions may follow in brackets.
+    let is_other = |word: &str| word.ends_with(']') || word.bytes().all(|byte| byte.is_ascii_digit());
+    let is_known = |word: &str| match word.rsplit_once('=') {
+        Some((_, level)) => is_level(level) || is_other(level),
+        None => word.contains("::") || is_level(word),
+    };
+    match level.split(',').map(str::trim).find(|word| !is_known(word)) {
+        Some(word) => Err(format!("{word:?} is no level: use {}", LEVELS.join(", "))),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_level_is_refused() {
+        for level in ["info", "WARN", "warn,node=debug", "debug,openraft::core=trace", "warn, node = debug", "info,raft=3"] {
+            check_level(level).unwrap();
+        }
+        for level in ["warnig", "", "info,node", "loud", "info,node=loud"] {
+            assert!(check_level(level).unwrap_err().contains("use trace, debug"), "{level}");
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Laying variables and flags over the settings of a file.
+//!
+//! `HOLDFAST_LISTEN_CLIENT` and `--set listen.client=…` mean the key `client` of the table `listen`.
+
+use super::{
+    AdvertiseConfig, BackupConfig, Config, ConfigError, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
+    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig,
+    TlsConfig, VaultConfig,
+};
+use std::collections::BTreeMap;
+use storage_backup::{bare_value, is_of_a_service};
+use toml::{Table, Value};
+
+const PREFIX: &str = "HOLDFAST_";
+
+/// Lays over what variables say. A variable of a table that does not exist is somebody else's (`HOLDFAST_ADDR` is the client's), and so is
+/// one that Kubernetes makes for a Service. An empty variable counts as not set: Compose writes `${X:-}` for that.
+pub(super) fn environment(table: &mut Table, variables: impl Iterator<Item = (String, String)>) -> Result<(), ConfigError> {
+    let known = every_key();
+    for (name, value) in variables {
+        let Some(rest) = name.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
+        let Some((section, key)) = rest.split_once('_') else { continue };
+        let Some(keys) = known.get(section) else { continue };
+        let is_known = keys.get(key).is_some();
+        if (is_known && bare_value(&value).is_empty()) || (!is_known && is_of_a_service(&name)) {
+            continue;
+        }
+        set(table, &known, section, key, &value).map_err(|cause| ConfigError::Overlay { origin: name, cause })?;
+    }
+    Ok(())
+}
+
+/// Lays over what flags say: `table.key=value`.
+pub(super) fn flags(table: &mut Table, flags: &[String]) -> Result<(), ConfigError> {
+    let known = every_key();
+    for flag in flags {
+        let wrong = |cause: String| ConfigError::Overlay { origin: format!("--set {flag}"), cause };
+        let (name, value) = flag.split_once('=').ok_or_else(|| wrong("use table.key=value".into()))?;
+        let (section, key) = name.split_once('.').ok_or_else(|| wrong("use table.key=value".into()))?;
+        set(table, &known, section, key, value).map_err(wrong)?;
+    }
+    Ok(())
+}
+
+fn set(table: &mut Table, known: &Table, section: &str, key: &str, text: &str) -> Result<(), String> {
+    let keys = known.get(section).and_then(Value::as_table).ok_or_else(|| {
+        let sections: Vec<_> = known.keys().map(String::as_str).collect();
+        format!("there is no table {section}; tables are {}", sections.join(", "))
+    })?;
+    let kind = keys.get(key).ok_or_else(|| {
+        let keys: Vec<_> = keys.keys().map(String::as_str).collect();
+        format!("there is no key {section}.{key}; keys are {}", keys.join(", "))
+    })?;
+    let text = bare_value(text);
+    let value = match kind {
+        Value::Integer(_) => {
+            let unit = [("_ms", " of milliseconds"), ("_bytes", " of bytes")].into_iter().find(|(end, _)| key.ends_with(end));
+            let unit = unit.map_or("", |(_, unit)| unit);
+            Value::Integer(whole(text).ok_or_else(|| format!("{section}.{key} is a whole number{unit}"))?)
+        }
+        Value::Boolean(_) => {
+            let truth: bool = text.to_ascii_lowercase().parse().map_err(|_| format!("{section}.{key} is true or false"))?;
+            Value::Boolean(truth)
+        }
+        _ => Value::String(text.to_owned()),
+    };
+    let section = table.entry(section.to_owned()).or_insert_with(|| Value::Table(Table::new()));
+    if let Some(section) = section.as_table_mut() {
+        section.insert(key.to_owned(), value);
+    }
+    Ok(())
+}
+
+/// A whole number as it stands in a file (`1_000`), or as charts write a large one (`6.048e+08`).
+fn whole(text: &str) -> Option<i64> {
+    let digits = text.replace('_', "");
+    digits.parse().ok().or_else(|| digits.parse::<f64>().ok()?.to_string().parse().ok())
+}
+
+/// The keys of all tables by their full names, such as `limits.burst`.
+pub(super) fn by_name(tables: Table) -> BTreeMap<String, Value> {
+    let named = |(table, keys): (String, Value)| {
+        let keys = keys.as_table().cloned().unwrap_or_default();
+        keys.into_iter().map(move |(key, value)| (format!("{table}.{key}"), value))
+    };
+    tables.into_iter().flat_map(named).collect()
+}
+
+/// A table with every key there is, to know names and types by.
+fn every_key() -> Table {
+    let text = String::new;
+    let config = Config {
+        node: NodeConfig { id: 0, zone: text(), data: text().into() },
+        listen: ListenConfig { client: text(), peer: text(), health: Some(text()) },
+        advertise: AdvertiseConfig { client: Some(text()), peer: Some(text()) },
+        tls: TlsConfig {
+            ca: text().into(),
+            peer_certificate: text().into(),
+            peer_key: text().into(),
+            client_certificate: text().into(),
+            client_key: text().into(),
+            client_ca: Some(text().into()),
+            client_crl: Some(text().into()),
+        },
+        seal: SealConfig { file: text().into(), key_file: text().into(), kms_region: Some(text()), kms_endpoint: Some(text()) },
+        log: LogConfig::default(),
+        replication: ReplicationConfig::default(),
+        storage: StorageConfig::default(),
+        keys: KeysConfig::default(),
+        limits: LimitsConfig::default(),
+        login: LoginConfig::default(),
+        outgoing: OutgoingConfig { ca: Some(text().into()), proxy: Some(text()), no_proxy: Some(text()) },
+        backup: BackupConfig { to: Some(text()), ..BackupConfig::default() },
+        journal: JournalConfig::default(),
+        scrub: ScrubConfig::default(),
+        vault: VaultConfig::default(),
+        telemetry: TelemetryConfig { otlp: Some(text()) },
+    };
+    let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
+    // What is as it is by default stands in no file; here it is shown all the same.
+    for (name, section) in
+        [("journal", Table::try_from(JournalConfig::default())), ("vault", Table::try_from(VaultConfig::default()))]
+    {
+        keys.insert(name.to_owned(), Value::Table(section.expect("settings are plain tables, texts and numbers")));
+    }
+    keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_of_kubernetes_are_passed_over_and_misspelt_settings_are_not() {
+        let lay =
+            |name: &str| environment(&mut Table::new(), std::iter::once((name.to_owned(), "tcp://10.0.0.1:7100".to_owned())));
+        for of_service in
+            ["NODE_1_SERVICE_HOST", "BACKUP_SERVICE_PORT_GRPC", "LOG_PORT", "SEAL_PORT_7100_TCP", "LOGIN_PORT_7100_TCP_ADDR"]
+        {
+            lay(&format!("HOLDFAST_{of_service}")).unwrap();
+        }
+        for misspelt in ["LISTEN_CLEINT", "NODE_NAME", "BACKUP_PORTS"] {
+            lay(&format!("HOLDFAST_{misspelt}")).unwrap_err();
+        }
+    }
+
+    #[test]
+    fn quotes_around_a_value_are_not_part_of_it() {
+        let mut table = Table::new();
+        let quoted = [("HOLDFAST_TLS_CLIENT_CA", "\"\""), ("HOLDFAST_NODE_ID", "\"2\"")];
+        environment(&mut table, quoted.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()))).unwrap();
+        assert_eq!(by_name(table), BTreeMap::from([("node.id".to_owned(), Value::Integer(2))]));
+    }
+
+    /// The reference of settings shows these defaults. A text that has none is empty.
+    #[test]
+    fn the_documented_defaults_are_the_real_ones() {
+        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/settings.txt");
+        let shown = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let text: String = by_name(every_key()).iter().map(|(name, value)| format!("{name}: {}\n", shown(value))).collect();
+        if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
+            std::fs::write(path, text).unwrap();
+            return;
+        }
+        let golden = std::fs::read_to_string(path).unwrap_or_default();
+        assert_eq!(golden, text, "`HOLDFAST_BLESS=1 cargo test -p node-core --lib config`, then `cargo xtask bless`");
+    }
+}

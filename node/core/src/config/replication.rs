@@ -1,0 +1,78 @@
+//! How a node replicates.
+
+use serde::{Deserialize, Serialize};
+
+/// Intervals and sizes of replication.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ReplicationConfig {
+    /// Time between two heartbeats of the leader, in milliseconds. It has to be longer than a round trip between nodes: later answers do not
+    /// count.
+    pub heartbeat_ms: u64,
+    /// A follower that hears no leader asks for votes after a random time. Minimum, in milliseconds: at least two heartbeats.
+    pub election_min_ms: u64,
+    /// Maximum of that time, in milliseconds.
+    pub election_max_ms: u64,
+    /// Entries of the log after which the node writes a snapshot. 0: as many as by default.
+    pub snapshot_entries: u64,
+    /// Bytes of the log after which it does so earlier. 0: as many as by default.
+    pub snapshot_bytes: u64,
+    /// Entries that stay in the log after a snapshot, for nodes that lag.
+    pub entries_kept: u64,
+}
+
+impl Default for ReplicationConfig {
+    fn default() -> ReplicationConfig {
+        let defaults = raft::ReplicaConfig::default();
+        let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+        ReplicationConfig {
+            heartbeat_ms: ms(defaults.heartbeat),
+            election_min_ms: ms(defaults.election_min),
+            election_max_ms: ms(defaults.election_max),
+            snapshot_entries: defaults.snapshot_entries,
+            snapshot_bytes: defaults.snapshot_bytes,
+            entries_kept: defaults.entries_kept,
+        }
+    }
+}
+
+impl ReplicationConfig {
+    pub fn replica(&self, cluster: &str) -> raft::ReplicaConfig {
+        let ms = std::time::Duration::from_millis;
+        let defaults = raft::ReplicaConfig::default();
+        // As limits they would mean a snapshot each second, and no limit at all a log that fills the disk.
+        let or_default = |limit: u64, default: u64| if limit == 0 { default } else { limit };
+        raft::ReplicaConfig {
+            cluster: cluster.to_owned(),
+            heartbeat: ms(self.heartbeat_ms),
+            election_min: ms(self.election_min_ms),
+            election_max: ms(self.election_max_ms),
+            snapshot_entries: or_default(self.snapshot_entries, defaults.snapshot_entries),
+            snapshot_bytes: or_default(self.snapshot_bytes, defaults.snapshot_bytes),
+            entries_kept: self.entries_kept,
+            ..defaults
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_has_a_snapshot_taken_each_second_by_a_zero() {
+        let zeros = ReplicationConfig { snapshot_entries: 0, snapshot_bytes: 0, ..ReplicationConfig::default() };
+        assert_eq!(zeros.replica("a"), ReplicationConfig::default().replica("a"));
+        let few = ReplicationConfig { snapshot_entries: 3, ..ReplicationConfig::default() };
+        assert_eq!(few.replica("a").snapshot_entries, 3);
+    }
+
+    #[test]
+    fn a_large_snapshot_has_time_to_arrive_over_a_far_link() {
+        const BYTES: u64 = 100_000_000_000;
+        const BITS_PER_SECOND: u64 = 50_000_000;
+        let limit = ReplicationConfig::default().replica("a").snapshot_install_timeout;
+        // openraft gives the transfer three quarters of it.
+        assert!(BYTES * 8 / BITS_PER_SECOND < limit.as_secs() * 3 / 4, "{limit:?}");
+    }
+}

@@ -1,0 +1,317 @@
+//! What each node does with committed batches: fold them into the state, chain their leaves into the journal, publish.
+
+use crate::engine::digests::Digests;
+use crate::engine::materializer::{Applied, Materializer};
+use crate::engine::snapshots::Snapshots;
+use crate::engine::standing::Standing;
+use crate::engine::values::{ValueKey, Values};
+use crate::engine::{Published, Sealing, View};
+use crate::fault;
+use crate::level::check_level;
+use bytes::Bytes;
+use node_domain::ids::{EnvironmentName, Revision, SecretId, Stamp};
+use node_domain::keys::KeysEvent;
+use node_domain::members::Build;
+use node_domain::sealed::Payload;
+use node_domain::{Batch, Event, State};
+use parking_lot::Mutex;
+use proto_record::chain::{self, Link};
+use proto_record::codec::{self, Kind};
+use raft::{Epoch, Machine, Reply, SnapshotWrite, StoredSnapshot, Unfit};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use storage::journal::{Block, Journal};
+use storage::planted;
+use storage_crypto::sealed::key_version;
+
+/// The machine behind raft.
+pub struct Fold {
+    folding: Mutex<View>,
+    published: Arc<Published>,
+    journal: Journal,
+    values: Arc<Values>,
+    materializer: Arc<Materializer>,
+    snapshots: Arc<Snapshots>,
+    sealing: Arc<Sealing>,
+    digests: Arc<Digests>,
+    epoch: Epoch,
+    build: Build,
+}
+
+impl Fold {
+    pub fn new(
+        view: View,
+        published: Arc<Published>,
+        (journal, values, materializer, snapshots): (Journal, Arc<Values>, Arc<Materializer>, Arc<Snapshots>),
+        sealing: Arc<Sealing>,
+        digests: Arc<Digests>,
+        (epoch, build): (Epoch, Build),
+    ) -> Fold {
+        let folding = Mutex::new(view);
+        Fold { folding, published, journal, values, materializer, snapshots, sealing, digests, epoch, build }
+    }
+
+    /// Puts the bytes of a version back, which another member had, unless the version has gone meanwhile or has newer ones.
+    pub(crate) fn put_back(&self, environment: &EnvironmentName, key: ValueKey, payload: Arc<Payload>) {
+        let folding = self.folding.lock();
+        let state = &folding.state;
+        // Under the lock: a version that is destroyed now must not come back behind its destruction.
+        if !may_stand(state, environment, key, &payload) {
+            return;
+        }
+        self.values.rewrapped(key, payload.clone());
+        let added = vec![(environment.clone(), key, payload)];
+        self.materializer.applied(Applied { revision: state.revision().0, added, removed: Vec::new() });
+    }
+
+    fn apply_batch(&self, index: u64, payload: &Bytes) -> Result<Reply, Unfit> {
+        let mut batch: Batch = codec::decode(Kind::Batch, payload).map_err(|error| Unfit(error.to_string()))?;
+        let mut folding = self.folding.lock();
+        let View { state, chain } = &mut *folding;
+        if batch.based_on != state.revision() && planted::is_back("late-batch-applied") {
+            batch.based_on = state.revision();
+        }
+        if planted::is_back("own-clock") {
+            let mut stamp = self.snapshots.now().0.max(state.stamp().0 + 1);
+            for decision in &mut batch.decisions {
+                decision.stamp = Stamp(stamp);
+                stamp += decision.events.len() as u64;
+            }
+        }
+        if batch.based_on != state.revision() {
+            return Ok(Reply::Stale { revision: state.revision().0 });
+        }
+        self.digests.compare(index, &batch).map_err(Unfit)?;
+        let mut effects = Effects::of(state, &batch);
+        let folded = if fault::is_set("fold: come apart") { come_apart(&batch) } else { Cow::Borrowed(&batch) };
+        state.apply_batch(&folded).map_err(|misfit| Unfit(misfit.to_string()))?;
+        effects.let_go(state);
+        // An older build that came back just before the others had all been replaced: what follows it might misread.
+        check_level(&self.build, state.members().level()).map_err(Unfit)?;
+        self.digests.remember(state.revision(), state.digest());
+        if effects.keys {
+            self.sealing.learn(state);
+        }
+        *chain = self.chain_batch(state, *chain, &batch)?;
+        let revision = state.revision().0;
+        if !effects.is_empty() {
+            effects.added.iter().for_each(|(_, key, payload)| self.values.added(*key, payload.clone()));
+            effects.rewrapped.iter().for_each(|(_, key, payload)| self.values.rewrapped(*key, payload.clone()));
+            effects.removed.iter().for_each(|(_, key)| self.values.removed(*key));
+            let Effects { mut added, rewrapped, removed, .. } = effects;
+            added.extend(rewrapped);
+            self.materializer.applied(Applied { revision, added, removed });
+        }
+        Ok(Reply::Accepted { revision })
+    }
+
+    /// Chains the batch's leaves and hands them to the journal; one that is there already, from before a restart, must be the same.
+    fn chain_batch(&self, state: &State, before: Link, batch: &Batch) -> Result<Link, Unfit> {
+        let mut seq = batch.based_on.0;
+        let mut chain = before;
+        let mut leaves = Vec::with_capacity(usize::try_from(batch.record_count()).unwrap_or(0));
+        for decision in &batch.decisions {
+            for at in 0..decision.events.len() {
+                seq += 1;
+                let leaf = decision.leaf(at, Revision(seq), state.cluster(), state.epoch());
+                chain = chain::next(&chain, &leaf);
+                leaves.push(Bytes::from(leaf));
+            }
+        }
+        let head = self.journal.head();
+        if seq < head.next_seq {
+            if seq + 1 == head.next_seq && chain != head.chain {
+                return Err(Unfit(format!("the journal at record {seq} is not what the log says: this copy is damaged")));
+            }
+            return Ok(chain);
+        }
+        if !leaves.is_empty() {
+            let block = Block { first_seq: batch.based_on.0 + 1, leaves, chain_before: before, chain_after: chain };
+            self.journal.append(block).map_err(|error| Unfit(format!("journal: {error}")))?;
+        }
+        Ok(chain)
+    }
+}
+
+/// Whether these bytes may be put back as the value of a version. They may not if it was destroyed, or if the state names a newer key than
+/// the one that wraps them: that one may be retired soon, and nothing would open them then.
+fn may_stand(state: &State, environment: &EnvironmentName, (secret, version): ValueKey, payload: &Payload) -> bool {
+    let held = state.held_version(environment, secret, version);
+    held.is_some_and(|version| key_version(&payload.wrapped_key).is_ok_and(|wrapping| wrapping >= version.seal.key_version))
+}
+
+/// A batch as it was never decided: a test wants a node whose state comes apart.
+fn come_apart(batch: &Batch) -> Cow<'_, Batch> {
+    let mut apart = batch.clone();
+    for event in apart.decisions.iter_mut().flat_map(|decision| &mut decision.events) {
+        if let Event::SecretVersionAdded { path, expires, .. } = event
+            && path.as_str().starts_with("apart/")
+        {
+            *expires = Some(Stamp(1));
+        }
+    }
+    Cow::Owned(apart)
+}
+
+/// The bytes of one version.
+type Stored = (EnvironmentName, ValueKey, Arc<Payload>);
+
+/// What a batch does besides changing the state: values to keep or to drop, and whether keys have to be read again.
+#[derive(Default)]
+struct Effects {
+    added: Vec<Stored>,
+    /// The same values under another key; those that were added in the same batch among them.
+    rewrapped: Vec<Stored>,
+    /// Whether something about keys changed.
+    keys: bool,
+    removed: Vec<(EnvironmentName, ValueKey)>,
+    /// Secrets with new versions: the numbers that each had before, and the first new one.
+    grown: BTreeMap<SecretId, (EnvironmentName, Vec<u64>, u64)>,
+}
+
+impl Effects {
+    /// `state` is the one before the batch.
+    fn of(state: &State, batch: &Batch) -> Effects {
+        let mut effects = Effects::default();
+        let events = batch.decisions.iter().flat_map(|decision| &decision.events);
+        for event in events.filter(|event| event.is_change()) {
+            effects.add(state, event);
+        }
+        effects
+    }
+
+    fn is_empty(&self) -> bool {
+        self.added.is_empty() && self.rewrapped.is_empty() && self.removed.is_empty()
+    }
+
+    /// New versions push out others, some of them perhaps of the same batch: `state` is the one after it and tells which are left.
+    fn let_go(&mut self, state: &State) {
+        for (secret, (environment, before, first)) in std::mem::take(&mut self.grown) {
+            let home = state.environment(&environment).ok();
+            let Some(known) = home.and_then(|home| home.secret_by_id(secret)) else { continue };
+            let gone = before.into_iter().chain(first..=known.newest).filter(|number| known.version(*number).is_none());
+            self.removed.extend(gone.map(|number| (environment.clone(), (secret, number))));
+        }
+    }
+
+    fn add(&mut self, state: &State, event: &Event) {
+        match event {
+            Event::SecretVersionAdded { environment, secret, version, sealed, .. } => {
+                if let Some(payload) = &sealed.payload {
+                    self.added.push((environment.clone(), (*secret, *version), Arc::new(payload.clone())));
+                }
+                self.grown.entry(*secret).or_insert_with(|| {
+                    // By its id: it may have been moved to another path.
+                    let known = state.environment(environment).ok().and_then(|home| home.secret_by_id(*secret));
+                    let before = known.map(|known| known.versions.iter().map(|version| version.number).collect());
+                    (environment.clone(), before.unwrap_or_default(), *version)
+                });
+            }
+            Event::SecretVersionsDestroyed { environment, secret, versions, .. } => {
+                self.removed.extend(versions.iter().map(|gone| (environment.clone(), (*secret, *gone))));
+            }
+            Event::Keys(KeysEvent::Rewrapped { environment, items }) => {
+                let with_payload = items.iter().filter_map(|item| Some((item, item.sealed.payload.as_ref()?)));
+                let stored = with_payload
+                    .map(|(item, payload)| (environment.clone(), (item.secret, item.version), Arc::new(payload.clone())));
+                self.rewrapped.extend(stored);
+            }
+            Event::Keys(_) => self.keys = true,
+            // Nothing else is written to the databases.
+            _ => {}
+        }
+    }
+}
+
+impl Machine for Fold {
+    fn disk(&self) -> Arc<dyn storage::Disk> {
+        self.snapshots.disk()
+    }
+
+    fn apply(&self, index: u64, payload: &Bytes) -> Result<Reply, Unfit> {
+        self.apply_batch(index, payload)
+    }
+
+    fn applied(&self, _last_index: u64) {
+        let view = self.folding.lock().clone();
+        if view.state.revision().0 > 0 {
+            self.epoch.set(view.state.epoch());
+        }
+        self.published.publish(view);
+    }
+
+    fn capture(&self, _index: u64, position: Vec<u8>) -> SnapshotWrite {
+        let View { state, chain } = self.folding.lock().clone();
+        let (journal, materializer) = (self.journal.clone(), self.materializer.clone());
+        let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
+        Box::new(move || {
+            // After this the log may be purged, and journal and databases are all that is left of it.
+            if !planted::is_back("journal-not-synced") {
+                journal.sync_blocking().map_err(io::Error::other)?;
+            }
+            snapshots.write(position, &Standing { state, chain }, &materializer, &values, &published)
+        })
+    }
+
+    fn newest_snapshot(&self) -> io::Result<Option<StoredSnapshot>> {
+        self.snapshots.newest()
+    }
+
+    fn receive_path(&self) -> io::Result<PathBuf> {
+        self.snapshots.receive_path()
+    }
+
+    fn verify_snapshot(&self, file: &Path) -> io::Result<Vec<u8>> {
+        self.snapshots.verify(file)
+    }
+
+    fn install_snapshot(&self, file: &Path) -> io::Result<()> {
+        let mut folding = self.folding.lock();
+        let standing = self.snapshots.install(file, &self.materializer, &self.values)?;
+        check_level(&self.build, standing.state.members().level()).map_err(io::Error::other)?;
+        self.sealing.learn(&standing.state);
+        let next_seq = standing.state.revision().0 + 1;
+        let head = self.journal.head();
+        if head.next_seq != next_seq || head.chain != standing.chain {
+            self.journal.reset(next_seq, standing.chain).map_err(io::Error::other)?;
+        }
+        self.epoch.set(standing.state.epoch());
+        self.digests.forget();
+        *folding = View { state: standing.state, chain: standing.chain };
+        self.published.publish(folding.clone());
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::standing::values_in;
+    use crate::testing::world;
+    use node_domain::Command;
+    use node_domain::command::Upkeep;
+    use node_domain::ids::SecretPath;
+    use node_domain::keys::{KeysUpkeep, Rewrap};
+
+    #[test]
+    fn bytes_of_a_member_that_is_behind_do_not_take_the_place_of_rewrapped_ones() {
+        let mut world = world();
+        let old = world.put("production", "db/password", "hunter2");
+        let (environment, key) = (EnvironmentName::parse("production").unwrap(), values_in(&world.state).next().unwrap());
+        world.rotate("production");
+        let old_bytes = old.payload.as_ref().unwrap();
+        assert!(may_stand(&world.state, &environment, key, old_bytes));
+        let new = world.sealing.rewrap(&world.about("production"), &old.seal, old_bytes).unwrap().unwrap();
+        let new_bytes = new.payload.clone().unwrap();
+        assert!(may_stand(&world.state, &environment, key, &new_bytes), "the record follows");
+        let item = Rewrap { path: SecretPath::parse("db/password").unwrap(), secret: key.0, version: key.1, sealed: new };
+        let upkeep = KeysUpkeep::Rewrap { environment: environment.clone(), items: vec![item] };
+        world.decide(Command::Upkeep(Box::new(Upkeep::Keys(upkeep))));
+        assert!(!may_stand(&world.state, &environment, key, old_bytes));
+        assert!(may_stand(&world.state, &environment, key, &new_bytes));
+        assert!(!may_stand(&world.state, &environment, (key.0, 2), &new_bytes), "no such version");
+    }
+}

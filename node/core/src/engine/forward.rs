@@ -1,0 +1,360 @@
+//! Commands that a follower took, on their way to the leader: one standing stream, many commands in a message, many in flight.
+//!
+//! The leader pays about a microsecond for each, whoever took it, so every node can serve reads.
+
+use crate::engine::Published;
+use crate::engine::proposer::{Forwarded, Outcome, ReplyTo, Submission, Undecided};
+use bytes::Bytes;
+use futures::{Stream, StreamExt};
+use node_domain::command::Upkeep;
+use node_domain::keys::KeysUpkeep;
+use node_domain::members::MembersUpkeep;
+use node_domain::repair::RepairUpkeep;
+use node_domain::{Ask, Command};
+use parking_lot::Mutex;
+use proto::peer::v1::forward_client::ForwardClient;
+use proto::peer::v1::forward_server::{Forward, ForwardServer};
+use proto::peer::v1::{CommandBundle, ForwardedCommand, ForwardedOutcome, OutcomeBundle};
+use proto_record::codec::{self, Kind};
+use raft::transport::grpc::{PeerChannels, PeerIdentity};
+use raft::{Leader, Replica, Role};
+use std::collections::HashMap;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status, Streaming};
+
+/// Commands in one message.
+const BUNDLE_MAX: usize = 256;
+/// With so many commands under way more are about to come, and one message waits until all callers that are ready have had their turn.
+const CROWD_MIN: usize = 4;
+/// Bytes of commands in one message, beyond which it goes off.
+const BUNDLE_BYTES: usize = 1 << 20;
+/// The largest message: one command may carry a whole transaction.
+const MESSAGE_BYTES_MAX: usize = 16 << 20;
+/// Commands waiting for the stream to one leader.
+const QUEUE_MAX: usize = 8192;
+/// How long the leader may take to accept a stream.
+const CONNECT_TIME: Duration = Duration::from_secs(1);
+
+const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX + BUNDLE_BYTES < MESSAGE_BYTES_MAX);
+
+struct Outgoing {
+    command: Vec<u8>,
+    reply: oneshot::Sender<Outcome>,
+}
+
+/// The sending side: a stream to whoever leads.
+pub struct Forwarder {
+    channels: PeerChannels,
+    replica: Replica,
+    /// The stream to the node that led last.
+    link: Mutex<Option<(u64, u64, mpsc::Sender<Outgoing>)>>,
+}
+
+impl Forwarder {
+    pub fn new(channels: PeerChannels, replica: Replica) -> Forwarder {
+        Forwarder { channels, replica, link: Mutex::new(None) }
+    }
+
+    pub async fn send(&self, leader: Leader, ask: Ask, command: Command) -> Outcome {
+        let Some(link) = self.link_to(&leader) else {
+            return Err(Undecided::NotHappened(format!("node {} leads, its address is not known yet", leader.id)));
+        };
+        let (reply, outcome) = oneshot::channel();
+        let outgoing = Outgoing { command: codec::encode(Kind::Command, &(ask, command)), reply };
+        let sent = link.send(outgoing).await;
+        // Whoever waits for an outcome must not keep the stream to a former leader open.
+        drop(link);
+        if sent.is_err() {
+            return Err(Undecided::NotHappened(format!("the stream to node {} ended", leader.id)));
+        }
+        outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown(format!("the stream to node {} ended", leader.id))))
+    }
+
+    fn link_to(&self, leader: &Leader) -> Option<mpsc::Sender<Outgoing>> {
+        let mut link = self.link.lock();
+        if let Some((id, term, sender)) = &*link
+            && (*id, *term) == (leader.id, leader.term)
+            && !sender.is_closed()
+        {
+            return Some(sender.clone());
+        }
+        let member = leader.member.as_ref()?;
+        let channel = self.channels.shared(leader.id, &member.peer_address);
+        let client =
+            ForwardClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX);
+        let (sender, queue) = mpsc::channel(QUEUE_MAX);
+        // The task ends when the stream does, when another node leads, or when the last sender is gone: with this node.
+        let (id, replica, mut role) = (leader.id, self.replica.clone(), self.replica.watch_role());
+        let deposed = async move {
+            // Replication that ended leads nowhere either.
+            let _ = role.wait_for(|role| !follows(role, id)).await;
+        };
+        let hear = move |news: &[u8]| replica.hear_commit(id, news);
+        tokio::spawn(carry(client, queue, deposed, hear));
+        *link = Some((leader.id, leader.term, sender.clone()));
+        Some(sender)
+    }
+}
+
+fn follows(role: &Role, id: u64) -> bool {
+    matches!(role, Role::Follower { leader: Some(leader) } | Role::Learner { leader: Some(leader) } if *leader == id)
+}
+
+/// Carries commands and outcomes over one stream until it breaks or its leader is `deposed`; then every command under way is unknown.
+/// A leader that was stopped or cut off answers nothing and closes nothing: without this its commands would wait for the connection to
+/// be found dead, while the next leader could answer them. `hear` is told what has committed.
+async fn carry(
+    mut client: ForwardClient<tonic::transport::Channel>,
+    mut queue: mpsc::Receiver<Outgoing>,
+    deposed: impl Future<Output = ()>,
+    hear: impl Fn(&[u8]),
+) {
+    let (bundles, outbound) = mpsc::channel(4);
+    let mut deposed = std::pin::pin!(deposed);
+    let opened = tokio::select! {
+        () = &mut deposed => return refuse(queue, "another node leads by now").await,
+        opened = tokio::time::timeout(CONNECT_TIME, client.commands(ReceiverStream::new(outbound))) => opened,
+    };
+    let mut inbound = match opened {
+        Ok(Ok(response)) => response.into_inner(),
+        Ok(Err(status)) => return refuse(queue, status.message()).await,
+        Err(_) => return refuse(queue, "the leader does not answer").await,
+    };
+    let mut pending: HashMap<u64, oneshot::Sender<Outcome>> = HashMap::new();
+    let mut next_id = 0;
+    loop {
+        tokio::select! {
+            () = &mut deposed => break,
+            answer = inbound.message() => {
+                let Ok(Some(bundle)) = answer else { break };
+                // First: the callers wait until this node has applied their records.
+                hear(&bundle.committed);
+                for ForwardedOutcome { id, outcome } in bundle.outcomes {
+                    let outcome = codec::decode(Kind::Outcome, &outcome).unwrap_or_else(|error| Err(Undecided::Unknown(error.to_string())));
+                    if let Some(reply) = pending.remove(&id) {
+                        let _ = reply.send(outcome);
+                    }
+                }
+            }
+            outgoing = queue.recv() => {
+                let Some(first) = outgoing else { break };
+                if pending.len() >= CROWD_MIN {
+                    tokio::task::yield_now().await;
+                }
+                let bundle = bundle_up(first, &mut queue, &mut pending, &mut next_id);
+                if bundles.send(bundle).await.is_err() {
+                    break;
+                }
+            }
+        }
+    }
+    queue.close();
+    // Dropping the pending senders tells those who wait that the outcome is unknown.
+    drop(pending);
+    refuse(queue, "the stream to the leader ended").await;
+}
+
+fn bundle_up(
+    first: Outgoing,
+    queue: &mut mpsc::Receiver<Outgoing>,
+    pending: &mut HashMap<u64, oneshot::Sender<Outcome>>,
+    next_id: &mut u64,
+) -> CommandBundle {
+    let mut commands = Vec::new();
+    let mut bytes = 0;
+    let mut next = Some(first);
+    while let Some(Outgoing { command, reply }) = next.take() {
+        *next_id += 1;
+        bytes += command.len();
+        pending.insert(*next_id, reply);
+        commands.push(ForwardedCommand { id: *next_id, command: command.into() });
+        if commands.len() < BUNDLE_MAX && bytes < BUNDLE_BYTES {
+            next = queue.try_recv().ok();
+        }
+    }
+    CommandBundle { commands, hears_commits: true }
+}
+
+/// Nothing of what still waits was sent.
+async fn refuse(mut queue: mpsc::Receiver<Outgoing>, why: &str) {
+    queue.close();
+    while let Some(outgoing) = queue.recv().await {
+        let _ = outgoing.reply.send(Err(Undecided::NotHappened(why.to_owned())));
+    }
+}
+
+/// The receiving side, on the port for other nodes; only members are to reach it.
+pub struct ForwardService {
+    desk: mpsc::Sender<Submission>,
+    published: Arc<Published>,
+    replica: Replica,
+}
+
+/// The service that takes forwarded commands to `desk`.
+pub fn forward_service(
+    desk: mpsc::Sender<Submission>,
+    published: Arc<Published>,
+    replica: Replica,
+) -> ForwardServer<ForwardService> {
+    ForwardServer::new(ForwardService { desk, published, replica })
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX)
+}
+
+#[tonic::async_trait]
+impl Forward for ForwardService {
+    type CommandsStream = Pin<Box<dyn Stream<Item = Result<OutcomeBundle, Status>> + Send>>;
+
+    async fn commands(&self, request: Request<Streaming<CommandBundle>>) -> Result<Response<Self::CommandsStream>, Status> {
+        let peer = request.extensions().get().copied();
+        let PeerIdentity(peer) = peer.ok_or_else(|| Status::unauthenticated("nodes show a certificate"))?;
+        let (outcomes, receiver) = mpsc::unbounded_channel();
+        tokio::spawn(take_in((peer, self.published.clone()), request.into_inner(), self.desk.clone(), outcomes));
+        let replica = self.replica.clone();
+        Ok(Response::new(Box::pin(gathered(receiver, move || replica.commit_news()))))
+    }
+}
+
+async fn take_in(
+    (peer, published): (u64, Arc<Published>),
+    mut bundles: Streaming<CommandBundle>,
+    desk: mpsc::Sender<Submission>,
+    outcomes: mpsc::UnboundedSender<(u64, Outcome)>,
+) {
+    while let Ok(Some(bundle)) = bundles.message().await {
+        // The stream may be older than its removal.
+        if published.view().state.members().has_left(peer) {
+            return;
+        }
+        for ForwardedCommand { id, command } in bundle.commands {
+            match read(peer, &command) {
+                Ok((ask, command)) => {
+                    let (hears_commits, outcomes) = (bundle.hears_commits, outcomes.clone());
+                    let reply = ReplyTo::Peer(Forwarded { node: peer, hears_commits, id, outcomes });
+                    let submission = Submission { ask, command, reply };
+                    if desk.send(submission).await.is_err() {
+                        return;
+                    }
+                }
+                Err(why) => drop(outcomes.send((id, Err(Undecided::NotHappened(why))))),
+            }
+        }
+    }
+}
+
+/// What `peer` forwards, where it may.
+fn read(peer: u64, command: &[u8]) -> Result<(Ask, Command), String> {
+    let (ask, command) = codec::decode::<(Ask, Command)>(Kind::Command, command).map_err(|error| error.to_string())?;
+    speaks_for_itself(peer, &ask, &command)?;
+    Ok((ask, command))
+}
+
+/// A node says where a request came in, and what it knows of itself: both are its own.
+fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), String> {
+    let said_of = match command {
+        Command::Upkeep(upkeep) => match &**upkeep {
+            Upkeep::Members(MembersUpkeep::Announce { node, .. })
+            | Upkeep::Repair(RepairUpkeep::Report { node, .. })
+            | Upkeep::Keys(KeysUpkeep::NodeUnsealed { node, .. } | KeysUpkeep::NodeSealedAlone { node, .. }) => Some(*node),
+            // The node that leads sees them, and has nobody to forward it to.
+            Upkeep::Members(MembersUpkeep::See { .. }) => return Err("only the node that leads says who the members are".into()),
+            Upkeep::Rotation(_) => return Err("only the node that leads changes secrets by itself".into()),
+            _ => None,
+        },
+        _ => None,
+    };
+    let came_in_at = ask.source.split('/').next().and_then(|node| node.parse().ok());
+    if came_in_at == Some(peer) && said_of.is_none_or(|node| node == peer) {
+        return Ok(());
+    }
+    tracing::warn!(peer, source = ask.source, "refused a command of a node that speaks for another");
+    Err(format!("node {peer} speaks for itself only"))
+}
+
+/// All outcomes that are ready go in one message, up to its bounds. `news` tells what has committed.
+fn gathered(
+    outcomes: mpsc::UnboundedReceiver<(u64, Outcome)>,
+    news: impl Fn() -> Bytes + Send + 'static,
+) -> impl Stream<Item = Result<OutcomeBundle, Status>> {
+    futures::stream::unfold((outcomes, news), |(mut outcomes, news)| async move {
+        let mut ready = Vec::new();
+        let (mut bytes, mut is_decided) = (0, false);
+        let mut next = outcomes.recv().await;
+        while let Some((id, outcome)) = next.take() {
+            is_decided |= outcome.is_ok();
+            let outcome = codec::encode(Kind::Outcome, &outcome);
+            bytes += outcome.len();
+            ready.push(ForwardedOutcome { id, outcome: outcome.into() });
+            if ready.len() < BUNDLE_MAX && bytes < BUNDLE_BYTES {
+                next = outcomes.try_recv().ok();
+            }
+        }
+        // A node that hears this news takes the leader for alive, and elects no other. So the news goes only with decisions, which a quorum has
+        // agreed to. It is read last, so that it covers the records of all these outcomes.
+        let committed = if is_decided { news() } else { Bytes::new() };
+        (!ready.is_empty()).then(|| (Ok(OutcomeBundle { outcomes: ready, committed }), (outcomes, news)))
+    })
+    .boxed()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::proposer::Decided;
+    use node_domain::Answer;
+    use node_domain::repair::{RepairPart, RepairStep};
+
+    #[test]
+    fn a_node_speaks_for_itself() {
+        let ask = |source: &str| Ask { credential: None, request: [1; 16], fingerprint: 0, source: source.into(), address: None };
+        let report = |node| {
+            let report = RepairUpkeep::Report { node, part: RepairPart::Value, step: RepairStep::Done };
+            Command::Upkeep(Box::new(Upkeep::Repair(report)))
+        };
+        let heard = |peer, source, command| {
+            let sent = codec::encode(Kind::Command, &(ask(source), command));
+            read(peer, &sent).is_ok()
+        };
+        assert!(heard(2, "2/10.0.0.9", Command::LookupSelf) && heard(2, "2/repair", report(2)));
+        assert!(!heard(2, "2/repair", report(3)), "what another node repaired");
+        for source in ["1/10.0.0.9", "", "2x/repair", "/2", "22/repair"] {
+            assert!(!heard(2, source, Command::LookupSelf), "{source:?}");
+        }
+        let see = Command::Upkeep(Box::new(Upkeep::Members(MembersUpkeep::See { members: Vec::new() })));
+        assert!(!heard(2, "2/members", see));
+    }
+
+    #[tokio::test]
+    async fn a_leader_that_decides_nothing_keeps_nobody_from_electing_another() {
+        let (outcomes, receiver) = mpsc::unbounded_channel();
+        let mut bundles = gathered(receiver, || Bytes::from_static(b"news"));
+        let refused = || Err(Undecided::NotHappened("this node does not lead".into()));
+        let decided = || Ok(Decided { index: 1, answer: Ok(Answer::Done) });
+        for (answered, committed) in [(vec![refused()], ""), (vec![decided(), refused()], "news")] {
+            answered.into_iter().for_each(|outcome| outcomes.send((1, outcome)).unwrap());
+            assert_eq!(bundles.next().await.unwrap().unwrap().committed, committed);
+        }
+    }
+
+    #[tokio::test]
+    async fn nobody_waits_for_a_stream_to_a_leader_that_was_deposed_while_it_was_opened() {
+        // It takes connections, and says nothing on them: a leader that was cut off.
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = format!("http://{}", silent.local_addr().unwrap());
+        let channel = tonic::transport::Endpoint::from_shared(address).unwrap().connect_lazy();
+        let (sender, queue) = mpsc::channel(1);
+        let (deposed, is_deposed) = oneshot::channel::<()>();
+        let carrying = tokio::spawn(carry(ForwardClient::new(channel), queue, async { drop(is_deposed.await) }, |_| ()));
+        let (reply, outcome) = oneshot::channel();
+        sender.send(Outgoing { command: Vec::new(), reply }).await.unwrap();
+        drop(sender);
+        drop(deposed);
+        let outcome = tokio::time::timeout(CONNECT_TIME / 2, outcome).await.expect("it does not wait for the connection");
+        assert_eq!(outcome.unwrap(), Err(Undecided::NotHappened("another node leads by now".into())));
+        carrying.await.unwrap();
+    }
+}

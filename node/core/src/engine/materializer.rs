@@ -1,0 +1,341 @@
+//! Writes the values of the applied state into sled, behind the commit path, in large batches.
+//!
+//! Values wait in memory until there are many, or for a while. Of secrets that are written again and again, most versions have been replaced by
+//! then and are never written; the others are written in the order in which they lie. Then the memory is freed that held them. The rest of the
+//! state is in memory and in snapshots, not in sled.
+//! Nothing here is on the way of an answer; what is lost in a crash is written again when the log is replayed.
+
+use crate::engine::stores::{Home, Stores, row};
+use crate::engine::values::{ValueKey, Values};
+use node_domain::State;
+use node_domain::ids::EnvironmentName;
+use node_domain::sealed::Payload;
+use parking_lot::Mutex;
+use proto_record::codec::{self, Kind};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, TrySendError, sync_channel};
+use std::time::Duration;
+use storage::materialized::{MaterializedError, RowOp};
+use storage::workers;
+use tokio::sync::watch;
+
+/// Batches that may wait; beyond it the fold waits for the disk.
+const QUEUE_MAX: usize = 8192;
+/// Maximum bytes of values that wait in memory.
+const HELD_BYTES_MAX: usize = 16 << 20;
+/// Estimated memory of a waiting value besides its bytes. A value that was removed takes only this.
+const ENTRY_BYTES: usize = 64;
+/// Pause between two looks into the queue: for more values, and for a snapshot that needs those that wait.
+const LOOK: Duration = Duration::from_millis(100);
+/// Maximum number of these pauses before the values that wait are written: five seconds in all.
+const LOOKS_MAX: u32 = 50;
+/// How long it waits before it tries a failed write again, and how often it tries.
+const RETRY: Duration = Duration::from_millis(200);
+const TRIES_MAX: u32 = 10;
+
+/// The values that one batch added and removed.
+pub struct Applied {
+    /// The revision of the state after it.
+    pub revision: u64,
+    pub added: Vec<(EnvironmentName, ValueKey, Arc<Payload>)>,
+    pub removed: Vec<(EnvironmentName, ValueKey)>,
+}
+
+enum Work {
+    Applied(Box<Applied>),
+    Flush(Flush),
+}
+
+/// Somebody waits until everything is durable.
+struct Flush {
+    reach: Option<Reach>,
+    done: SyncSender<Result<(), MaterializedError>>,
+}
+
+/// How far a state has come, and the databases that it has.
+#[derive(Default)]
+struct Reach {
+    revision: u64,
+    homes: Vec<Home>,
+}
+
+impl Reach {
+    fn of(state: &State) -> Reach {
+        let environments = state.environments().map(|environment| Home::Environment(environment.about.name.clone()));
+        Reach { revision: state.revision().0, homes: std::iter::once(Home::System).chain(environments).collect() }
+    }
+
+    /// A flush may come with an older state than the last batch, and must not set the markers of the databases back. Only the empty state
+    /// does: the databases are about to be built anew.
+    fn move_to(&mut self, reach: Reach) {
+        let revision = if reach.revision == 0 { 0 } else { self.revision.max(reach.revision) };
+        *self = Reach { revision, ..reach };
+    }
+}
+
+/// The handle to the thread.
+pub struct Materializer {
+    queue: Option<SyncSender<Work>>,
+    thread: Option<std::thread::JoinHandle<()>>,
+    /// In a simulation there is no thread: whoever hands something over writes it.
+    own: Option<Mutex<Writer>>,
+    failure: watch::Receiver<Option<String>>,
+}
+
+impl Materializer {
+    pub fn start(stores: Arc<Stores>, values: Arc<Values>) -> std::io::Result<Materializer> {
+        let (queue, work) = sync_channel(QUEUE_MAX);
+        let (failed, failure) = watch::channel(None);
+        let writer = Writer { stores, values, reach: Reach::default(), failure: failed };
+        if workers::are_simulated() {
+            return Ok(Materializer { queue: None, thread: None, own: Some(Mutex::new(writer)), failure });
+        }
+        let thread = std::thread::Builder::new().name("materializer".into()).spawn(move || writer.run(&work))?;
+        Ok(Materializer { queue: Some(queue), thread: Some(thread), own: None, failure })
+    }
+
+    /// Turns into the reason when the state cannot be written any more; the node has to stop then.
+    pub fn watch_failure(&self) -> watch::Receiver<Option<String>> {
+        self.failure.clone()
+    }
+
+    /// Hands over what a batch changed; waits when the disk is far behind.
+    pub fn applied(&self, applied: Applied) {
+        if let Some(own) = &self.own {
+            let mut gathered = Gathered::default();
+            gathered.take(applied);
+            let mut writer = own.lock();
+            if let Err(error) = writer.write(&gathered) {
+                writer.fail(&error);
+            }
+            return;
+        }
+        let Some(queue) = &self.queue else { return };
+        match queue.try_send(Work::Applied(Box::new(applied))) {
+            Ok(()) | Err(TrySendError::Disconnected(_)) => {}
+            Err(TrySendError::Full(work)) => {
+                tracing::warn!("the materialized state is {QUEUE_MAX} batches behind: waiting for the disk");
+                let _ = queue.send(work);
+            }
+        }
+    }
+
+    /// Writes everything up to `state`, moves every marker to it, and makes it durable. Blocking. Records that change nothing move the
+    /// state on without being handed over: without this the databases would seem to be behind the snapshot, and be rebuilt at the start.
+    pub(crate) fn flush_to(&self, state: &State) -> std::io::Result<()> {
+        self.flush_all(Some(Reach::of(state)))
+    }
+
+    /// Writes everything handed over so far and makes it durable. Blocking.
+    pub fn flush(&self) -> std::io::Result<()> {
+        self.flush_all(None)
+    }
+
+    fn flush_all(&self, reach: Option<Reach>) -> std::io::Result<()> {
+        if let Some(own) = &self.own {
+            return own.lock().flush(reach).map_err(std::io::Error::other);
+        }
+        let (done, waiting) = sync_channel(1);
+        let flush = Work::Flush(Flush { reach, done });
+        self.queue.as_ref().ok_or_else(stopped)?.send(flush).map_err(|_| stopped())?;
+        waiting.recv().map_err(|_| stopped())?.map_err(std::io::Error::other)
+    }
+}
+
+fn stopped() -> std::io::Error {
+    std::io::Error::other("the materializer has stopped")
+}
+
+impl Drop for Materializer {
+    fn drop(&mut self) {
+        self.queue = None;
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}
+
+struct Writer {
+    stores: Arc<Stores>,
+    values: Arc<Values>,
+    /// Where the markers are after a flush.
+    reach: Reach,
+    failure: watch::Sender<Option<String>>,
+}
+
+/// Values of several batches, each row once.
+#[derive(Default)]
+struct Gathered {
+    /// The newest revision.
+    revision: u64,
+    /// `None` where the value was removed.
+    payloads: BTreeMap<EnvironmentName, BTreeMap<ValueKey, Option<Arc<Payload>>>>,
+    /// Memory that they take.
+    bytes: usize,
+}
+
+impl Gathered {
+    fn take(&mut self, applied: Applied) {
+        self.revision = applied.revision;
+        for (environment, key, payload) in applied.added {
+            self.put(environment, key, Some(payload));
+        }
+        for (environment, key) in applied.removed {
+            self.put(environment, key, None);
+        }
+    }
+
+    fn put(&mut self, environment: EnvironmentName, key: ValueKey, payload: Option<Arc<Payload>>) {
+        let weigh = |payload: Option<&Payload>| {
+            ENTRY_BYTES + payload.map_or(0, |payload| payload.wrapped_key.len() + payload.ciphertext.len())
+        };
+        self.bytes += weigh(payload.as_deref());
+        if let Some(before) = self.payloads.entry(environment).or_default().insert(key, payload) {
+            self.bytes -= weigh(before.as_deref());
+        }
+    }
+}
+
+impl Writer {
+    fn run(mut self, work: &Receiver<Work>) {
+        while let Ok(first) = work.recv() {
+            let mut gathered = Gathered::default();
+            let flush = gather(first, work, &mut gathered);
+            if let Err(error) = self.write(&gathered) {
+                return self.give_up(&error, flush, work);
+            }
+            if let Some(Flush { reach, done }) = flush {
+                let _ = done.send(self.flush(reach));
+            }
+        }
+        if let Err(error) = self.flush(None) {
+            tracing::warn!(%error, "the materialized state could not be made durable; it will be rebuilt from the log");
+        }
+    }
+
+    fn write(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
+        self.write_with_patience(gathered)?;
+        self.reach.revision = self.reach.revision.max(gathered.revision);
+        let written = gathered.payloads.values().flatten();
+        self.values.stored(written.filter_map(|(key, payload)| payload.as_ref().map(|payload| (*key, payload))));
+        Ok(())
+    }
+
+    /// Moves every marker to the newest state, then makes everything durable.
+    fn flush(&mut self, reach: Option<Reach>) -> Result<(), MaterializedError> {
+        if let Some(reach) = reach {
+            self.reach.move_to(reach);
+        }
+        for home in &self.reach.homes {
+            self.stores.write(home, Vec::new(), self.reach.revision)?;
+        }
+        self.stores.make_durable()
+    }
+
+    fn write_with_patience(&self, gathered: &Gathered) -> Result<(), MaterializedError> {
+        for (environment, payloads) in &gathered.payloads {
+            let home = Home::Environment(environment.clone());
+            let rows = || payloads.iter().map(|(key, payload)| row_of_value(*key, payload.as_deref())).collect();
+            let mut tries = 1;
+            while let Err(error) = self.stores.write(&home, rows(), gathered.revision) {
+                tracing::error!(%error, ?home, tries, "materialized state not written");
+                let is_lost = matches!(error, MaterializedError::Unusable { .. });
+                if is_lost || tries == TRIES_MAX || workers::are_simulated() {
+                    return Err(error);
+                }
+                tries += 1;
+                std::thread::sleep(RETRY);
+            }
+        }
+        Ok(())
+    }
+
+    /// sled does not recover from an error while it is open. The node stops; at its next start the log brings back what is missing.
+    fn give_up(&self, error: &MaterializedError, flush: Option<Flush>, work: &Receiver<Work>) {
+        let reason = self.fail(error);
+        let refuse = |flush: Flush| {
+            drop(flush.done.send(Err(MaterializedError::Unusable { path: self.stores.directory(), why: reason.clone() })))
+        };
+        flush.into_iter().for_each(refuse);
+        // Nobody may wait for this thread for ever: what still comes is in the log.
+        while let Ok(piece) = work.recv() {
+            if let Work::Flush(flush) = piece {
+                refuse(flush);
+            }
+        }
+    }
+}
+
+impl Writer {
+    fn fail(&self, error: &MaterializedError) -> String {
+        let reason = format!("the materialized state cannot be written: {error}");
+        self.failure.send_replace(Some(reason.clone()));
+        reason
+    }
+}
+
+/// Takes what comes, until there is much, or for a while, or up to a flush: whoever flushes waits.
+fn gather(first: Work, work: &Receiver<Work>, gathered: &mut Gathered) -> Option<Flush> {
+    let mut looks = 0;
+    let mut next = Ok(first);
+    loop {
+        match next {
+            Ok(Work::Applied(applied)) => gathered.take(*applied),
+            Ok(Work::Flush(flush)) => return Some(flush),
+            // Asleep, so that no batch has to wake this thread.
+            Err(TryRecvError::Empty) if looks < LOOKS_MAX => {
+                looks += 1;
+                std::thread::sleep(LOOK);
+            }
+            Err(_) => return None,
+        }
+        if gathered.bytes >= HELD_BYTES_MAX {
+            return None;
+        }
+        next = work.try_recv();
+    }
+}
+
+/// The row of a value.
+pub(crate) fn row_of_value(key: ValueKey, payload: Option<&Payload>) -> RowOp {
+    RowOp { key: row::payload(key), value: payload.map(|payload| codec::encode(Kind::Row, payload)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_domain::ids::SecretId;
+
+    fn applied(revision: u64, added: &[u64], removed: &[u64]) -> Work {
+        let home = EnvironmentName::parse("production").unwrap();
+        let payload = Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() };
+        let added = added.iter().map(|version| (home.clone(), (SecretId(7), *version), Arc::new(payload.clone())));
+        let removed = removed.iter().map(|version| (home.clone(), (SecretId(7), *version)));
+        Work::Applied(Box::new(Applied { revision, added: added.collect(), removed: removed.collect() }))
+    }
+
+    #[test]
+    fn a_value_that_is_replaced_while_it_waits_is_never_written_and_nobody_who_flushes_waits_for_others() {
+        let (queue, work) = sync_channel(8);
+        queue.send(applied(6, &[2], &[])).unwrap();
+        queue.send(applied(7, &[3], &[1, 2])).unwrap();
+        queue.send(Work::Flush(Flush { reach: None, done: sync_channel(1).0 })).unwrap();
+        queue.send(applied(8, &[4], &[3])).unwrap();
+        let mut gathered = Gathered::default();
+        assert!(gather(applied(5, &[1], &[]), &work, &mut gathered).is_some());
+        let held: Vec<_> = gathered.payloads.values().flatten().map(|(key, payload)| (key.1, payload.is_some())).collect();
+        assert_eq!(held, [(1, false), (2, false), (3, true)]);
+        assert_eq!((gathered.revision, gathered.bytes), (7, 3 * ENTRY_BYTES + 1100));
+    }
+
+    #[test]
+    fn a_flush_moves_no_marker_back_but_to_the_beginning() {
+        let reach = |revision| Reach { revision, homes: vec![Home::System] };
+        let mut newest = reach(9);
+        for (next, expected) in [(7, 9), (12, 12), (0, 0), (5, 5)] {
+            newest.move_to(reach(next));
+            assert_eq!(newest.revision, expected);
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The engine: from a command to its committed records and back.
+//!
+//! [`Conduit`] takes a command on any node and brings it to the leader's [`proposer`], which decides and proposes; the
+//! [`fold::Fold`] applies what has committed on every node, feeds journal and [`materializer`], and publishes a [`View`].
+
+pub(crate) mod apart;
+pub mod conduit;
+pub mod contact;
+mod crowd;
+pub mod digests;
+pub(crate) mod fold;
+pub mod forward;
+mod handle;
+pub mod materializer;
+pub mod proposer;
+pub mod rules;
+pub mod sealing;
+pub mod snapshots;
+pub mod standing;
+pub mod stores;
+pub mod values;
+pub(crate) mod view;
+
+pub use conduit::{Conduit, Lost};
+pub use handle::Engine;
+pub use sealing::Sealing;
+pub(crate) use values::Values;
+pub use view::{Published, View};

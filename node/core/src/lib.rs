@@ -1,0 +1,40 @@
+//! A node as a member of its cluster: settings, the seal, the engine that replicates and applies, repair, backups and restores.
+//!
+//! # This crate never
+//! serves a client, answers before the records of a command have committed, writes a secret into a log or an error, or decides anything:
+//! deciding is `node-domain`'s.
+
+#![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
+#![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
+#![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
+
+pub mod ambient;
+pub mod archive;
+pub mod backups;
+pub mod bootstrap;
+pub mod certificates;
+pub mod clock;
+pub mod concern;
+pub mod config;
+pub mod engine;
+pub mod fault;
+pub mod gate;
+pub mod journal_index;
+pub mod key_services;
+pub mod kit;
+pub mod leadership;
+pub(crate) mod level;
+pub mod lost_log;
+pub mod members;
+pub mod network;
+pub mod opening;
+pub mod outside_systems;
+pub mod ownership;
+pub mod repair;
+pub mod restore;
+pub mod seal;
+pub mod status;
+pub mod strangers;
+#[doc(hidden)]
+pub mod testing;
+pub(crate) mod unfinished;

@@ -1,0 +1,82 @@
+//! Who is listened to on the peer port, once it has shown who it is.
+
+use crate::engine::Published;
+use parking_lot::Mutex;
+use raft::Replica;
+use raft::transport::grpc::PeerIdentity;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use tonic::metadata::MetadataValue;
+use tonic::service::Interceptor;
+use tonic::{Request, Status};
+
+/// A refusal that says this is for a node that was removed.
+pub(super) const REMOVED: &str = "holdfast-removed";
+/// For so long the refusal of a node is not logged again: it calls many times a second.
+const SAID_FOR: Duration = Duration::from_secs(600);
+/// Nodes whose refusal is remembered.
+const SAID_MAX: usize = 256;
+
+/// Refuses nodes that have left, whose certificates may be good for years, and where only members are served, all that are none.
+#[derive(Clone)]
+pub struct AdmittedPeers {
+    published: Arc<Published>,
+    /// Where only members are served: who they are.
+    members: Option<Replica>,
+    /// When the refusal of a node was logged.
+    said: Arc<Mutex<BTreeMap<u64, Instant>>>,
+}
+
+impl AdmittedPeers {
+    /// For replication: a node that this one has not heard of yet may be the news.
+    pub fn all_but_gone(published: &Arc<Published>) -> AdmittedPeers {
+        AdmittedPeers { published: published.clone(), members: None, said: Arc::default() }
+    }
+
+    /// For everything else.
+    pub fn members(published: &Arc<Published>, replica: &Replica) -> AdmittedPeers {
+        AdmittedPeers { published: published.clone(), members: Some(replica.clone()), said: Arc::default() }
+    }
+
+    fn check(&self, peer: u64) -> Result<(), Status> {
+        if self.published.view().state.members().has_left(peer) {
+            if self.is_news(peer) {
+                tracing::warn!(peer, "refused a call of a node that was removed: stop it");
+            }
+            let words = format!("node {peer} was removed from the cluster: bring it back under a new number");
+            let mut refusal = Status::permission_denied(words);
+            refusal.metadata_mut().insert(REMOVED, MetadataValue::from_static("true"));
+            return Err(refusal);
+        }
+        let members = self.members.as_ref().map(Replica::members).unwrap_or_default();
+        // A node that has heard of no member yet cannot tell: whoever speaks to it has proven that it holds the ring.
+        if members.is_empty() || members.contains_key(&peer) {
+            return Ok(());
+        }
+        if self.is_news(peer) {
+            tracing::warn!(peer, "refused a call of a node that is not a member");
+        }
+        Err(Status::permission_denied(format!("node {peer} is not a member of this cluster")))
+    }
+
+    fn is_news(&self, peer: u64) -> bool {
+        let (mut said, now) = (self.said.lock(), Instant::now());
+        said.retain(|_, at| now.duration_since(*at) < SAID_FOR);
+        let is_news = said.len() < SAID_MAX && !said.contains_key(&peer);
+        if is_news {
+            said.insert(peer, now);
+        }
+        is_news
+    }
+}
+
+impl Interceptor for AdmittedPeers {
+    fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
+        let Some(PeerIdentity(peer)) = request.extensions().get().copied() else {
+            return Err(Status::unauthenticated("nodes show a certificate"));
+        };
+        self.check(peer).map(|()| request)
+    }
+}

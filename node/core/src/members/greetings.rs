@@ -1,0 +1,159 @@
+//! What members tell each other every few seconds, whoever leads: what time it is, and where they are.
+
+use super::all_prove;
+use super::gate::REMOVED;
+use super::places::Places;
+use crate::clock::agreed::AgreedClock;
+use crate::config::Config;
+use crate::engine::Published;
+use futures::future::join_all;
+use node_domain::ids::Stamp;
+use proto::peer::v1 as peer;
+use proto::peer::v1::greetings_client::GreetingsClient;
+use proto::peer::v1::greetings_server::{self, GreetingsServer};
+use raft::transport::grpc::{PeerChannels, PeerIdentity};
+use raft::{Member, MemberState, Replica};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use storage::Disk;
+use tokio::time::Instant;
+use tonic::{Code, Request, Response, Status};
+
+/// How often members greet each other …
+const OFTEN: Duration = Duration::from_secs(5);
+/// … and how often while there is no leader.
+const LEADERLESS: Duration = Duration::from_secs(1);
+/// The first pauses, while this node does not know yet what the others' clocks say: they double.
+const AT_FIRST: Duration = Duration::from_millis(10);
+const AT_FIRST_MAX: Duration = Duration::from_millis(500);
+/// How long an answer may take: one that takes longer says nothing about the time.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// What a node knows of time and places.
+#[derive(Clone)]
+pub struct Greetings {
+    /// Whether the others say that this node was removed.
+    removed: Arc<AtomicBool>,
+    published: Arc<Published>,
+    clock: Arc<AgreedClock>,
+    places: Arc<Places>,
+    replica: Replica,
+    channels: PeerChannels,
+}
+
+/// The service on the port for other nodes.
+pub fn greetings_service(greetings: Greetings) -> GreetingsServer<Greetings> {
+    GreetingsServer::new(greetings)
+}
+
+#[tonic::async_trait]
+impl greetings_server::Greetings for Greetings {
+    async fn greet(&self, request: Request<peer::GreetRequest>) -> Result<Response<peer::GreetResponse>, Status> {
+        let caller = request.extensions().get::<PeerIdentity>().copied();
+        if let (Some(PeerIdentity(caller)), Some(own)) = (caller, request.into_inner().own)
+            && self.follows_places()
+        {
+            let peer::Place { peer_address, client_address, zone, node_id: _ } = own;
+            self.places.claim(caller, Member { peer_address, client_address, zone });
+        }
+        Ok(Response::new(peer::GreetResponse { now_us: self.clock.own().0, moved: self.moved() }))
+    }
+}
+
+impl Greetings {
+    pub fn new(
+        (config, disk, published): (&Config, &Arc<dyn Disk>, &Arc<Published>),
+        clock: &Arc<AgreedClock>,
+        replica: &Replica,
+        channels: &PeerChannels,
+    ) -> Greetings {
+        let (clock, replica, channels) = (clock.clone(), replica.clone(), channels.clone());
+        let places = Arc::new(Places::new(config, disk));
+        Greetings { removed: Arc::default(), published: published.clone(), clock, places, replica, channels }
+    }
+
+    /// Whether it counts where members are said to be. As long as a certificate alone is believed, a stolen one could take a member's
+    /// place.
+    fn follows_places(&self) -> bool {
+        all_prove(&self.published.view().state)
+    }
+
+    pub fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    /// Members that this node reaches elsewhere than the log says.
+    fn moved(&self) -> Vec<peer::Place> {
+        let members = self.replica.members().into_values();
+        let moved = members.filter_map(|member| {
+            let peer_address = self.channels.redirected(member.id).filter(|place| *place != member.member.peer_address)?;
+            Some(peer::Place { node_id: member.id, peer_address, client_address: String::new(), zone: String::new() })
+        });
+        moved.collect()
+    }
+
+    /// Greets the others for as long as the node runs.
+    pub async fn keep_up(self) {
+        let mut first = AT_FIRST;
+        loop {
+            let members: Vec<MemberState> = self.replica.members().into_values().collect();
+            let others = members.iter().filter(|member| member.id != self.replica.id());
+            let reached: Vec<String> = join_all(others.map(|member| self.greet(member))).await.into_iter().flatten().collect();
+            let voters: Vec<u64> = members.iter().filter(|member| member.voter).map(|member| member.id).collect();
+            self.clock.compare(self.replica.id(), &voters);
+            // A node remembers who led, however long ago that was.
+            let is_led = self.replica.silence().await.is_some_and(|silence| silence < LEADERLESS * 2);
+            self.places.settle(&self.replica, &self.channels, is_led, &reached).await;
+            let pause = match (self.clock.is_compared(), is_led) {
+                (false, _) => first,
+                (true, false) => LEADERLESS,
+                (true, true) => OFTEN,
+            };
+            first = (first * 2).min(AT_FIRST_MAX);
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Returns the address at which the member reaches this node, if it answers and places count.
+    async fn greet(&self, member: &MemberState) -> Option<String> {
+        let own = self.places.own(&self.replica).map(|own| peer::Place {
+            node_id: self.replica.id(),
+            peer_address: own.peer_address,
+            client_address: own.client_address,
+            zone: own.zone,
+        });
+        // This keeps the connection open that votes go over.
+        let mut client = GreetingsClient::new(self.channels.urgent(member.id, &member.member.peer_address));
+        let asked = Instant::now();
+        let answer = tokio::time::timeout(PATIENCE, client.greet(peer::GreetRequest { own })).await;
+        match answer {
+            // After a pause of this node even an answer in time is read late.
+            Ok(Ok(answer)) if asked.elapsed() <= PATIENCE => {
+                self.places.heard(member.id);
+                let peer::GreetResponse { now_us, moved } = answer.into_inner();
+                let under_way = u64::try_from(asked.elapsed().as_micros() / 2).unwrap_or(0);
+                self.clock.note(member.id, Some(Stamp(now_us.saturating_add(under_way))));
+                if self.follows_places() {
+                    let (own, others): (Vec<_>, Vec<_>) = moved.into_iter().partition(|place| place.node_id == self.replica.id());
+                    others.into_iter().for_each(|place| self.places.hint(place.node_id, place.peer_address));
+                    let logged = || Some(self.replica.members().remove(&self.replica.id())?.member.peer_address);
+                    return own.into_iter().next().map(|own| own.peer_address).or_else(logged);
+                }
+            }
+            // It is there, and runs an older release, or has not heard of this node yet.
+            Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
+                self.places.heard(member.id);
+                self.clock.note(member.id, None);
+                if status.metadata().contains_key(REMOVED) && !self.removed.swap(true, Ordering::Relaxed) {
+                    tracing::error!(
+                        "this node was removed from the cluster: stop it; it may come back, empty, under a new number"
+                    );
+                }
+            }
+            Ok(Err(status)) => tracing::trace!(node = member.id, %status, "a member was not greeted"),
+            _ => tracing::trace!(node = member.id, "a member does not answer a greeting in time"),
+        }
+        None
+    }
+}

@@ -1,0 +1,292 @@
+//! Members that have moved: a node that comes back with another address says so to the others, and the leader writes it on the log.
+//!
+//! Nobody is believed: a new address counts once the node there has shown its certificate and its proof. Until the log has it, each node
+//! keeps it for itself, so that a cluster that moved as a whole finds together before it has a leader.
+//!
+//! A copy of a member's disk proves as much as the member. So nobody looks elsewhere for a member that answers where it was.
+
+use crate::config::Config;
+use crate::members::moved;
+use crate::network::{check_address, is_address};
+use futures::future::join_all;
+use node_domain::limits;
+use parking_lot::Mutex;
+use raft::transport::grpc::PeerChannels;
+use raft::{Member, MemberState, Replica};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::Disk;
+use tokio::time::Instant;
+
+/// Members whose new place is remembered. Invariant: a cluster has fewer.
+const CLAIMS_MAX: usize = 256;
+/// A member that has been silent for less is not looked for elsewhere: it may only be restarting.
+const SILENT_MIN: Duration = Duration::from_secs(15);
+/// How long a new address may take to commit. Meanwhile no clocks are compared.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Where members are said to be.
+pub struct Places {
+    own: Own,
+    disk: Arc<dyn Disk>,
+    data: PathBuf,
+    known: Mutex<Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// What members say of themselves.
+    claims: BTreeMap<u64, Member>,
+    /// What others, or people, say of them: the address for other nodes alone.
+    hints: BTreeMap<u64, String>,
+    /// What the log said when it was last looked at.
+    logged: BTreeMap<u64, String>,
+    /// When members last answered a greeting, or were first looked for.
+    heard: BTreeMap<u64, Instant>,
+    /// Whether it was logged that the file with what people say cannot be read.
+    is_unread_logged: bool,
+}
+
+/// What this node's settings say of where it is.
+#[derive(Clone)]
+struct Own {
+    advertised: (Option<String>, Option<String>),
+    listening: (String, String),
+    /// Empty where they name none.
+    zone: String,
+}
+
+impl Own {
+    fn of(config: &Config) -> Own {
+        let (advertise, listen) = (&config.advertise, &config.listen);
+        let usable = |setting: &str, address: &Option<String>| {
+            let address = address.clone()?;
+            let Err(why) = check_address(&address) else { return Some(address) };
+            tracing::warn!(setting, why, "others are not told of an address that cannot be one");
+            None
+        };
+        Own {
+            advertised: (usable("advertise.peer", &advertise.peer), usable("advertise.client", &advertise.client)),
+            listening: (listen.peer.clone(), listen.client.clone()),
+            zone: config.node.zone.clone(),
+        }
+    }
+
+    /// Where this node is, as far as its settings tell more than is `known`.
+    fn place(&self, known: &Member) -> Member {
+        let peer_address = reached(self.advertised.0.as_ref(), &self.listening.0, &known.peer_address);
+        // A node that has not moved may listen elsewhere than clients reach it: behind NAT.
+        let client_address = if peer_address == known.peer_address && self.advertised.1.is_none() {
+            known.client_address.clone()
+        } else {
+            reached(self.advertised.1.as_ref(), &self.listening.1, &known.client_address)
+        };
+        Member { peer_address, client_address, zone: zone(&self.zone, known) }
+    }
+}
+
+/// The zone that is named, or where none is, the known one.
+fn zone(named: &str, known: &Member) -> String {
+    if named.is_empty() { known.zone.clone() } else { limits::cut(named.to_owned(), limits::NAME_BYTES_MAX) }
+}
+
+/// Nobody is reached at all addresses of a machine, and at `localhost` only who was there before.
+fn reached(advertised: Option<&String>, listening: &str, known: &str) -> String {
+    let is_here = |address: &str| address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+    let tells = listening.parse::<SocketAddr>().is_ok_and(|address| !address.ip().is_unspecified() && address.port() != 0)
+        && (!is_here(listening) || is_here(known));
+    advertised.map_or_else(|| if tells { listening } else { known }, String::as_str).to_owned()
+}
+
+/// Whether a leader may write down its own place. It may be a copy of a member, and one neighbour may reach it where the others cannot.
+fn is_confirmed(own: &Member, reached: &[String]) -> bool {
+    !reached.is_empty() && reached.iter().all(|address| *address == own.peer_address)
+}
+
+impl Places {
+    pub fn new(config: &Config, disk: &Arc<dyn Disk>) -> Places {
+        Places { own: Own::of(config), disk: disk.clone(), data: config.node.data.clone(), known: Mutex::default() }
+    }
+
+    /// Where this node is, for the others; none while it is no member.
+    pub fn own(&self, replica: &Replica) -> Option<Member> {
+        replica.members().get(&replica.id()).map(|known| self.own.place(&known.member))
+    }
+
+    /// A member has answered where this node reaches it.
+    pub(crate) fn heard(&self, node: u64) {
+        self.known.lock().heard.insert(node, Instant::now());
+    }
+
+    /// A member says where it is.
+    pub(crate) fn claim(&self, node: u64, place: Member) {
+        let mut known = self.known.lock();
+        let has_room = known.claims.len() < CLAIMS_MAX || known.claims.contains_key(&node);
+        if has_room && [&place.peer_address, &place.client_address].into_iter().all(|address| is_address(address)) {
+            known.claims.insert(node, place);
+        }
+    }
+
+    /// Somebody else says where other nodes reach a member.
+    pub(crate) fn hint(&self, node: u64, peer_address: String) {
+        let mut known = self.known.lock();
+        let has_room = known.hints.len() < CLAIMS_MAX || known.hints.contains_key(&node);
+        if has_room && is_address(&peer_address) {
+            known.hints.insert(node, peer_address);
+        }
+    }
+
+    /// Finds members where they are said to be, and writes down on the log where they say they are, if this node leads.
+    ///
+    /// `reached` has the address at which each member that has just answered reaches this node.
+    pub async fn settle(&self, replica: &Replica, channels: &PeerChannels, is_led: bool, reached: &[String]) {
+        let members = replica.members();
+        self.follow_log(&members, channels);
+        if !is_led {
+            let (disk, data) = (self.disk.clone(), self.data.clone());
+            let told = raft::offload(move || moved::read(&*disk, &data)).await;
+            self.take_told(told.unwrap_or_else(|lost| Err(io::Error::other(lost))));
+        }
+        let others = members.values().filter(|member| member.id != replica.id());
+        join_all(others.map(|member| self.find(member, channels))).await;
+        if replica.leads() {
+            self.write_down(replica, &members, channels, reached).await;
+        }
+    }
+
+    /// Takes over what people say of where members are.
+    fn take_told(&self, told: io::Result<BTreeMap<u64, String>>) {
+        match told {
+            Ok(told) => told.into_iter().for_each(|(node, address)| self.hint(node, address)),
+            Err(error) => {
+                if !std::mem::replace(&mut self.known.lock().is_unread_logged, true) {
+                    tracing::warn!(%error, "what `holdfastd moved` has written cannot be read: may this node's user read it?");
+                }
+            }
+        }
+    }
+
+    /// The log's newest word counts until somebody knows better.
+    fn follow_log(&self, members: &BTreeMap<u64, MemberState>, channels: &PeerChannels) {
+        let mut known = self.known.lock();
+        for (id, member) in members {
+            let address = &member.member.peer_address;
+            let before = known.logged.insert(*id, address.clone());
+            if before.is_some_and(|before| before != *address) {
+                channels.redirect(*id, address);
+            }
+        }
+        known.logged.retain(|id, _| members.contains_key(id));
+        known.claims.retain(|id, _| members.contains_key(id));
+        known.heard.retain(|id, _| members.contains_key(id));
+    }
+
+    /// Looks for a member where it is said to be, once it has been silent for a while and is not where it was.
+    async fn find(&self, member: &MemberState, channels: &PeerChannels) {
+        let (id, current) = (member.id, channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone()));
+        let (claimed, hinted, heard) = {
+            let mut known = self.known.lock();
+            let heard = *known.heard.entry(id).or_insert_with(Instant::now);
+            (known.claims.get(&id).map(|place| place.peer_address.clone()), known.hints.remove(&id), heard)
+        };
+        // What it says itself is newer than what others remember.
+        let said: Vec<String> = [claimed, hinted].into_iter().flatten().filter(|address| *address != current).collect();
+        if said.is_empty() || heard.elapsed() < SILENT_MIN || channels.find(id, &current).await.is_ok() {
+            return;
+        }
+        for address in said {
+            if let Err(error) = channels.find(id, &address).await {
+                tracing::debug!(node = id, address, %error, "a member is not where it is said to be");
+                continue;
+            }
+            // It may have come back where it was while it was looked for.
+            if channels.find(id, &current).await.is_err() {
+                tracing::info!(node = id, address, before = current, "a member has moved, and is found at its new address");
+                channels.redirect(id, &address);
+            }
+            return;
+        }
+    }
+
+    /// Writes down where this node has found others, and its own place if the others reach it there.
+    async fn write_down(
+        &self,
+        replica: &Replica,
+        members: &BTreeMap<u64, MemberState>,
+        channels: &PeerChannels,
+        reached: &[String],
+    ) {
+        let mut places = self.known.lock().claims.clone();
+        places.retain(|id, place| {
+            let logged = members.get(id).map(|known| known.member.peer_address.clone());
+            channels.redirected(*id).or(logged).as_ref() == Some(&place.peer_address)
+        });
+        places.extend(self.own(replica).filter(|own| is_confirmed(own, reached)).map(|own| (replica.id(), own)));
+        for (id, mut place) in places {
+            let Some(known) = members.get(&id).map(|known| &known.member) else { continue };
+            place.zone = zone(&place.zone, known);
+            if place == *known {
+                continue;
+            }
+            let (peer, client, zone) = (place.peer_address.clone(), place.client_address.clone(), place.zone.clone());
+            match tokio::time::timeout(PATIENCE, replica.relocate(id, place)).await {
+                Ok(Ok(())) => tracing::info!(node = id, peer, client, zone, "the log has the new place of a member"),
+                Ok(Err(error)) => tracing::debug!(node = id, %error, "the new place of a member is not on the log yet"),
+                // Without a quorum the others' addresses would wait as long.
+                Err(_) => return,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_is_where_its_settings_say_unless_they_name_no_single_place() {
+        let advertised = "holdfast-0.holdfast.svc:7200".to_owned();
+        assert_eq!(reached(Some(&advertised), "[::]:7200", "10.0.0.1:7200"), advertised);
+        let reached = |listening, known| reached(None, listening, known);
+        assert_eq!(reached("10.0.0.9:7200", "10.0.0.1:7200"), "10.0.0.9:7200");
+        for telling_nothing in ["0.0.0.0:7200", "[::]:7200", "127.0.0.1:7200", "10.0.0.9:0"] {
+            assert_eq!(reached(telling_nothing, "10.0.0.1:7200"), "10.0.0.1:7200", "{telling_nothing}");
+        }
+        assert_eq!(reached("127.0.0.3:7200", "127.0.0.1:7200"), "127.0.0.3:7200");
+    }
+
+    #[test]
+    fn a_node_that_has_not_moved_keeps_the_address_that_clients_reach_it_by() {
+        let member = |peer: &str, client: &str| Member {
+            peer_address: peer.to_owned(),
+            client_address: client.to_owned(),
+            zone: String::new(),
+        };
+        let listening = ("10.0.0.9:7200".to_owned(), "10.0.0.9:7100".to_owned());
+        let own = Own { advertised: (Some("203.0.113.1:7200".to_owned()), None), listening, zone: String::new() };
+        let known = member("203.0.113.1:7200", "203.0.113.1:7100");
+        assert_eq!(own.place(&known), known);
+        let moved = own.place(&member("203.0.113.7:7200", "203.0.113.7:7100"));
+        assert_eq!(moved, member("203.0.113.1:7200", "10.0.0.9:7100"));
+    }
+
+    #[test]
+    fn a_leader_is_at_a_new_address_only_if_all_who_answer_reach_it_there() {
+        let own = Member { peer_address: "10.0.0.9:7200".to_owned(), client_address: String::new(), zone: String::new() };
+        let (there, logged) = (own.peer_address.clone(), "203.0.113.1:7200".to_owned());
+        assert!(is_confirmed(&own, &[there.clone(), there.clone()]));
+        assert!(!is_confirmed(&own, &[there, logged]));
+        assert!(!is_confirmed(&own, &[]));
+    }
+
+    #[test]
+    fn a_member_stands_where_its_settings_say_and_one_that_says_nothing_stays_where_it_was() {
+        let known = Member { peer_address: String::new(), client_address: String::new(), zone: "a".to_owned() };
+        assert_eq!([zone("b", &known), zone("", &known)], ["b", "a"]);
+        assert_eq!(zone(&"b".repeat(9999), &known).len(), limits::NAME_BYTES_MAX);
+    }
+}

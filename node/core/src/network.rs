@@ -1,0 +1,152 @@
+//! How nodes reach each other: over the machine's network, or a test's, and by which addresses. And what is one network of callers.
+
+pub use raft::transport::grpc::network;
+
+use futures::future::BoxFuture;
+use raft::transport::grpc::{Dial, PeerListener, TcpDial};
+use rustix::io::Errno;
+use socket2::{Domain, Socket, Type};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener as Listener};
+use std::sync::Arc;
+use tokio::net::TcpListener;
+
+/// Connections that may wait until they are taken.
+const BACKLOG: i32 = 1024;
+/// A name of DNS and a port have fewer.
+const ADDRESS_BYTES_MAX: usize = 262;
+
+/// Listens at `address`. `[::]` means all addresses of this machine, those of IPv4 too, whatever the system's default is; where there is no
+/// IPv6, all of IPv4.
+pub fn listen(address: &str) -> io::Result<Listener> {
+    let listener = match address.parse::<SocketAddr>() {
+        Ok(all) if all.ip() == Ipv6Addr::UNSPECIFIED => {
+            let ipv4 = |error: io::Error| {
+                if lacks_ipv6(&error) { Listener::bind((Ipv4Addr::UNSPECIFIED, all.port())) } else { Err(error) }
+            };
+            listen_everywhere(all).or_else(ipv4)
+        }
+        _ => Listener::bind(address),
+    }?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+fn listen_everywhere(all: SocketAddr) -> io::Result<Listener> {
+    let socket = Socket::new(Domain::IPV6, Type::STREAM, None)?;
+    socket.set_only_v6(false)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&all.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+/// Whether a machine that refuses to listen at `[::]` has no IPv6, or has it switched off.
+fn lacks_ipv6(error: &io::Error) -> bool {
+    [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL].iter().any(|lacking| error.raw_os_error() == Some(lacking.raw_os_error()))
+}
+
+/// What this machine calls itself. Asked of the system: a service with `ProcSubset=pid` does not find it below `/proc`.
+pub fn machine_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// Whether a text is `host:port`.
+pub(crate) fn is_address(text: &str) -> bool {
+    let is_host = |host: &str| !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic());
+    text.len() <= ADDRESS_BYTES_MAX
+        && text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port != 0))
+}
+
+/// Whether others reach a node by an address as somebody wrote it.
+///
+/// # Errors
+/// What is wrong with it, and how it is written.
+pub fn check_address(text: &str) -> Result<(), String> {
+    let place = text.parse::<SocketAddr>().ok();
+    let host = text.rsplit_once(':').map_or("", |(host, _)| host);
+    let why = if text.contains('/') {
+        "it is no URL"
+    } else if host.contains(':') && place.is_none() {
+        "an IPv6 address stands in brackets, before its port"
+    } else if !is_address(text) {
+        "it has no host or no port"
+    } else if place.is_some_and(|place| place.ip().is_unspecified()) {
+        "it means every address of a machine"
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "{text:?} leads to no node: {why}; write host:port, such as 10.0.0.1:7200, node1.example.com:7200 or [fd00::1]:7200"
+    ))
+}
+
+/// A network between nodes, as one of them has it.
+pub trait PeerNetwork: Send + Sync + 'static {
+    /// Begins to take connections of other nodes at `address`.
+    fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<PeerListener>>;
+
+    /// What connections to other nodes are made with.
+    fn dial(&self) -> Arc<dyn Dial>;
+}
+
+/// The machine's own.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TcpNetwork;
+
+impl PeerNetwork for TcpNetwork {
+    fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<PeerListener>> {
+        let address = address.to_owned();
+        Box::pin(async move { TcpListener::from_std(listen(&address)?).map(PeerListener::from) })
+    }
+
+    fn dial(&self) -> Arc<dyn Dial> {
+        Arc::new(TcpDial::default())
+    }
+}
+
+/// Where a caller comes from, as far as measures and shares tell callers apart; `None` for callers in this process.
+pub type Network = Option<IpAddr>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn this_machine_has_the_name_that_the_system_gave_it() {
+        let expected = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+        assert_eq!(machine_name(), expected.trim_end());
+    }
+
+    #[test]
+    fn all_addresses_are_those_of_ipv4_too() {
+        let listener = listen("[::]:0").unwrap();
+        listener.set_nonblocking(false).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let calls: Vec<_> = ["127.0.0.1", "::1"].map(|host| std::net::TcpStream::connect((host, port))).into();
+        assert!(calls[0].is_ok(), "{calls:?}");
+        // A machine may have no IPv6 at all.
+        assert!(calls[1].is_ok() || Listener::bind("[::1]:0").is_err(), "{calls:?}");
+    }
+
+    #[test]
+    fn an_address_that_leads_to_no_node_is_refused_with_how_it_is_written() {
+        for good in ["10.0.0.1:7200", "holdfast_1:7200", "holdfast-0.holdfast.svc.:7200", "[fd00::1]:7200"] {
+            assert_eq!(check_address(good), Ok(()));
+        }
+        let wrong = [
+            ("https://vault.example.com:7100", "no URL"),
+            ("fd00::1:7200", "in brackets"),
+            ("fd00::1", "in brackets"),
+            ("[fd00::1]", "in brackets"),
+            ("10.0.0.1", "no port"),
+            ("10.0.0.1:0", "no port"),
+            (":7200", "no host"),
+            ("[::]:7200", "every address"),
+        ];
+        for (wrong, why) in wrong {
+            let refused = check_address(wrong).unwrap_err();
+            assert!(refused.contains(why) && refused.contains("write host:port"), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Finding a state that has come apart from the others': what most voters say the digest of their state was after a record is written
+//! down, and every node that folds this compares it with what it remembers of its own.
+//!
+//! A node that differs stops folding, marks its directory, and starts again with the state of another member. Its log and its journal
+//! stay: they are the same on all nodes. The node that leads is no exception.
+
+use super::values::ValueRepair;
+use super::{Repairs, submit};
+use crate::engine::digests::{Digest, Digests};
+use node_domain::ids::Revision;
+use node_domain::repair::{RepairPart, RepairUpkeep};
+use raft::Replica;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Takes the mark of a state that had come apart away, once a new one has been found to agree. Never ends.
+pub async fn settle(digests: Arc<Digests>, repairs: Arc<Repairs>) {
+    let mut agreed = digests.watch_agreed();
+    while agreed.changed().await.is_ok() {
+        if !repairs.is_under_way(RepairPart::State) {
+            continue;
+        }
+        match digests.unmark().await {
+            Ok(()) => repairs.done(RepairPart::State),
+            Err(error) => tracing::error!(error, "the mark of a state that had come apart was not removed"),
+        }
+    }
+}
+
+/// Has the states of all members compared, while this node leads and something has happened since. Never ends.
+pub async fn check(mending: Arc<ValueRepair>, replica: Replica, digests: Arc<Digests>, period: Duration) {
+    let mut checked = Revision(0);
+    loop {
+        tokio::time::sleep(period).await;
+        let (is_understood, revision) = {
+            let view = mending.engine.view();
+            // Whoever announces a level knows the record, and how to answer for it.
+            (view.state.is_founded() && view.state.members().level() > 0, view.state.revision())
+        };
+        let leads = replica.leads();
+        // The record of a check is itself a record: after it nothing has happened yet.
+        if !leads || !is_understood || revision.0 <= checked.0 + 1 {
+            continue;
+        }
+        let Some(own) = digests.at(revision) else { continue };
+        let mut voters = replica.members();
+        voters.retain(|_, member| member.voter);
+        let others = voters.values().filter(|member| member.id != replica.id());
+        let mut said = mending.peers.digests(others.map(|voter| (voter.id, voter.member.clone())).collect(), revision).await;
+        said.push(own);
+        let repairs = &mending.repairs;
+        match judged(&said, voters.len()) {
+            Judged::Agreed(digest) => {
+                if submit(&mending.engine, RepairUpkeep::CheckState { revision, digest }).await {
+                    checked = revision;
+                }
+            }
+            Judged::Unknown => tracing::debug!(revision = revision.0, "too few members said what their state was"),
+            Judged::Apart => {
+                repairs.began(RepairPart::State, format!("members differ in their state at record {}", revision.0));
+                repairs.failed(RepairPart::State, "no majority of the voters has one state: nobody can tell which is right");
+            }
+        }
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Judged {
+    /// A majority of the voters has this one.
+    Agreed(Digest),
+    /// Those that are missing may make a majority of one.
+    Unknown,
+    /// All have spoken, and no majority agrees.
+    Apart,
+}
+
+/// What so many voters make of these digests.
+fn judged(said: &[Digest], voters: usize) -> Judged {
+    let mut counts = BTreeMap::<Digest, usize>::new();
+    for digest in said {
+        *counts.entry(*digest).or_default() += 1;
+    }
+    match counts.into_iter().find(|(_, count)| *count > voters / 2) {
+        Some((digest, _)) => Judged::Agreed(digest),
+        None if said.len() >= voters => Judged::Apart,
+        None => Judged::Unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn most_voters_decide_which_state_is_right_whoever_leads() {
+        let (a, b, c) = ([1; 32], [2; 32], [3; 32]);
+        assert_eq!(judged(&[a], 1), Judged::Agreed(a));
+        assert_eq!(judged(&[b, a, a], 3), Judged::Agreed(a));
+        assert_eq!(judged(&[a, a], 3), Judged::Agreed(a));
+        assert_eq!(judged(&[a, b], 3), Judged::Unknown);
+        assert_eq!(judged(&[a, b, c], 3), Judged::Apart);
+        assert_eq!(judged(&[a, b], 2), Judged::Apart);
+        assert_eq!(judged(&[a, a, b, c], 5), Judged::Unknown);
+    }
+}

@@ -1,0 +1,109 @@
+//! Another seal around the same ring: new shares, another passphrase, another kind. The old one counts until somebody has shown that
+//! he has the new one, and every member has answered.
+
+use super::phases::key_from;
+use super::rotation::Rotation;
+use super::wish::{Made, Wish};
+use crate::fault;
+use crate::status::Refused;
+use proto::v1;
+use std::time::Duration;
+use storage_crypto::key::Key;
+use storage_crypto::seal_file::{SealFile, SealKind};
+use storage_crypto::seal_key::SealKey;
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+/// How long a new seal waits to be proven.
+const STAGED_TIME: Duration = Duration::from_secs(15 * 60);
+
+/// A new seal that does not count yet.
+pub(crate) struct Staged {
+    id: String,
+    key: SealKey,
+    /// The seal that its maker was allowed to change. It takes the place of no other.
+    instead_of: SealFile,
+    since: Instant,
+}
+
+pub fn texts(given: &[String]) -> Vec<Zeroizing<String>> {
+    given.iter().map(|text| Zeroizing::new(text.clone())).collect()
+}
+
+impl Rotation {
+    /// Makes a new seal in place of `current`, which the caller is allowed to change. Nothing has changed when this returns.
+    pub async fn stage(&self, request: v1::RekeyRequest, current: SealFile) -> Result<v1::RekeyResponse, Refused> {
+        let mut turn = self.turn.lock().await;
+        self.check_leading()?;
+        let made = self.make(request).await?;
+        let id = uuid::Uuid::new_v4().to_string();
+        let answer = v1::RekeyResponse {
+            id: id.clone(),
+            shares: made.shares.iter().map(|share| String::clone(share)).collect(),
+            key_file: String::clone(&made.key_file),
+        };
+        *turn = Some(Staged { id, key: made.key, instead_of: current, since: Instant::now() });
+        Ok(answer)
+    }
+
+    async fn make(&self, request: v1::RekeyRequest) -> Result<Made, Refused> {
+        let sealing = self.holdings.sealing.clone();
+        let kept = match request.kms.as_str() {
+            "" => None,
+            named => {
+                let (cluster, key) = (self.holdings.custody.file().cluster(), Key::generate(sealing.entropy()));
+                Some(self.keeper.make(named, cluster, key).await?)
+            }
+        };
+        let made = tokio::task::spawn_blocking(move || {
+            let v1::RekeyRequest { shares, threshold, key_file, .. } = request;
+            let wish = Wish { shares, threshold, key_file, kms: !request.kms.is_empty() };
+            wish.make(Zeroizing::new(request.passphrase), kept, sealing.entropy())
+        });
+        made.await.map_err(|error| Refused::internal(error.to_string()))?
+    }
+
+    /// Makes the new seal count, on every member: generation and record.
+    pub async fn confirm(&self, request: v1::ConfirmRekeyRequest) -> Result<(u64, u64), Refused> {
+        let mut turn = self.turn.lock().await;
+        self.check_leading()?;
+        let staged = turn.as_ref().filter(|staged| staged.id == request.id && staged.since.elapsed() < STAGED_TIME);
+        let staged = staged.ok_or_else(|| Refused::failed_precondition("no new seal waits under this id here: begin again"))?;
+        let key = staged.key.duplicate();
+        // What a service keeps it has shown already that it gives back.
+        if !request.without_proof && key.sealed_with().kind() != SealKind::AwsKms {
+            let (custody, proof) = (self.holdings.custody.clone(), texts(&request.proof));
+            let checked = tokio::task::spawn_blocking(move || {
+                let proof = key_from(key.sealed_with(), &proof).map_err(|error| error.answer(Refused::invalid_argument))?;
+                if custody.is_same_key(&key, &proof) {
+                    Ok(())
+                } else {
+                    Err(Refused::invalid_argument("this is not the new seal"))
+                }
+            });
+            checked.await.map_err(|error| Refused::internal(error.to_string()))??;
+        }
+        let key = staged.key.duplicate();
+        let others = self.all_described().await?;
+        // Looked at only now: another leader may have changed the seal, and this node has taken its file a moment ago.
+        if self.holdings.custody.file() != staged.instead_of {
+            return Err(Refused::failed_precondition("the seal or the root key was changed meanwhile: begin again"));
+        }
+        let custody = self.holdings.custody.clone();
+        let resealed = tokio::task::spawn_blocking(move || custody.reseal(key)).await;
+        let resealed = resealed.map_err(|error| Refused::internal(error.to_string()))?;
+        let generation = resealed.map_err(|error| Refused::failed_precondition(error.to_string()))?;
+        // From here on the new seal counts somewhere: it must not be lost, and members that miss it now fetch it.
+        *turn = None;
+        fault::point("rekey: resealed");
+        self.hand_to(others.iter().map(|(member, _)| member)).await.map_err(|refused| {
+            Refused::aborted(format!(
+                "the new seal counts, but not on every node yet: {refused}; those nodes take it by themselves as soon as they reach another"
+            ))
+        })?;
+        let index = self.journal_seal().await.map_err(|refused| {
+            Refused::aborted(format!("the new seal counts, but the journal does not say so yet: {refused}"))
+        })?;
+        Ok((generation, index))
+    }
+}

@@ -1,0 +1,77 @@
+//! Opening a seal without a running node: by what lies beside it, by a service, or by what people give.
+
+use super::custody::Unsealed;
+use super::desk::read_seal;
+use super::kms::Keeper;
+use super::phases;
+use crate::ambient::Ambient;
+use crate::config::{Config, text};
+use storage_crypto::seal_file::{SealFile, SealKind};
+use storage_crypto::seal_key::SealKey;
+use zeroize::Zeroizing;
+
+/// Opens the seal of a node that does not run: by what lies beside it, or by `texts` (shares, or a passphrase) where people hold the key.
+pub(crate) async fn unseal_offline(
+    config: &Config,
+    ambient: &Ambient,
+    texts: Vec<Zeroizing<String>>,
+) -> Result<Unsealed, String> {
+    let path = &config.seal.file;
+    let file = read_seal(path)?.ok_or_else(|| format!("seal file {} is missing: put the cluster's there", path.display()))?;
+    if let Some(opened) = by_itself(config, &Keeper::new(ambient, &config.seal), &file).await {
+        return opened.map_err(|hindrance| hindrance.to_string());
+    }
+    if texts.is_empty() {
+        return Err(format!(
+            "the seal is of kind {}: give shares or the passphrase on standard input, one a line (--unseal-stdin)",
+            file.kind()
+        ));
+    }
+    let key = phases::key_from(file.sealed_with(), &texts).map_err(|error| error.to_string())?;
+    phases::open(&file, key)
+}
+
+/// What opens the seal of a node whose key a service keeps, for `holdfast operator root`. The node may run meanwhile.
+///
+/// # Errors
+/// When people or a file hold the key, or the service does not give it.
+pub async fn shown_seal_key(config: &Config, ambient: &Ambient) -> Result<Zeroizing<String>, String> {
+    let path = &config.seal.file;
+    let file = read_seal(path)?.ok_or_else(|| format!("seal file {} is missing", path.display()))?;
+    Keeper::new(ambient, &config.seal).shown(&file).await.map_err(|why| why.to_string())
+}
+
+/// Why a seal did not open by itself.
+#[derive(Debug, thiserror::Error)]
+pub enum Hindrance {
+    /// What opens it is not there now.
+    #[error("{0}")]
+    Missing(String),
+    /// What should open it does not.
+    #[error("{0}")]
+    Wrong(String),
+}
+
+/// The seal opened with what lies beside it; `None` where people are needed.
+pub async fn by_itself(config: &Config, keeper: &Keeper, file: &SealFile) -> Option<Result<Unsealed, Hindrance>> {
+    match file.kind() {
+        SealKind::Shamir | SealKind::Passphrase => None,
+        SealKind::KeyFile => {
+            let (path, file) = (config.seal.key_file.clone(), file.clone());
+            let opened = raft::offload(move || open_by_key_file(&path, &file)).await;
+            Some(opened.unwrap_or_else(|error| Err(Hindrance::Wrong(error.to_string()))))
+        }
+        SealKind::AwsKms => Some(keeper.open(file).await.map_err(|why| Hindrance::Missing(why.to_string()))),
+    }
+}
+
+/// The seal opened by the key in the file at `path`.
+pub fn open_by_key_file(path: &std::path::Path, file: &SealFile) -> Result<Unsealed, Hindrance> {
+    let text = text::read(path).map_err(|error| {
+        let why = format!("setting seal.key_file: read {}: {error}", path.display());
+        if error.kind() == std::io::ErrorKind::NotFound { Hindrance::Missing(why) } else { Hindrance::Wrong(why) }
+    })?;
+    let wrong = |error: String| Hindrance::Wrong(format!("seal key {}: {error}", path.display()));
+    let key = SealKey::from_key_file(&text).map_err(|error| wrong(error.to_string()))?;
+    phases::open(file, key).map_err(wrong)
+}

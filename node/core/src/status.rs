@@ -1,0 +1,91 @@
+//! The one table from refusals and faults to statuses of gRPC, and from those to HTTP.
+
+mod problem;
+mod refused;
+mod told;
+
+pub use problem::{http_status, problem, problem_text, problem_with};
+pub use refused::{Code, Refused};
+
+use crate::engine::Lost;
+use node_domain::Rejection;
+use tonic::Status;
+use tonic::metadata::{MetadataMap, MetadataValue};
+
+/// The metadata key that says whether a failed call may have happened: `unknown`.
+pub const OUTCOME: &str = "holdfast-outcome";
+
+/// The metadata key that says whether a client may ask again at once.
+const RETRY: &str = "holdfast-retry";
+
+/// The metadata key that says what to do about a refusal.
+const HINT: &str = "holdfast-hint";
+
+/// The metadata key that says when it makes sense to ask again.
+pub const RETRY_AFTER: &str = "retry-after-ms";
+
+/// The metadata key that says which kind of refusal it is, in one word for programs.
+const REASON: &str = "holdfast-reason";
+
+/// Clients that reach this node by a balancer's address make another connection when an answer says this.
+const ELSEWHERE: &str = "holdfast-elsewhere";
+
+impl From<Refused> for Status {
+    fn from(refused: Refused) -> Status {
+        let mut status = Status::new(tonic::Code::from_i32(refused.code() as i32), refused.to_string());
+        let metadata = status.metadata_mut();
+        match &refused {
+            Refused::Rejected(rejection) => say_why(metadata, rejection),
+            Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),
+            Refused::Elsewhere(_) => say(metadata, ELSEWHERE, "true"),
+            Refused::Later(_) => say(metadata, RETRY, "later"),
+            Refused::Lost(Lost::Unavailable(_)) | Refused::Plain(..) => {}
+        }
+        status
+    }
+}
+
+fn say(metadata: &mut MetadataMap, key: &'static str, word: &'static str) {
+    metadata.insert(key, MetadataValue::from_static(word));
+}
+
+fn say_why(metadata: &mut MetadataMap, rejection: &Rejection) {
+    say(metadata, REASON, refused::kind(rejection).1);
+    if let Some(hint) = told::hint(rejection).and_then(|hint| hint.parse().ok()) {
+        metadata.insert(HINT, hint);
+    }
+    if let Rejection::Throttled { retry_ms, .. } = rejection {
+        metadata.insert(RETRY_AFTER, (*retry_ms).into());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_have_the_numbers_that_clients_know() {
+        for code in Code::ALL {
+            assert_eq!(format!("{:?}", tonic::Code::from_i32(*code as i32)), format!("{code:?}"));
+        }
+    }
+
+    #[test]
+    fn clients_are_told_what_to_do_next() {
+        let said = |refused: Refused| {
+            let status = Status::from(refused);
+            let keys = [REASON, OUTCOME, ELSEWHERE, RETRY].into_iter();
+            let told = keys.filter_map(|key| Some(format!("{key}: {}", status.metadata().get(key)?.to_str().ok()?)));
+            (status.code(), status.message().to_owned(), told.collect::<Vec<_>>().join(", "))
+        };
+        let unavailable = |message: &str, told: &str| (tonic::Code::Unavailable, message.to_owned(), told.to_owned());
+        assert_eq!(said(Refused::Elsewhere("drained".into())), unavailable("drained", "holdfast-elsewhere: true"));
+        assert_eq!(said(Refused::Later("no store".into())), unavailable("no store", "holdfast-retry: later"));
+        assert_eq!(said(Refused::unavailable("starting")), unavailable("starting", ""));
+        assert_eq!(said(Lost::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
+        assert_eq!(said(Lost::Unavailable("no leader".into()).into()).2, "");
+        let (code, message, told) = said(Rejection::not_found("secret", "db/a").into());
+        assert_eq!((code, message.as_str()), (tonic::Code::NotFound, "secret db/a does not exist"));
+        assert_eq!(told, "holdfast-reason: not-found");
+    }
+}

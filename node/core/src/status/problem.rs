@@ -1,0 +1,146 @@
+//! Refusals and faults for callers that speak plain HTTP: a status code, and `application/problem+json` (RFC 9457).
+
+use super::{HINT, OUTCOME, REASON, RETRY_AFTER};
+use serde::Serialize;
+use tonic::body::Body;
+use tonic::codegen::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER as RETRY_AFTER_SECONDS, WWW_AUTHENTICATE};
+use tonic::codegen::http::{HeaderValue, Response, StatusCode};
+use tonic::{Code, Status};
+
+/// What a caller without a quorum, or at a node that stops, is told to wait.
+const UNAVAILABLE_SECONDS: u64 = 1;
+
+/// A failed request, as a caller of HTTP reads it.
+#[derive(Serialize)]
+struct Problem<'a> {
+    title: &'a str,
+    status: u16,
+    /// For people; it may change.
+    detail: &'a str,
+    /// For programs: one word, which stays.
+    reason: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hint: Option<&'a str>,
+    /// `unknown` where the change may have been made, or may yet be.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    outcome: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retry_after_ms: Option<u64>,
+}
+
+/// The HTTP status that says the same as `status`.
+pub fn http_status(status: &Status) -> StatusCode {
+    match (status.code(), text(status, REASON)) {
+        (_, Some("not-readable")) => StatusCode::GONE,
+        (_, Some("request-reused" | "against-rule" | "limit")) => StatusCode::UNPROCESSABLE_ENTITY,
+        (_, Some("sealed")) | (Code::Unavailable, _) => StatusCode::SERVICE_UNAVAILABLE,
+        (Code::Ok, _) => StatusCode::OK,
+        (Code::Unauthenticated, _) => StatusCode::UNAUTHORIZED,
+        (Code::PermissionDenied, _) => StatusCode::FORBIDDEN,
+        (Code::InvalidArgument | Code::OutOfRange, _) => StatusCode::BAD_REQUEST,
+        (Code::NotFound, _) => StatusCode::NOT_FOUND,
+        (Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted, _) => StatusCode::CONFLICT,
+        (Code::ResourceExhausted, _) => StatusCode::TOO_MANY_REQUESTS,
+        (Code::DeadlineExceeded, _) => StatusCode::GATEWAY_TIMEOUT,
+        (Code::Unimplemented, _) => StatusCode::NOT_IMPLEMENTED,
+        (Code::Cancelled | Code::Unknown | Code::Internal | Code::DataLoss, _) => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+/// The answer to a request that failed with `status`.
+pub fn problem(status: &Status) -> Response<Body> {
+    problem_with(status, http_status(status))
+}
+
+/// As `problem`, for a stream of answers that ends with it.
+pub fn problem_text(status: &Status) -> Vec<u8> {
+    body(status, http_status(status))
+}
+
+fn retry_after_ms(status: &Status) -> Option<u64> {
+    text(status, RETRY_AFTER)?.parse().ok()
+}
+
+fn body(status: &Status, code: StatusCode) -> Vec<u8> {
+    let problem = Problem {
+        title: code.canonical_reason().unwrap_or_default(),
+        status: code.as_u16(),
+        detail: status.message(),
+        reason: text(status, REASON).unwrap_or_else(|| word(status.code())),
+        hint: text(status, HINT),
+        outcome: text(status, OUTCOME),
+        retry_after_ms: retry_after_ms(status),
+    };
+    serde_json::to_vec(&problem).unwrap_or_default()
+}
+
+/// As `problem`, where the request itself decides the code.
+pub fn problem_with(status: &Status, code: StatusCode) -> Response<Body> {
+    let is_unavailable = code == StatusCode::SERVICE_UNAVAILABLE;
+    let mut answer = Response::new(Body::new(http_body_util::Full::from(body(status, code))));
+    *answer.status_mut() = code;
+    let headers = answer.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    let seconds = retry_after_ms(status).map(|ms| ms.div_ceil(1000)).or(is_unavailable.then_some(UNAVAILABLE_SECONDS));
+    if let Some(seconds) = seconds {
+        headers.insert(RETRY_AFTER_SECONDS, seconds.into());
+    }
+    if code == StatusCode::UNAUTHORIZED {
+        headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+    }
+    answer
+}
+
+fn text<'a>(status: &'a Status, key: &str) -> Option<&'a str> {
+    status.metadata().get(key).and_then(|value| value.to_str().ok())
+}
+
+/// The reason of a failure that is no refusal of the rules.
+fn word(code: Code) -> &'static str {
+    match code {
+        Code::Ok => "ok",
+        Code::Unauthenticated => "unauthenticated",
+        Code::PermissionDenied => "denied",
+        Code::InvalidArgument | Code::OutOfRange => "invalid",
+        Code::NotFound => "not-found",
+        Code::AlreadyExists => "exists",
+        Code::FailedPrecondition | Code::Aborted => "conflict",
+        Code::ResourceExhausted => "throttled",
+        Code::DeadlineExceeded => "late",
+        Code::Unimplemented => "unimplemented",
+        Code::Unavailable => "unavailable",
+        Code::Cancelled | Code::Unknown | Code::Internal | Code::DataLoss => "fault",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::Refused;
+    use node_domain::Rejection;
+
+    fn refused(rejection: Rejection) -> Status {
+        Refused::from(rejection).into()
+    }
+
+    #[tokio::test]
+    async fn a_refusal_says_the_same_over_http() {
+        let throttled = Rejection::Throttled { what: "ana asks too much".into(), retry_ms: 1200 };
+        let answer = problem(&refused(throttled));
+        assert_eq!((answer.status(), &answer.headers()["retry-after"]), (StatusCode::TOO_MANY_REQUESTS, &HeaderValue::from(2)));
+        let body = http_body_util::BodyExt::collect(answer.into_body()).await.unwrap().to_bytes();
+        let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+        assert_eq!((&body["reason"], &body["status"], &body["retry_after_ms"]), (&"throttled".into(), &429.into(), &1200.into()));
+        assert!(body["detail"].as_str().unwrap().contains("ana asks too much"), "{body}");
+    }
+
+    #[test]
+    fn what_the_state_refuses_is_told_apart() {
+        let conflict = Rejection::Conflict { path: "a".into(), found: "v2".into(), expected: "v1".into() };
+        let gone = Rejection::NotReadable { path: "a".into(), version: 1, state: "deleted".into(), hint: String::new() };
+        let codes = [conflict, gone, Rejection::NotAuthenticated].map(|refusal| http_status(&refused(refusal)).as_u16());
+        assert_eq!(codes, [409, 410, 401]);
+        assert_eq!(http_status(&Status::unavailable("no leader")).as_u16(), 503);
+    }
+}

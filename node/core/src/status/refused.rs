@@ -1,0 +1,121 @@
+//! What a call gets that is no answer, whichever protocol it came by.
+
+use super::told;
+use crate::engine::Lost;
+use node_domain::Rejection;
+use node_domain::ids::BadName;
+
+/// What a call gets that is no answer.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Refused {
+    /// The rules refuse it.
+    #[error("{}", told::sentence(.0))]
+    Rejected(Box<Rejection>),
+    /// Its command has no outcome.
+    #[error("{0}")]
+    Lost(Lost),
+    /// This node does not take it, and another one may.
+    #[error("{0}")]
+    Elsewhere(String),
+    /// Something outside refused: asking again at once would only have it refuse once more.
+    #[error("{0}")]
+    Later(String),
+    /// Everything else, in a sentence.
+    #[error("{1}")]
+    Plain(Code, String),
+}
+
+/// Codes of refusals that are only a sentence, each with its number in the contract and the function that makes one.
+macro_rules! codes {
+    ($($code:ident = $number:literal, $make:ident;)*) => {
+        /// Of which kind a refusal is. Clients know it by its name and its number in gRPC.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Code {
+            $($code = $number,)*
+        }
+
+        #[cfg(test)]
+        impl Code {
+            pub(super) const ALL: &[Code] = &[$(Code::$code),*];
+        }
+
+        impl Refused {
+            $(pub fn $make(why: impl Into<String>) -> Refused {
+                Refused::Plain(Code::$code, why.into())
+            })*
+        }
+    };
+}
+
+codes! {
+    Cancelled = 1, cancelled;
+    InvalidArgument = 3, invalid_argument;
+    NotFound = 5, not_found;
+    AlreadyExists = 6, already_exists;
+    PermissionDenied = 7, permission_denied;
+    ResourceExhausted = 8, resource_exhausted;
+    FailedPrecondition = 9, failed_precondition;
+    Aborted = 10, aborted;
+    OutOfRange = 11, out_of_range;
+    Internal = 13, internal;
+    Unavailable = 14, unavailable;
+    DataLoss = 15, data_loss;
+    Unauthenticated = 16, unauthenticated;
+}
+
+impl Refused {
+    /// A fault of this node: logged whole, told in few words.
+    pub fn fault(doing: &str, error: &dyn std::fmt::Display) -> Refused {
+        tracing::error!(%error, "{doing}");
+        Refused::internal(format!("{doing}: {error}"))
+    }
+
+    pub fn code(&self) -> Code {
+        match self {
+            Refused::Rejected(rejection) => kind(rejection).0,
+            Refused::Lost(_) | Refused::Elsewhere(_) | Refused::Later(_) => Code::Unavailable,
+            Refused::Plain(code, _) => *code,
+        }
+    }
+}
+
+impl From<Rejection> for Refused {
+    fn from(rejection: Rejection) -> Refused {
+        Refused::Rejected(Box::new(rejection))
+    }
+}
+
+impl From<BadName> for Refused {
+    fn from(bad: BadName) -> Refused {
+        Rejection::from(bad).into()
+    }
+}
+
+impl From<Lost> for Refused {
+    fn from(lost: Lost) -> Refused {
+        Refused::Lost(lost)
+    }
+}
+
+/// The code of a rejection, and its reason in one word.
+pub(super) fn kind(rejection: &Rejection) -> (Code, &'static str) {
+    match rejection {
+        Rejection::NotAuthenticated => (Code::Unauthenticated, "unauthenticated"),
+        Rejection::Denied { .. } => (Code::PermissionDenied, "denied"),
+        Rejection::Invalid(_) => (Code::InvalidArgument, "invalid"),
+        Rejection::NotFound { .. } => (Code::NotFound, "not-found"),
+        Rejection::NotReadable { .. } => (Code::FailedPrecondition, "not-readable"),
+        Rejection::Conflict { .. } => (Code::FailedPrecondition, "conflict"),
+        Rejection::RequestReused(_) => (Code::FailedPrecondition, "request-reused"),
+        Rejection::Exists { .. } => (Code::AlreadyExists, "exists"),
+        Rejection::Limit(_) => (Code::ResourceExhausted, "limit"),
+        Rejection::Throttled { .. } => (Code::ResourceExhausted, "throttled"),
+        Rejection::Violation { .. } => (Code::PermissionDenied, "violation"),
+        Rejection::Sealed { .. } => (Code::FailedPrecondition, "sealed"),
+        Rejection::NodeFault(_) => (Code::Internal, "fault"),
+        Rejection::AgainstRule { .. } => (Code::InvalidArgument, "against-rule"),
+        Rejection::RulesMoved { .. } => (Code::Aborted, "rules-moved"),
+        Rejection::NotLoggedIn(_) => (Code::Unauthenticated, "not-logged-in"),
+        Rejection::UnwrappedBefore { .. } => (Code::PermissionDenied, "unwrapped-before"),
+    }
+}

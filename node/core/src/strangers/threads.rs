@@ -1,0 +1,63 @@
+//! Threads that give way to those that answer callers. On one of them strangers are let in: a handshake takes up to a millisecond of processor
+//! time, and on a worker thread the calls of others would wait for it. The others try passwords, which takes some hundred times as long.
+//!
+//! A socket stays with the runtime that has accepted it, wherever it is polled. So a connection that was let in here goes on there as it is.
+
+use std::future::pending;
+use std::io;
+use std::sync::LazyLock;
+use storage::workers;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinHandle;
+
+/// Their name, as `ps -L` shows it.
+const NAME: &str = "strangers";
+
+/// By how much they give way to other threads. Where all processors are busy each still has about a tenth of one, and the handshakes that
+/// strangers are allowed take less. With the lowest priority nobody new might get in then, and worker threads would wait for their locks.
+const GIVES_WAY_BY: i32 = 10;
+
+/// Where strangers are let in. It starts when it is first needed, and ends with the process, whose nodes share it.
+static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
+    start().inspect_err(|error| tracing::warn!(%error, "strangers shake hands on the threads that answer calls")).ok()
+});
+
+/// Where strangers are let in; `None` where the system gave no thread for it.
+pub fn handle() -> Option<&'static Handle> {
+    *HANDLE
+}
+
+/// Does long work on a thread that gives way. The caller limits how much of it there is at the same time. `work` must not start threads: they
+/// would keep the low priority.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    match handle() {
+        Some(threads) => threads.spawn_blocking(work),
+        None => tokio::task::spawn_blocking(work),
+    }
+}
+
+fn start() -> io::Result<&'static Handle> {
+    let give_way = || workers::give_way(GIVES_WAY_BY);
+    let runtime = Builder::new_current_thread().enable_time().thread_name(NAME).on_thread_start(give_way).build()?;
+    // Never dropped, as its first thread never ends.
+    let runtime: &'static Runtime = Box::leak(Box::new(runtime));
+    std::thread::Builder::new().name(NAME.to_owned()).spawn(move || {
+        give_way();
+        runtime.block_on(pending::<()>());
+    })?;
+    Ok(runtime.handle())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_threads_for_strangers_give_way() {
+        let look = || (std::thread::current().name().map(str::to_owned), rustix::process::getpriority_process(None).unwrap());
+        let looked = [handle().unwrap().spawn(async move { look() }).await, spawn_blocking(look).await];
+        for (name, priority) in looked.map(Result::unwrap) {
+            assert!(name.as_deref() == Some(NAME) && priority >= GIVES_WAY_BY, "{name:?} has priority {priority}");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Turns to work on the calls of strangers. A connection may bring a hundred calls at once: they occupy one worker thread, and the calls of
+//! others go on at the rest.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::ready;
+use tokio::sync::Semaphore;
+use tokio_util::sync::PollSemaphore;
+
+pub struct Turns(Arc<Semaphore>);
+
+impl Turns {
+    /// `at_once` is the maximum number of calls that are worked on at the same time.
+    pub fn new(at_once: usize) -> Turns {
+        Turns(Arc::new(Semaphore::new(at_once)))
+    }
+
+    /// Works on a call whenever it can go on and has a turn. While it waits for a message, a disk or another node, others have the turn.
+    pub async fn take<F: Future>(&self, call: F) -> F::Output {
+        let mut turns = PollSemaphore::new(self.0.clone());
+        let mut call = pin!(call);
+        poll_fn(|context| {
+            let _turn = ready!(turns.poll_acquire(context));
+            call.as_mut().poll(context)
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicU32, Ordering};
+    use std::time::Duration;
+    use tokio::sync::Barrier;
+    use tokio::task::JoinSet;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn calls_of_strangers_are_worked_on_one_by_one_and_wait_together() {
+        const CALLS: usize = 20;
+        let world = Arc::new((Turns::new(1), AtomicU32::new(0), Barrier::new(CALLS)));
+        let mut calls = JoinSet::new();
+        for _ in 0..CALLS {
+            let world = world.clone();
+            calls.spawn(async move {
+                let (turns, at_work, all) = &*world;
+                let work = || {
+                    let others = at_work.fetch_add(1, Ordering::SeqCst);
+                    std::thread::sleep(Duration::from_millis(1));
+                    at_work.fetch_sub(1, Ordering::SeqCst);
+                    others
+                };
+                let call = async {
+                    let before = work();
+                    // None gets on until all have come so far.
+                    all.wait().await;
+                    before + work()
+                };
+                turns.take(call).await
+            });
+        }
+        let others = tokio::time::timeout(Duration::from_secs(20), calls.join_all()).await.expect("who waits has no turn");
+        assert_eq!(others, [0; CALLS]);
+    }
+}

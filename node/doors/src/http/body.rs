@@ -1,0 +1,113 @@
+//! Bodies of requests, read whole, within limits of size and time.
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use node_core::status::{self, http_status, problem_with};
+use node_domain::Rejection;
+use std::error::Error;
+use std::time::Duration;
+use tonic::Status;
+
+/// The largest body: as much as a message of gRPC, which is a third larger as JSON.
+pub(crate) const BYTES_MAX: usize = 12 << 20;
+/// What is set aside for the body of an answer at first: to grow, it is copied, and its old place is cleared.
+pub(crate) const ANSWER_BYTES_USUAL: usize = 2048;
+/// How long the body of a request may take to arrive.
+const TIME: Duration = Duration::from_secs(30);
+
+/// What a door refuses by itself: nobody else has seen the request.
+#[derive(Debug)]
+pub(crate) struct Refused {
+    pub(crate) status: Status,
+    pub(crate) code: StatusCode,
+}
+
+impl Refused {
+    /// The request makes no sense.
+    pub(crate) fn invalid(why: impl Into<String>) -> Refused {
+        Refused { status: Status::invalid_argument(why), code: StatusCode::BAD_REQUEST }
+    }
+}
+
+impl From<Status> for Refused {
+    fn from(status: Status) -> Refused {
+        Refused { code: http_status(&status), status }
+    }
+}
+
+impl From<Rejection> for Refused {
+    fn from(rejection: Rejection) -> Refused {
+        Status::from(status::Refused::from(rejection)).into()
+    }
+}
+
+impl IntoResponse for Refused {
+    fn into_response(self) -> Response {
+        problem_with(&self.status, self.code).map(Body::new)
+    }
+}
+
+/// Reads a body to its end.
+///
+/// # Errors
+/// When it is too large, comes too slowly, or breaks off.
+pub(crate) async fn read(body: Body) -> Result<Bytes, Refused> {
+    if body.is_end_stream() {
+        return Ok(Bytes::new());
+    }
+    let reading = Limited::new(body, BYTES_MAX).collect();
+    match tokio::time::timeout(TIME, reading).await {
+        Ok(Ok(whole)) => Ok(whole.to_bytes()),
+        Ok(Err(error)) => Err(refusal(&*error)),
+        Err(_) => Err(late(Status::deadline_exceeded(format!("the body did not arrive within {} s", TIME.as_secs())))),
+    }
+}
+
+/// What stopped it: whoever stands before this door, or a limit here, or the other side.
+fn refusal(error: &(dyn Error + 'static)) -> Refused {
+    let mut next = Some(error);
+    while let Some(cause) = next {
+        if let Some(status) = cause.downcast_ref::<Status>() {
+            return match status.code() {
+                tonic::Code::DeadlineExceeded => late(status.clone()),
+                _ => Refused::from(status.clone()),
+            };
+        }
+        if cause.is::<LengthLimitError>() {
+            let status = Status::out_of_range(format!("a body has at most {} MiB", BYTES_MAX >> 20));
+            return Refused { status, code: StatusCode::PAYLOAD_TOO_LARGE };
+        }
+        next = cause.source();
+    }
+    Refused::invalid("the body broke off")
+}
+
+fn late(status: Status) -> Refused {
+    Refused { status, code: StatusCode::REQUEST_TIMEOUT }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::stream;
+
+    async fn refused(body: Body) -> (StatusCode, String) {
+        let refused = read(body).await.unwrap_err();
+        (refused.code, refused.status.message().to_owned())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_body_is_refused_for_what_is_wrong_with_it() {
+        assert_eq!(
+            refused(Body::from(vec![0; BYTES_MAX + 1])).await,
+            (StatusCode::PAYLOAD_TOO_LARGE, "a body has at most 12 MiB".into())
+        );
+        let silent = Body::from_stream(stream::pending::<Result<Bytes, Status>>());
+        assert_eq!(refused(silent).await.0, StatusCode::REQUEST_TIMEOUT);
+        let stopped = Body::from_stream(stream::iter([Err::<Bytes, _>(Status::unauthenticated("who are you?"))]));
+        assert_eq!(refused(stopped).await, (StatusCode::UNAUTHORIZED, "who are you?".into()));
+        assert_eq!(read(Body::from("{}")).await.unwrap(), "{}");
+    }
+}

@@ -1,0 +1,329 @@
+//! The REST API, `/api/v1`: every operation of the contract, made from its description and one [`table`].
+
+mod call;
+mod contract;
+mod form;
+mod openapi;
+mod parts;
+mod reading;
+mod stream;
+mod table;
+mod versions;
+mod writing;
+
+use super::body::{self, ANSWER_BYTES_USUAL, Refused};
+use crate::inside::{Asker, Inside, id_as_header};
+use axum::Router;
+use axum::extract::{FromRequestParts, RawPathParams, Request};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, TRANSFER_ENCODING};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, get, on};
+use call::Call;
+use node_core::status::OUTCOME;
+use prost_reflect::{DynamicMessage, ReflectMessage, Value};
+use proto_text::{decode, has_mark};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+use stream::Framing;
+use table::{Body, OPERATIONS, Operation};
+use tonic::Status;
+use uuid::Uuid;
+
+/// What stands before each address of the table.
+const BASE: &str = "/api/v1";
+/// What names a request. `x-request-id` does not, as proxies send the same with all requests that one leads to.
+const IDEMPOTENCY_KEY: &str = "idempotency-key";
+/// Bytes of a body that are read on a thread that serves others.
+const READ_AT_ONCE_MAX: usize = 64 << 10;
+/// What an answer says it was.
+const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+
+/// The operations, each with its call.
+static CALLS: LazyLock<Vec<(&'static Operation, Call)>> = LazyLock::new(|| {
+    let call = |operation: &'static Operation| {
+        let method = contract::method(operation.call).expect("a test holds the table against the contract");
+        (operation, Call::new(method))
+    };
+    OPERATIONS.iter().map(call).collect()
+});
+
+/// All of it.
+pub(super) fn running(inside: Inside) -> Router {
+    routes(inside, |_| true)
+}
+
+/// What a node answers in every phase of its seal.
+pub(super) fn sealed(inside: Inside) -> Router {
+    routes(inside, |operation| operation.path.starts_with(table::SEAL))
+}
+
+fn routes(inside: Inside, is_served: impl Fn(&Operation) -> bool) -> Router {
+    let description = get(async || ([(CONTENT_TYPE, "application/json")], openapi::text()));
+    let mut router = Router::new().route("/api/openapi.json", description);
+    for (operation, call) in CALLS.iter().filter(|(operation, _)| is_served(operation)) {
+        let method = MethodFilter::try_from(operation.method.clone()).expect("the table has methods that are routed");
+        let respond = move |asker: Asker, request: Request| respond(operation, call, asker, request);
+        router = router.route(&format!("{BASE}{}", operation.path), on(method, respond));
+    }
+    router.with_state(inside)
+}
+
+/// Answers, whatever comes of it, with the id of the request: who has no answer asks again by it.
+async fn respond(operation: &'static Operation, call: &'static Call, asker: Asker, request: Request) -> Response {
+    // A variable that is not set makes an empty header, which names no request.
+    let key = request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty()).map(|key| asker.id_of(key.as_bytes()));
+    let id = key.unwrap_or_else(Uuid::new_v4);
+    let answered = answer(operation, call, asker.with_request_id(id), request).await;
+    let mut answer = answered.unwrap_or_else(|refused| {
+        let may_be_done = refused.status.metadata().contains_key(OUTCOME);
+        let mut answer = refused.into_response();
+        if key.is_none() && may_be_done {
+            // Programs that take this for an invitation would have it done twice.
+            answer.headers_mut().remove(RETRY_AFTER);
+        }
+        answer
+    });
+    answer.headers_mut().insert(REQUEST_ID, id_as_header(id));
+    answer
+}
+
+async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker, request: Request) -> Result<Response, Refused> {
+    let (mut parts, body) = request.into_parts();
+    let mut message = DynamicMessage::new(call.method.input());
+    if operation.body == Body::None {
+        if !body::read(body).await?.is_empty() {
+            return Err(Refused::invalid("this request takes no body: what it says belongs behind the ? of its address"));
+        }
+    } else {
+        let text = document(&parts.headers, body).await?;
+        message = if text.len() > READ_AT_ONCE_MAX {
+            let reading = tokio::task::spawn_blocking(move || read_body(operation, &text, message));
+            reading.await.map_err(|error| Status::internal(error.to_string()))?
+        } else {
+            read_body(operation, &text, message)
+        }
+        .map_err(Refused::invalid)?;
+    }
+    read_parameters(operation, &mut parts, &mut message).await?;
+    let condition = versions::expect(&operation.method, &parts.headers, &mut message)?;
+    stream::go_on(&parts.headers, &mut message)?;
+    if call.method.is_server_streaming() {
+        return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
+    }
+    let answer = call.ask(asker, message).await.map_err(|status| condition.refused(status))?;
+    Ok(condition.answer(&answer, json(&answer)))
+}
+
+fn json(message: &DynamicMessage) -> Response {
+    let mut text = Vec::with_capacity(ANSWER_BYTES_USUAL);
+    writing::message(message, &mut text);
+    text.push(b'\n');
+    let mut answer = Response::new(text.into());
+    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    answer
+}
+
+/// The text of a body, which is JSON or nothing.
+async fn document(headers: &HeaderMap, body: axum::body::Body) -> Result<String, Refused> {
+    let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    let is_json = kind.split(';').next().is_some_and(|kind| kind.trim().eq_ignore_ascii_case("application/json"));
+    let has_body = headers.contains_key(TRANSFER_ENCODING) || headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
+    if !is_json && (has_body || !kind.is_empty()) {
+        let status = Status::invalid_argument("the body has to be JSON: send the header content-type: application/json");
+        return Err(Refused { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
+    }
+    let bytes: Vec<u8> = body::read(body).await?.into();
+    // PowerShell and Notepad put a mark before what they save.
+    let text = if has_mark(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
+    text.ok_or_else(|| Refused::invalid("the body is no JSON: it is not UTF-8"))
+}
+
+/// The message that a body is about: that of the call, or one in it.
+fn of_body<'a>(operation: &Operation, message: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
+    let Body::Field(name) = operation.body else { return message };
+    let field = message.get_field_by_name_mut(name).and_then(Value::as_message_mut);
+    field.expect("a test holds the table against the contract")
+}
+
+fn read_body(operation: &Operation, text: &str, mut message: DynamicMessage) -> Result<DynamicMessage, String> {
+    let text = if text.trim().is_empty() { "{}" } else { text };
+    reading::document(text, of_body(operation, &mut message))?;
+    Ok(message)
+}
+
+/// Sets what stands in the address: names in its path, and what follows `?`.
+async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut DynamicMessage) -> Result<(), Refused> {
+    let path = RawPathParams::from_request_parts(parts, &()).await;
+    for (name, text) in &path.map_err(|error| Refused::invalid(error.body_text()))? {
+        let is_outside = message.get_field_by_name(name).is_some();
+        let of = if is_outside { &mut *message } else { of_body(operation, message) };
+        read_name(of, name, text).map_err(Refused::invalid)?;
+    }
+    if operation.path.starts_with(table::OWN_TOKEN) && message.has_field_by_name("accessor") {
+        return Err(Refused::invalid("accessor: the address says which token it is"));
+    }
+    let mut seen = BTreeSet::new();
+    let query = parts.uri.query().unwrap_or_default();
+    for (name, text) in url::form_urlencoded::parse(query.as_bytes()) {
+        let is_single = message.descriptor().fields().any(|field| form::name(&field) == name && !field.is_list());
+        if operation.body != Body::None {
+            return Err(Refused::invalid(format!("{name:?} belongs into the body")));
+        }
+        if operation.settles(&name) || is_single && !seen.insert(name.to_string()) {
+            return Err(Refused::invalid(format!("{name}: the address says it already")));
+        }
+        reading::parameter(message, &name, &text).map_err(Refused::invalid)?;
+    }
+    Ok(())
+}
+
+/// A name of the address. A body that was read somewhere and comes back has it, too: then it is the same.
+fn read_name(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(), String> {
+    let of_body = message.take_field_by_name(name);
+    reading::parameter(message, name, text)?;
+    match of_body {
+        Some(other) if message.get_field_by_name(name).as_deref() != Some(&other) => {
+            Err(format!("{name} is {text:?} in the address, and something else in the body"))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn operation(call: &str) -> &'static (&'static Operation, Call) {
+        CALLS.iter().find(|(operation, _)| operation.call == call).unwrap()
+    }
+
+    /// What a call is asked, and how that would be answered.
+    fn read(call: &str, body: &str) -> Result<serde_json::Value, String> {
+        let (operation, call) = operation(call);
+        let message = read_body(operation, body, DynamicMessage::new(call.method.input()))?;
+        let mut text = Vec::new();
+        writing::message(&message, &mut text);
+        Ok(serde_json::from_slice(&text).unwrap())
+    }
+
+    #[test]
+    fn every_name_of_an_address_is_one_of_its_message() {
+        for (operation, call) in CALLS.iter() {
+            let mut message = DynamicMessage::new(call.method.input());
+            for name in operation.names() {
+                let is_outside = message.get_field_by_name(name).is_some();
+                let of = if is_outside { &mut message } else { of_body(operation, &mut message) };
+                assert!(read_name(of, name, "1").is_ok(), "{} {name}", operation.path);
+            }
+        }
+    }
+
+    #[test]
+    fn a_value_is_what_people_write() {
+        for value in [json!("text"), json!({ "user": "ana", "port": 5432 }), json!({ "$base64": "/w==" }), json!("")] {
+            let read = read("Secrets.Put", &json!({ "value": value, "metadata": { "tags": ["a"] } }).to_string()).unwrap();
+            assert_eq!((&read["value"], &read["metadata"]), (&value, &json!({ "tags": ["a"] })));
+        }
+        assert_eq!(read("Secrets.Put", r#"{"value": 5432}"#).unwrap()["value"], "5432");
+    }
+
+    #[test]
+    fn a_wrong_body_is_refused_by_name_without_its_values() {
+        let refusals = [
+            ("{", "the body is no JSON"),
+            ("[]", "an object is wanted"),
+            (r#"{"valeu": "hunter2"}"#, "\"valeu\" is not known here, but environment, path, value, expect, metadata"),
+            (r#"{"expect": {"version": "hunter2"}}"#, "expect: version: a whole number is wanted"),
+            (r#"{"expect": {"version": 1, "absent": true}}"#, "expect: absent and version exclude each other"),
+            (r#"{"value": "a", "value": "b"}"#, "\"value\" stands there twice"),
+            (r#"{"value": {"a": "hunter2", "a": 1}}"#, "value: \"a\" stands there twice"),
+            (r#"{"value": null}"#, "value: null is nothing"),
+            (r#"{"value": "hunter2\udcff"}"#, "the body has half of a character"),
+            (r#"{"metadata": {"tags": "hunter2"}}"#, "metadata: tags: a list is wanted"),
+        ];
+        for (body, why) in refusals {
+            let refused = read("Secrets.Put", body).unwrap_err();
+            assert!(refused.starts_with(why) && !refused.contains("hunter2"), "{refused}");
+        }
+    }
+
+    #[test]
+    fn parameters_are_read_as_members_are() {
+        let (_, call) = operation("Secrets.Search");
+        let mut message = DynamicMessage::new(call.method.input());
+        for (name, text) in [("tags", "a"), ("tags", "b"), ("custom[team]", "payments"), ("limit", "10")] {
+            reading::parameter(&mut message, name, text).unwrap();
+        }
+        let mut text = Vec::new();
+        writing::message(&message, &mut text);
+        let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
+        assert_eq!(
+            (&read["tags"], &read["custom"], &read["limit"]),
+            (&json!(["a", "b"]), &json!({ "team": "payments" }), &json!(10))
+        );
+        assert!(reading::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: a whole number"));
+    }
+
+    #[test]
+    fn times_are_told_as_people_read_them() {
+        let (_, call) = operation("Audit.Query");
+        let mut message = DynamicMessage::new(call.method.input());
+        reading::parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
+        assert_eq!(message.get_field_by_name("from_ms").unwrap().as_u64(), Some(1_797_717_600_000));
+        let mut text = Vec::new();
+        writing::message(&message, &mut text);
+        let read: serde_json::Value = serde_json::from_slice(&text).unwrap();
+        assert_eq!((&read["from"], read.get("to")), (&json!("2026-12-19T22:00:00Z"), None));
+    }
+
+    /// The status of a request, and what it is refused for. 501 is what a node without services says to a request that is right.
+    async fn asked(request: axum::http::request::Builder, body: &'static str) -> (u16, String) {
+        let mut router = running(Inside::new(tonic::service::Routes::default(), None));
+        let request = request.header(CONTENT_TYPE, "application/json").body(axum::body::Body::from(body)).unwrap();
+        let answer = tonic::codegen::Service::call(&mut router, request).await.unwrap();
+        assert!(answer.headers().contains_key(REQUEST_ID));
+        let code = answer.status().as_u16();
+        let problem: serde_json::Value = serde_json::from_slice(&body::read(answer.into_body()).await.unwrap()).unwrap();
+        (code, problem["detail"].as_str().unwrap().to_owned())
+    }
+
+    #[tokio::test]
+    async fn what_a_request_says_in_the_wrong_place_is_refused_and_not_ignored() {
+        let secret = "/api/v1/environments/development/secrets/a";
+        let refusals = [
+            (Request::delete(format!("{secret}?environment=production")), "", "environment: the address says it already"),
+            (Request::get(format!("{secret}?version=1&version=2")), "", "version: the address says it already"),
+            (Request::delete("/api/v1/tokens/self?accessor=b"), "", "accessor: the address says"),
+            (Request::post("/api/v1/tokens/self/renew"), r#"{"accessor": "b"}"#, "accessor: the address says"),
+            (Request::delete(secret), r#"{"versions": [7]}"#, "this request takes no body"),
+            (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request takes no if-match"),
+            (Request::put("/api/v1/policies/b").header("if-none-match", "\"3\""), "{}", "this request takes no if-match"),
+            (Request::delete(secret).header("if-match", "\"3\""), "", "this request takes no if-match"),
+            (Request::put(secret).header("if-match", "*"), "{}", "if-match takes one version"),
+            (Request::get("/api/v1/environments/development/watch").header("last-event-id", "x"), "", "last-event-id takes"),
+            (Request::put("/api/v1/policies/b"), r#"{"name": "c"}"#, "name is \"b\" in the address"),
+            (Request::post("/api/v1/wrappings"), r#"{"contents": 5}"#, "contents: text or an object is wanted"),
+        ];
+        for (request, body, why) in refusals {
+            let (code, refused) = asked(request, body).await;
+            assert!(code == 400 && refused.starts_with(why), "{code} {refused}");
+        }
+        for request in [Request::delete(secret), Request::get(secret).header("x-request-id", "no UUID")] {
+            assert_eq!(asked(request, "").await.0, 501);
+        }
+        // The mark that PowerShell puts before a file is no part of the body.
+        assert_eq!(asked(Request::put("/api/v1/policies/b"), "\u{feff}{}").await.0, 501);
+    }
+
+    #[test]
+    fn any_key_is_an_id_and_always_the_same() {
+        let (parts, ()) = axum::http::Request::new(()).into_parts();
+        let (asker, id) = (Inside::new(tonic::service::Routes::default(), None).asked_by(&parts), Uuid::new_v4());
+        assert_eq!(asker.id_of(format!("\"{id}\"").as_bytes()), id);
+        assert_eq!(asker.id_of(b"order 17"), asker.id_of(b"order 17"));
+        assert_ne!(asker.id_of(b"order 17"), asker.id_of(b"order 18"));
+    }
+}

@@ -1,0 +1,90 @@
+//! Versions as HTTP knows them: `ETag` says one, `If-Match` and `If-None-Match` say what must be true of it.
+
+use crate::http::body::Refused;
+use axum::body::Body;
+use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::response::Response;
+use prost_reflect::{DynamicMessage, Value};
+use tonic::{Code, Status};
+
+/// What the headers of a request say.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Condition {
+    None,
+    /// It is part of the message: a change that it does not hold for is refused.
+    OfChange,
+    /// The caller has this version already.
+    Known(String),
+}
+
+/// Puts the condition of a change into its message.
+///
+/// # Errors
+/// When it cannot be one, or the call takes none.
+pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut DynamicMessage) -> Result<Condition, Refused> {
+    let text = |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or_default().trim());
+    if !headers.contains_key(IF_MATCH) && !headers.contains_key(IF_NONE_MATCH) {
+        return Ok(Condition::None);
+    }
+    if [IF_MATCH, IF_NONE_MATCH].iter().any(|name| headers.get_all(name).iter().count() > 1) {
+        return Err(Refused::invalid("if-match and if-none-match say one thing each"));
+    }
+    let takes_one = message.get_field_by_name("expect").is_some();
+    let (name, value) = match (text(IF_MATCH), text(IF_NONE_MATCH)) {
+        (None, Some(tag)) if method == Method::GET => return Ok(Condition::Known(tag.to_owned())),
+        (None, Some("*")) if takes_one => ("absent", Value::Bool(true)),
+        (Some(tag), None) if takes_one => {
+            let version = tag.trim_matches('"').parse();
+            ("version", Value::U64(version.map_err(|_| Refused::invalid("if-match takes one version, such as \"3\""))?))
+        }
+        _ if !takes_one => {
+            return Err(Refused::invalid(
+                "this request takes no if-match and no if-none-match: they would not be held against anything",
+            ));
+        }
+        _ => return Err(Refused::invalid("a change takes if-match: \"VERSION\", or if-none-match: *")),
+    };
+    if message.has_field_by_name("expect") {
+        return Err(Refused::invalid("say what you expect in a header or in the body, not in both"));
+    }
+    if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
+        expectation.set_field_by_name(name, value);
+    }
+    Ok(Condition::OfChange)
+}
+
+impl Condition {
+    /// A change that was refused for its condition has a status of its own.
+    pub(super) fn refused(&self, status: Status) -> Refused {
+        let is_failed = matches!(status.code(), Code::FailedPrecondition | Code::AlreadyExists);
+        let refused = Refused::from(status);
+        match self {
+            Condition::OfChange if is_failed && refused.code == StatusCode::CONFLICT => {
+                Refused { code: StatusCode::PRECONDITION_FAILED, ..refused }
+            }
+            _ => refused,
+        }
+    }
+
+    /// Adds the version; who has it gets nothing else.
+    pub(super) fn answer(&self, message: &DynamicMessage, mut answer: Response) -> Response {
+        let Some(version) = version(message) else { return answer };
+        let tag = format!("\"{version}\"");
+        if matches!(self, Condition::Known(known) if known.split(',').any(|known| known.trim().trim_start_matches("W/") == tag)) {
+            answer = Response::new(Body::empty());
+            *answer.status_mut() = StatusCode::NOT_MODIFIED;
+        }
+        answer.headers_mut().extend(HeaderValue::try_from(tag).ok().map(|tag| (ETAG, tag)));
+        answer
+    }
+}
+
+/// The number of a version stands in an answer itself, or in what is said of it.
+fn version(message: &DynamicMessage) -> Option<u64> {
+    match message.get_field_by_name("version")?.as_ref() {
+        Value::U64(version) => Some(*version),
+        Value::Message(version) => version.get_field_by_name("version")?.as_u64(),
+        _ => None,
+    }
+}

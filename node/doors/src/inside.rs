@@ -1,0 +1,189 @@
+//! The node's own gRPC services, called from inside the process for a request that came in by another protocol.
+//!
+//! A handler takes an [`Asker`], and calls the generated clients with it:
+//!
+//! ```ignore
+//! async fn read(asker: Asker, Path(path): Path<String>) -> Result<Response, Status> {
+//!     let answer = client!(asker, secrets_client::SecretsClient).get(v1::GetRequest { path, .. }).await?;
+//! }
+//! ```
+//!
+//! The services see the caller's address, certificates and token as if the call had come to them. `node_core::status` turns their refusals into
+//! answers for HTTP.
+//!
+//! Most requests read one secret. [`Asker::read`] hands these to their handler, which saves encoding and decoding both messages.
+
+use axum::extract::{FromRef, FromRequestParts};
+use futures::future::BoxFuture;
+use node_domain::ids::TokenHash;
+use node_services::api::Door;
+use node_services::api::door::{Call, OneAddress, Shown};
+use node_services::api::secrets::SecretsService;
+use node_services::connections::{Visitor, calls};
+use node_services::traces::TRACEPARENT;
+use proto::v1;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::Service;
+use tonic::codegen::http::header::AUTHORIZATION;
+use tonic::codegen::http::request::Parts;
+use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use tonic::service::Routes;
+use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
+
+const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+
+/// A generated client that calls this node's own service for an [`Asker`].
+macro_rules! client {
+    ($asker:expr, $module:ident::$client:ident) => {
+        // The service bounds what it answers.
+        proto::v1::$module::$client::new($asker.clone()).max_decoding_message_size(usize::MAX)
+    };
+}
+pub(crate) use client;
+
+/// The services, for callers in this process.
+#[derive(Clone)]
+pub struct Inside {
+    routes: Routes,
+    /// `None` on a node that is not unsealed.
+    door: Option<Arc<Door>>,
+}
+
+impl Inside {
+    pub fn new(routes: Routes, door: Option<Arc<Door>>) -> Inside {
+        Inside { routes: routes.prepare(), door }
+    }
+
+    /// Calls on behalf of whoever sent this request.
+    pub(crate) fn asked_by(&self, request: &Parts) -> Asker {
+        let header = |name: &HeaderName| request.headers.get(name).cloned();
+        Asker {
+            inside: self.clone(),
+            connection: request.extensions.get().cloned(),
+            shown: request.extensions.get().copied(),
+            visitor: request.extensions.get().cloned(),
+            token: header(&AUTHORIZATION),
+            request_id: header(&REQUEST_ID),
+            trace: header(&TRACEPARENT),
+        }
+    }
+}
+
+/// Whose calls they are. Clones are the same caller, with the same request id: that in `x-request-id`, as gRPC has it. Proxies may send one
+/// id with several requests, so a door for programs that stand behind them gives ids of its own.
+#[derive(Clone)]
+pub(crate) struct Asker {
+    inside: Inside,
+    connection: Option<TlsConnectInfo<TcpConnectInfo>>,
+    /// Its token, looked up already.
+    shown: Option<Shown>,
+    visitor: Option<Arc<Visitor>>,
+    token: Option<HeaderValue>,
+    request_id: Option<HeaderValue>,
+    trace: Option<HeaderValue>,
+}
+
+impl Asker {
+    /// The same caller with another token.
+    ///
+    /// # Errors
+    /// When it cannot be a token.
+    pub(crate) fn with_token(&self, token: &str) -> Result<Asker, Status> {
+        let header = HeaderValue::try_from(format!("Bearer {token}"));
+        let mut header = header.map_err(|_| Status::unauthenticated("the token has characters that no token has"))?;
+        header.set_sensitive(true);
+        Ok(Asker { token: Some(header), shown: None, ..self.clone() })
+    }
+
+    /// The id of a request that this caller gave a name. A UUID is the id; any other text leads to one of the caller's own, so that nobody
+    /// takes the names of others.
+    pub(crate) fn id_of(&self, key: &[u8]) -> uuid::Uuid {
+        let text = std::str::from_utf8(key).ok().map(|text| text.trim_matches('"'));
+        text.and_then(|text| uuid::Uuid::try_parse(text).ok()).unwrap_or_else(|| {
+            let credential = self.shown.and_then(|shown| shown.credential).unwrap_or_default();
+            let digest = blake3::derive_key("holdfast 2026 idempotency key", &[&credential[..], key].concat());
+            uuid::Builder::from_custom_bytes(std::array::from_fn(|at| digest[at])).into_uuid()
+        })
+    }
+
+    /// The token that the caller shows, and where it comes from.
+    pub(crate) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
+        let address = self.connection.as_ref().and_then(|connection| connection.get_ref().remote_addr());
+        (self.shown.and_then(|shown| shown.credential), address.map(|address| address.ip().to_canonical()))
+    }
+
+    /// The same caller with another request id.
+    pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
+        Asker { request_id: Some(id_as_header(id)), ..self }
+    }
+
+    /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
+    pub(crate) async fn read(self, message: v1::GetRequest) -> Result<v1::GetResponse, Status> {
+        let (mut headers, (_, address)) = (HeaderMap::new(), self.introduction());
+        self.add_headers(&mut headers);
+        let door = self.inside.door.ok_or_else(|| Status::unimplemented("this node serves no secrets"))?;
+        if door.gate.is_closed() {
+            return Err(door.gate.elsewhere().into());
+        }
+        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message)).await?)
+    }
+
+    fn add_headers(&self, headers: &mut HeaderMap) {
+        let own = [(AUTHORIZATION, &self.token), (REQUEST_ID, &self.request_id), (TRACEPARENT, &self.trace)];
+        for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
+            headers.insert(name, value);
+        }
+    }
+}
+
+pub(crate) fn id_as_header(id: uuid::Uuid) -> HeaderValue {
+    HeaderValue::from_str(id.hyphenated().encode_lower(&mut uuid::Uuid::encode_buffer())).expect("a UUID is digits and hyphens")
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Asker
+where
+    Inside: FromRef<S>,
+{
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, state: &S) -> Result<Asker, Infallible> {
+        Ok(Inside::from_ref(state).asked_by(request))
+    }
+}
+
+impl Service<Request<Body>> for Asker {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        // Routes always are.
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        self.add_headers(request.headers_mut());
+        let extensions = request.extensions_mut();
+        extensions.insert(OneAddress);
+        if let Some(connection) = self.connection.clone() {
+            extensions.insert(connection);
+        }
+        if let Some(shown) = self.shown {
+            extensions.insert(shown);
+        }
+        let introduced = self.visitor.clone().filter(|_| calls::introduces(request.uri().path()));
+        let answering = self.inside.routes.call(request);
+        Box::pin(async move {
+            let answer = answering.await?;
+            if let Some(visitor) = introduced.filter(|_| calls::is_success(&answer)) {
+                visitor.is_known_now();
+            }
+            Ok(answer)
+        })
+    }
+}

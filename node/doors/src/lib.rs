@@ -1,0 +1,54 @@
+//! How requests come in that are no calls of gRPC. Doors translate: every right, limit and record is that of the node's own services,
+//! which they call from inside ([`inside`]).
+//!
+//! # This crate never
+//! reveals or changes anything but through a service, or writes a secret into a log or an error.
+
+#![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
+#![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
+#![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
+
+pub mod http;
+pub mod inside;
+pub mod vault;
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, Either};
+use node_services::connections::calls::Protocol;
+use std::convert::Infallible;
+use std::task::{Context, Poll};
+use tonic::body::Body;
+use tonic::codegen::Service;
+use tonic::codegen::http::{Request, Response};
+use tonic::service::Routes;
+
+/// The services of one port, by what a request speaks.
+#[derive(Clone)]
+pub struct Doors {
+    grpc: Routes,
+    http: http::Plain,
+}
+
+impl Doors {
+    pub fn new(grpc: Routes, http: http::Plain) -> Doors {
+        Doors { grpc: grpc.prepare(), http }
+    }
+}
+
+impl Service<Request<Body>> for Doors {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = Either<<Routes as Service<Request<Body>>>::Future, BoxFuture<'static, Result<Response<Body>, Infallible>>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        // Routes always are.
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        match Protocol::of(&request) {
+            Protocol::Grpc => Either::Left(self.grpc.call(request)),
+            Protocol::Http(_) => Either::Right(Box::pin(self.http.clone().answer(request).map(Ok))),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Secret ids of roles: machines show one with each login.
+
+use super::Role;
+use crate::vault::answer::{Answer, Refusal, done_or};
+use crate::vault::client;
+use crate::vault::shelf::number;
+use crate::vault::times::moment_ms;
+use axum::http::StatusCode;
+use proto::v1;
+use serde_json::json;
+use tonic::Code;
+
+/// Makes a secret id: with this text, or a random one.
+pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusal> {
+    let networks = [role.call.texts("cidr_list")?, role.call.texts("token_bound_cidrs")?];
+    let mut named = networks.into_iter().flatten().filter(|networks| !networks.is_empty());
+    let networks = named.next().unwrap_or_default();
+    if named.any(|other| other != networks) {
+        return Err(Refusal::bad("cidr_list and token_bound_cidrs are the same in Holdfast: name them once"));
+    }
+    let metadata = role.call.named_texts("metadata")?;
+    role.check().await?;
+    if !networks.is_empty() || !metadata.is_empty() {
+        role.vault.risen().await;
+    }
+    let settings = role.settings();
+    let narrower = |said: Option<u64>, own: u64| match said.filter(|said| *said > 0) {
+        Some(said) if own > 0 => said.min(own),
+        Some(said) => said,
+        None => own,
+    };
+    let ttl_ms = narrower(role.call.span_ms("ttl")?, number(&settings, "ttl_ms"));
+    let uses = narrower(role.call.number("num_uses")?, number(&settings, "uses"));
+    let asked = v1::IssueSecretIdRequest {
+        name: role.machine.clone(),
+        ttl_ms,
+        uses: u32::try_from(uses).unwrap_or(u32::MAX),
+        wrap_ttl_ms: 0,
+        networks,
+        metadata,
+        secret_id: own,
+    };
+    let made = client!(role.call.asker(), machines_client::MachinesClient).issue_secret_id(asked).await?.into_inner();
+    let details = made.details.unwrap_or_default();
+    Ok(Answer::data(json!({
+        "secret_id": made.secret_id,
+        "secret_id_accessor": details.accessor,
+        "secret_id_num_uses": details.uses_left,
+        "secret_id_ttl": ttl_seconds(&details),
+    })))
+}
+
+/// How long a secret id lasts from when it was made; 0 where it has no end.
+fn ttl_seconds(secret: &v1::SecretId) -> u64 {
+    secret.expires_at_ms.saturating_sub(secret.created_at_ms) / 1000
+}
+
+pub(super) async fn secret_ids(role: &Role<'_>) -> Result<Vec<v1::SecretId>, Refusal> {
+    let asked = v1::MachineRequest { name: role.machine.clone() };
+    let listed = client!(role.call.asker(), machines_client::MachinesClient).list_secret_ids(asked).await?;
+    Ok(listed.into_inner().secret_ids)
+}
+
+/// The accessor of the secret id that a request is about, which names the accessor or the secret id itself.
+fn named(role: &Role<'_>, part: &str) -> Result<String, Refusal> {
+    if part == "secret-id-accessor" {
+        return Ok(role.call.text("secret_id_accessor")?.unwrap_or_default());
+    }
+    Ok(role.accessor(&role.call.text("secret_id")?.unwrap_or_default()).to_string())
+}
+
+pub(super) async fn find(role: &Role<'_>, part: &str) -> Result<Answer, Refusal> {
+    let accessor = named(role, part)?;
+    let found = secret_ids(role).await?.into_iter().find(|secret| secret.accessor == accessor);
+    let Some(found) = found else {
+        let why = "failed to find accessor entry for secret_id_accessor".into();
+        return if part == "secret-id" {
+            Ok(Answer::Nothing)
+        } else {
+            Err(Refusal::new(StatusCode::NOT_FOUND, vec![why]).recorded())
+        };
+    };
+    Ok(Answer::data(json!({
+        "cidr_list": found.networks,
+        "creation_time": moment_ms(found.created_at_ms),
+        "expiration_time": if found.expires_at_ms == 0 { "0001-01-01T00:00:00Z".into() } else { moment_ms(found.expires_at_ms) },
+        "last_updated_time": moment_ms(found.created_at_ms),
+        "metadata": found.metadata,
+        "secret_id_accessor": found.accessor,
+        "secret_id_num_uses": found.uses_left,
+        "secret_id_ttl": ttl_seconds(&found),
+        // Holdfast has one list of networks for both fields. Clients that wrote one field find it in one field.
+        "token_bound_cidrs": [],
+    })))
+}
+
+pub(super) async fn destroy(role: &Role<'_>, part: &str) -> Result<Answer, Refusal> {
+    let asked = v1::RevokeSecretIdRequest { name: role.machine.clone(), accessor: named(role, part)? };
+    done_or(client!(role.call.asker(), machines_client::MachinesClient).revoke_secret_id(asked).await, Code::NotFound)?;
+    Ok(Answer::Nothing)
+}

@@ -1,0 +1,188 @@
+//! Roles of client certificates. Nodes let those certificates in that lead to an authority of `tls.client_ca`; a role says which of them log in.
+
+use crate::vault::Vault;
+use crate::vault::answer::Refusal;
+use crate::vault::call::Call;
+use node_domain::glob;
+use node_domain::identity::CertRole;
+use node_services::authn::certificate::{FINGERPRINT, login, of_authority};
+use proto::v1;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use serde_json::{Map, Value, json};
+use sha2::{Digest, Sha256};
+use storage_crypto::hex;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+
+/// Lists of names that a certificate has to show one of, and whether they are common names.
+const NAMES: [(&str, bool); 4] =
+    [("allowed_common_names", true), ("allowed_dns_sans", false), ("allowed_email_sans", false), ("allowed_uri_sans", false)];
+
+/// What narrows a role in Vault, and cannot be said in Holdfast.
+const WITHOUT_EQUAL: [&str; 3] = ["allowed_names", "allowed_organizational_units", "required_extensions"];
+
+/// The certificate role that lets in whom the client means, and nobody else.
+pub(super) fn role(vault: &Vault, name: String, said: &Call, grants: v1::Grants) -> Result<v1::CertRole, Refusal> {
+    let authorities = vault.door.authn.client_authorities();
+    let (san_globs, common_names) = names(said, &authorities)?;
+    Ok(v1::CertRole { name, san_globs, common_names, grants: Some(grants), ..Default::default() })
+}
+
+/// Whether a certificate role lets in whom a client has said.
+pub(super) fn is_said(said: &Call, known: &CertRole) -> Result<bool, Refusal> {
+    // Which authorities the nodes trust by now makes no difference.
+    let (certificate, _) = certificate(said)?;
+    let (sans, common_names) = names(said, &[certificate])?;
+    let folded = |name: String| name.to_lowercase();
+    let has_names = known.names().map(ToString::to_string).map(folded).eq(sans.into_iter().map(folded));
+    Ok(has_names && known.common_names == common_names)
+}
+
+/// A warning where nobody can log in by the role yet.
+pub(super) fn warning(vault: &Vault, said: &Call) -> Option<String> {
+    let (certificate, is_ca) = certificate(said).ok()?;
+    let is_unknown = is_ca && !vault.door.authn.client_authorities().contains(&certificate);
+    is_unknown.then(|| "nobody logs in by this role until the nodes trust its authority: setting tls.client_ca".to_owned())
+}
+
+/// Why nobody is logged in, after the words that clients look for.
+pub(super) fn refused(why: &str) -> String {
+    format!("invalid certificate or no client certificate supplied: {why}")
+}
+
+/// The certificate that a role is about, and whether it is an authority.
+fn certificate(said: &Call) -> Result<(CertificateDer<'static>, bool), Refusal> {
+    let pem = said.nonempty_text("certificate")?.ok_or_else(|| Refusal::bad("missing certificate"))?;
+    let certificate = CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|_| Refusal::bad("failed to parse certificate"))?;
+    let is_ca = X509Certificate::from_der(&certificate).map(|(_, parsed)| parsed.is_ca());
+    let is_ca = is_ca.map_err(|_| Refusal::bad("failed to parse certificate"))?;
+    Ok((certificate, is_ca))
+}
+
+/// Names and common names, one of which a certificate has to show.
+fn names(said: &Call, authorities: &[CertificateDer<'_>]) -> Result<(Vec<String>, Vec<String>), Refusal> {
+    for name in WITHOUT_EQUAL {
+        if said.texts(name)?.is_some_and(|texts| !texts.is_empty()) {
+            return Err(Refusal::bad(format!(
+                "{name} has no equal in Holdfast: use allowed_common_names, or one kind of allowed_…_sans"
+            )));
+        }
+    }
+    if said.is_on("ocsp_enabled")? {
+        return Err(Refusal::bad("OCSP has no equal in Holdfast: give the nodes a revocation list (tls.client_crl)"));
+    }
+    let (certificate, is_ca) = certificate(said)?;
+    if !is_ca {
+        check_shown(said, &certificate)?;
+        return Ok((vec![format!("{FINGERPRINT}{}", hex::encode(&Sha256::digest(&certificate)))], Vec::new()));
+    }
+    let mut named = Vec::new();
+    for (list, is_common) in NAMES {
+        let names = said.texts(list)?.unwrap_or_default();
+        named.extend((!names.is_empty()).then_some((names, is_common)));
+    }
+    // A role without names is about this authority alone, so it can be written before the nodes trust the authority.
+    if !authorities.contains(&certificate) && !named.is_empty() {
+        let why = "names take an authority that the nodes trust for clients: setting tls.client_ca";
+        return Err(Refusal::bad(why));
+    }
+    // A role with names fits certificates of every authority that the nodes trust.
+    if authorities.len() > 1 && !named.is_empty() {
+        return Err(Refusal::bad("names take an authority that is the only one in tls.client_ca: leave them out, or the others"));
+    }
+    match named.as_slice() {
+        [(names, true)] if names.iter().any(|name| name.contains('*')) => {
+            Err(Refusal::bad("a common name has no * in Holdfast: use allowed_dns_sans"))
+        }
+        [(names, true)] => Ok((Vec::new(), names.clone())),
+        [(names, false)] => Ok((names.clone(), Vec::new())),
+        [] => Ok((vec![of_authority(&certificate)], Vec::new())),
+        _ => Err(Refusal::bad("a certificate has to show one name of one kind in Holdfast: give one list of names")),
+    }
+}
+
+/// Refuses a role for one certificate that lacks the names which the client wants in it: nobody could log in by the role.
+fn check_shown(said: &Call, certificate: &CertificateDer<'_>) -> Result<(), Refusal> {
+    let own = login(certificate, None, [0; 32]).map_err(|_| Refusal::bad("failed to parse certificate"))?;
+    for (list, is_common) in NAMES {
+        let wanted = said.texts(list)?.unwrap_or_default();
+        let fits = |name: &str| wanted.iter().any(|pattern| glob::fits(pattern, name));
+        let is_shown =
+            if is_common { fits(&own.common_name) } else { own.names.iter().any(|name| is_of_list(name, list) && fits(name)) };
+        if !wanted.is_empty() && !is_shown {
+            return Err(Refusal::bad(format!(
+                "the certificate shows none of the names in {list}, so nobody could log in by the role"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a name in a certificate is of the kind that a list is about: URIs have a colon, and mail addresses an `@`.
+fn is_of_list(name: &str, list: &str) -> bool {
+    match list {
+        "allowed_uri_sans" => name.contains(':') && !name.starts_with(FINGERPRINT),
+        "allowed_email_sans" => name.contains('@') && !name.contains(':'),
+        _ => !name.contains([':', '@']),
+    }
+}
+
+/// What was said of a role, and what holds where nothing was.
+pub(super) fn shown(name: &str, said: Map<String, Value>) -> Map<String, Value> {
+    let mut shown = Map::from_iter([("display_name".to_owned(), json!(name)), ("certificate".to_owned(), json!(""))]);
+    shown.extend(NAMES.iter().map(|(list, _)| ((*list).to_owned(), json!([]))));
+    shown.extend(WITHOUT_EQUAL.iter().map(|list| ((*list).to_owned(), json!([]))));
+    // What was left empty is as if nothing had been said.
+    shown.extend(said.into_iter().filter(|(name, value)| shown_as_said(name) && value != ""));
+    shown
+}
+
+/// What a login gives is shown as it stands, and not as it was said.
+fn shown_as_said(name: &str) -> bool {
+    !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period", "bound_cidrs", "lease"].contains(&name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+
+    fn made(is_authority: bool) -> String {
+        let mut params = CertificateParams::new(vec!["ci.example.org".to_owned()]).unwrap();
+        params.is_ca = if is_authority { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::NoCa };
+        params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem()
+    }
+
+    #[tokio::test]
+    async fn a_role_lets_in_no_certificate_that_the_client_does_not_mean() {
+        let (authority, other, own) = (made(true), made(true), made(false));
+        let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+        let trusted = [der(&authority)];
+        let (sans, common) = names(&Call::writing(json!({ "certificate": own })).await, &trusted).unwrap();
+        assert!(
+            common.is_empty() && sans.len() == 1 && sans[0].len() == FINGERPRINT.len() + 64 && sans[0].starts_with(FINGERPRINT)
+        );
+        let named = |list: &str, pem: &str| json!({ "certificate": pem, list: "ci.example.org" });
+        let (with_name, _) = names(&Call::writing(named("allowed_dns_sans", &own)).await, &trusted).unwrap();
+        assert_eq!(with_name, sans, "the certificate shows the name, so the role is about it as without one");
+        let (sans, _) = names(&Call::writing(named("allowed_dns_sans", &authority)).await, &trusted).unwrap();
+        assert_eq!(sans, ["ci.example.org"]);
+        for (body, why) in [
+            (json!({}), "missing certificate"),
+            (json!({ "certificate": "x" }), "failed to parse"),
+            (named("allowed_dns_sans", &other), "that the nodes trust"),
+            (named("allowed_email_sans", &own), "shows none of the names"),
+            (named("allowed_names", &authority), "no equal"),
+        ] {
+            let refused = names(&Call::writing(body).await, &trusted).unwrap_err();
+            assert!(refused.errors[0].contains(why), "{refused:?}");
+        }
+        let (all, _) = names(&Call::writing(json!({ "certificate": other })).await, &trusted).unwrap();
+        assert_eq!(all, [of_authority(&der(&other))], "it can be there before the nodes trust the authority");
+        let both = [der(&authority), der(&other)];
+        assert!(names(&Call::writing(named("allowed_dns_sans", &authority)).await, &both).is_err());
+        let (all, _) = names(&Call::writing(json!({ "certificate": authority })).await, &both).unwrap();
+        assert_eq!(all, [of_authority(&both[0])], "without names it is about all certificates of the authority");
+    }
+}

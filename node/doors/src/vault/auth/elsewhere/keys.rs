@@ -1,0 +1,59 @@
+//! Public keys as clients of Vault send them, in PEM, as a JSON Web Key Set.
+
+use crate::vault::jwk;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer};
+use serde_json::{Value, json};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::prelude::FromDer;
+use x509_parser::x509::SubjectPublicKeyInfo;
+
+/// The key set of these keys, or certificates with them.
+///
+/// # Errors
+/// Which of them cannot be used, from 1.
+pub(super) fn key_set(pems: &[String]) -> Result<String, String> {
+    let read = |(at, pem): (usize, &String)| {
+        one(pem.as_bytes()).ok_or_else(|| {
+            format!("key {} is no public key in PEM that Holdfast takes: RSA, Ed25519, or of the curve P-256", at + 1)
+        })
+    };
+    let keys = pems.iter().enumerate().map(read).collect::<Result<Vec<Value>, String>>()?;
+    Ok(json!({ "keys": keys }).to_string())
+}
+
+fn one(pem: &[u8]) -> Option<Value> {
+    if let Ok(key) = SubjectPublicKeyInfoDer::from_pem_slice(pem) {
+        return described(&SubjectPublicKeyInfo::from_der(&key).ok()?.1);
+    }
+    let certificate = CertificateDer::from_pem_slice(pem).ok()?;
+    let (_, certificate) = X509Certificate::from_der(&certificate).ok()?;
+    described(certificate.public_key())
+}
+
+/// A key without an id: each key of the set is tried, whatever id a token names.
+fn described(key: &SubjectPublicKeyInfo<'_>) -> Option<Value> {
+    // Logins take no signatures on other curves.
+    jwk::of_public_key(key).filter(|key| key["kty"] != "EC" || key["crv"] == "P-256")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_services::authn::key_sets;
+    use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
+
+    #[test]
+    fn public_keys_become_a_set_that_tokens_are_held_against() {
+        let pair = |algorithm| KeyPair::generate_for(algorithm).unwrap();
+        let (curve, edwards) = (pair(&PKCS_ECDSA_P256_SHA256), pair(&PKCS_ED25519));
+        let certificate = CertificateParams::default().self_signed(&curve).unwrap().pem();
+        let set = key_set(&[curve.public_key_pem(), edwards.public_key_pem(), certificate]).unwrap();
+        let parsed = key_sets::parse(set.as_bytes()).unwrap();
+        assert!(parsed.keys[0] == parsed.keys[2] && parsed.keys[0] != parsed.keys[1]);
+        assert!(parsed.keys.iter().all(|key| key.common.key_id.is_none()), "each may have signed every token");
+        for bad in [pair(&PKCS_ECDSA_P384_SHA384).public_key_pem(), "no key".to_owned(), String::new()] {
+            assert!(key_set(&[edwards.public_key_pem(), bad]).unwrap_err().starts_with("key 2 is no public key"));
+        }
+    }
+}

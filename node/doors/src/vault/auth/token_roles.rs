@@ -1,0 +1,250 @@
+//! `auth/token/roles/`: roles by which tokens are made. A role says what its tokens have, and what their makers may choose.
+
+use super::{DEFAULT, only_without_namespace};
+use crate::vault::Vault;
+use crate::vault::answer::{Answer, Refusal};
+use crate::vault::call::{Call, Verb};
+use crate::vault::shelf::{Entry, count, entry, number, put};
+use node_domain::glob;
+use serde_json::{Value, json};
+
+/// The kind of entries for these roles.
+const SHELF: &str = "token-roles";
+
+/// Settings that are lists, by their names in Vault.
+const LISTS: [&str; 6] = [
+    "allowed_entity_aliases",
+    "allowed_policies",
+    "allowed_policies_glob",
+    "disallowed_policies",
+    "disallowed_policies_glob",
+    "token_bound_cidrs",
+];
+
+/// Types that a role can give its tokens. An empty one means `default-service`.
+const TYPES: [&str; 5] = ["", "service", "batch", "default-service", "default-batch"];
+
+/// Settings that are durations: the older name, under which they are kept, and the current one.
+const TIMES: [(&str, &str); 2] = [("period", "token_period"), ("explicit_max_ttl", "token_explicit_max_ttl")];
+
+/// One role. An empty one stands for no role: the maker of a token chooses everything.
+#[derive(Clone, Default)]
+pub(super) struct Role(Entry);
+
+impl Role {
+    pub(super) fn of(vault: &Vault, name: &str) -> Option<Role> {
+        vault.shelved(SHELF, name).map(Role)
+    }
+
+    pub(super) fn is_none(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn has(&self, flag: &str) -> bool {
+        self.0.contains_key(flag)
+    }
+
+    /// A number; none where it is 0.
+    pub(super) fn number(&self, name: &str) -> Option<u64> {
+        Some(number(&self.0, name)).filter(|number| *number > 0)
+    }
+
+    pub(super) fn list(&self, name: &str) -> Vec<String> {
+        self.0.get(name).iter().flat_map(|text| text.split(',')).map(str::to_owned).collect()
+    }
+
+    /// A list in lower case.
+    fn folded(&self, name: &str) -> Vec<String> {
+        self.list(name).iter().map(|text| text.to_lowercase()).collect()
+    }
+
+    /// Whether a new token is a batch token. `named` is the type that its maker chose, which counts unless the role fixes one.
+    pub(super) fn is_batch(&self, named: Option<String>) -> Result<bool, Refusal> {
+        let named = named.filter(|kind| !kind.is_empty());
+        let of_role = self.0.get("token_type").map_or("", String::as_str);
+        match (of_role, named.as_deref()) {
+            ("service", _) => Ok(false),
+            ("batch", _) | ("default-batch", None) => Ok(true),
+            (_, None | Some("service")) => Ok(false),
+            (_, Some("batch")) => Ok(true),
+            _ => Err(Refusal::bad("invalid 'token_type' value").recorded()),
+        }
+    }
+
+    /// Whether a token may belong to the entity with this alias. `alias` is in lower case, and the case of the role's patterns
+    /// makes no difference.
+    pub(super) fn allows_alias(&self, alias: &str) -> bool {
+        fit(&self.folded("allowed_entity_aliases"), alias)
+    }
+
+    /// The policies of a new token: those that its maker names, if the role allows them. Where he names none, the token gets
+    /// those of the role, or else his own.
+    pub(super) fn choose(&self, named: Option<Vec<String>>, own: impl FnOnce() -> Vec<String>) -> Result<Vec<String>, Refusal> {
+        let (allowed, globs) = (self.list("allowed_policies"), self.list("allowed_policies_glob"));
+        let is_free = allowed.is_empty() && globs.is_empty();
+        let fits = |name: &str| fit(&globs, name) || fit(&self.folded("allowed_policies_glob"), name);
+        let may_have = |name: &String| is_free || name == DEFAULT || allowed.contains(name) || fits(name);
+        let chosen = match named.filter(|named| !named.is_empty() || self.is_none()) {
+            Some(named) => match named.iter().find(|name| !may_have(name)) {
+                Some(other) => {
+                    let why = format!("token policies ({other}) must be subset of the role's allowed policies");
+                    return Err(Refusal::bad(why).recorded());
+                }
+                None => named,
+            },
+            None if is_free => own(),
+            None => allowed,
+        };
+        let (refused, globs) = (self.folded("disallowed_policies"), self.folded("disallowed_policies_glob"));
+        let is_refused = |name: &String| refused.contains(name) || fit(&globs, name);
+        match chosen.iter().find(|name| is_refused(&name.to_lowercase())) {
+            Some(name) => Err(Refusal::bad(format!("token policy {name:?} is disallowed by this role")).recorded()),
+            None => Ok(chosen),
+        }
+    }
+
+    /// The role as it is after a request: what that does not name stays.
+    fn written(self, call: &Call) -> Result<Entry, Refusal> {
+        let mut role = self.0;
+        let mut put = |name: &str, said: Option<String>| put(&mut role, name, said);
+        let flag = |is_so: bool| if is_so { "true".to_owned() } else { String::new() };
+        for name in LISTS {
+            let older = if name == "token_bound_cidrs" { call.texts("bound_cidrs")? } else { None };
+            put(name, call.texts(name)?.or(older).map(|texts| texts.join(",")));
+        }
+        for (name, now) in TIMES {
+            let said = call.span_ms(now)?.or(call.span_ms(name)?);
+            put(name, said.map(count));
+        }
+        put("num_uses", call.number("token_num_uses")?.map(count));
+        put("orphan", call.flag("orphan")?.map(flag));
+        put("not_renewable", call.flag("renewable")?.map(|is_so| flag(!is_so)));
+        put("path_suffix", call.text("path_suffix")?);
+        let kind = call.text("token_type")?.map(|kind| if kind == "default" { String::new() } else { kind });
+        if let Some(other) = kind.as_ref().filter(|kind| !TYPES.contains(&kind.as_str())) {
+            return Err(Refusal::bad(format!("invalid 'token_type' value {other:?}")));
+        }
+        put("token_type", kind);
+        put("no_default_policy", call.flag("token_no_default_policy")?.map(flag));
+        Role(role).of_one_kind()
+    }
+
+    /// Refuses a role for batch tokens with settings that these cannot have.
+    fn of_one_kind(self) -> Result<Entry, Refusal> {
+        let is_batch = self.0.get("token_type").is_some_and(|kind| kind == "batch");
+        let other = [
+            (!self.has("orphan"), "non-orphan tokens"),
+            (self.has("period"), "periodic tokens"),
+            (!self.has("not_renewable"), "renewable tokens"),
+            (self.has("explicit_max_ttl"), "tokens with an explicit max TTL"),
+        ];
+        match other.into_iter().find(|(is_so, _)| is_batch && *is_so) {
+            Some((_, what)) => {
+                Err(Refusal::bad(format!("'token_type' cannot be 'batch' when role is set to generate {what}")).recorded())
+            }
+            None => Ok(self.0),
+        }
+    }
+
+    fn shown(&self, name: &str) -> Value {
+        let text = |name: &str| self.0.get(name).cloned().unwrap_or_default();
+        let kind = text("token_type");
+        let mut shown = json!({
+            "name": name,
+            "orphan": self.has("orphan"),
+            "renewable": !self.has("not_renewable"),
+            "path_suffix": text("path_suffix"),
+            "token_no_default_policy": self.has("no_default_policy"),
+            "token_type": if kind.is_empty() { "default-service" } else { kind.as_str() },
+        });
+        for list in LISTS.into_iter().filter(|list| *list != "token_bound_cidrs" || self.has(list)) {
+            shown[list] = self.list(list).into();
+        }
+        // Under their older names, too: some clients read no others.
+        for (name, now) in TIMES {
+            let seconds = self.number(name).unwrap_or(0) / 1000;
+            (shown[name], shown[now]) = (seconds.into(), seconds.into());
+        }
+        if let Some(uses) = self.number("num_uses") {
+            shown["token_num_uses"] = uses.into();
+        }
+        shown
+    }
+}
+
+/// Whether one of these patterns is about a name.
+fn fit(globs: &[String], name: &str) -> bool {
+    globs.iter().any(|pattern| glob::fits(pattern, name))
+}
+
+pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
+    if matches!(call.verb, Verb::Write | Verb::Delete) {
+        only_without_namespace(call)?;
+    }
+    match (call.verb, name) {
+        (Verb::List, "") => {
+            vault.check_may(call, "tokens", "", "").await?;
+            Answer::keys(vault.shelf(SHELF).into_iter().map(|(name, _)| name).collect())
+        }
+        (_, "") => Err(Refusal::unsupported_path()),
+        (Verb::Read, name) => {
+            vault.check_may(call, "tokens", "", name).await?;
+            Role::of(vault, name).map(|role| Answer::data(role.shown(name))).ok_or_else(Refusal::missing)
+        }
+        (Verb::Delete, name) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
+        (Verb::Write, name) => {
+            let mut role = Role::of(vault, name).unwrap_or_default().written(call)?;
+            // An empty entry would stand for no role.
+            role.extend(entry([("name", name.to_owned())]));
+            vault.shelve(call, SHELF, name, role, "").await.map(|()| Answer::Nothing)
+        }
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn role(body: Value) -> Role {
+        Role(Role::default().written(&Call::writing(body).await).unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_role_says_which_policies_a_token_may_have() {
+        let role = role(json!({
+            "allowed_policies": ["app"], "allowed_policies_glob": "Team-*", "disallowed_policies_glob": ["*-Admin"],
+        }));
+        let role = role.await;
+        let choose = |named: &[&str]| role.choose(Some(named.iter().map(|name| (*name).to_owned()).collect()), Vec::new).ok();
+        assert_eq!(choose(&[]), Some(vec!["app".to_owned()]));
+        for (name, may) in [
+            ("app", true),
+            ("App", false),
+            ("team-a", true),
+            (DEFAULT, true),
+            ("other", false),
+            ("team-admin", false),
+            ("Team-ADMIN", false),
+        ] {
+            assert_eq!(choose(&[name]).is_some(), may, "{name}");
+        }
+        let aliases = Role(Role::default().written(&Call::writing(json!({ "allowed_entity_aliases": "CI-*" })).await).unwrap());
+        assert!(aliases.allows_alias("ci-1") && !aliases.allows_alias("other"));
+        let own = || vec!["own".to_owned()];
+        assert_eq!(Role::default().choose(None, own).ok(), Some(own()));
+        assert_eq!(Role::default().choose(Some(Vec::new()), own).ok(), Some(Vec::new()), "none at all were named");
+    }
+
+    #[tokio::test]
+    async fn what_a_request_does_not_name_stays() {
+        let before = role(json!({ "orphan": true, "token_period": "1h", "path_suffix": "a", "renewable": false })).await;
+        let call = Call::writing(json!({ "orphan": false, "token_num_uses": 3 })).await;
+        let shown = Role(before.written(&call).unwrap()).shown("ci");
+        let told = ["orphan", "period", "path_suffix", "renewable", "token_num_uses"].map(|name| shown[name].clone());
+        assert_eq!(told, [json!(false), json!(3600), json!("a"), json!(false), json!(3)]);
+        let batch = json!({ "token_type": "batch", "orphan": true, "renewable": false });
+        assert!(Role::default().written(&Call::writing(json!({ "token_type": "batch" })).await).is_err());
+        assert!(role(batch).await.is_batch(None).unwrap() && !Role::default().is_batch(None).unwrap());
+    }
+}

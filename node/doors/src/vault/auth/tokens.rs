@@ -1,0 +1,277 @@
+//! `auth/token/`.
+
+use super::known::Holder;
+use super::token_creation::create;
+use super::{LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, start_of_names, token_roles};
+use crate::vault::answer::{Answer, Refusal, done_or};
+use crate::vault::call::{Call, Verb};
+use crate::vault::mounts::LEASE_SECONDS;
+use crate::vault::shelf::Entry;
+use crate::vault::times::moment_ms;
+use crate::vault::{Vault, client};
+use node_domain::Command;
+use node_domain::identity::IdentityCommand;
+use node_domain::ids::Accessor;
+use node_domain::operation::Operation;
+use proto::v1;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use tonic::{Code, Status};
+
+pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
+    let (operation, name) = rest.split_once('/').unwrap_or((rest, ""));
+    let is_write = call.verb == Verb::Write;
+    match (operation, name) {
+        ("create", role) if is_write => create(vault, call, (!role.is_empty()).then_some(role), false).await,
+        ("create-orphan", "") if is_write => create(vault, call, None, true).await,
+        ("lookup-self", "") => Ok(Answer::data(described(vault, call, &vault.look_at_self(call).await?, &call.token))),
+        ("lookup", "") => lookup(vault, call).await,
+        ("lookup-accessor", "") if is_write => {
+            let found = find(call, &named(call)?).await.map_err(|status| unknown(status, "invalid accessor"))?;
+            Ok(Answer::data(described(vault, call, &found, "")))
+        }
+        ("renew-self" | "renew" | "renew-accessor", "") if is_write => renew(vault, call, operation).await,
+        ("revoke-self", "") if is_write => revoke(call, String::new()).await,
+        ("revoke", "") if is_write => revoke(call, accessor(vault, &call.text("token")?.unwrap_or_default())).await,
+        ("revoke-accessor", "") if is_write => revoke_named(call).await,
+        ("revoke-orphan", "") if is_write => revoke_alone(vault, call).await,
+        ("accessors", "") if call.verb == Verb::List => {
+            let all = client!(call.asker(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
+            Answer::keys(all.tokens.into_iter().map(|token| token.accessor).collect())
+        }
+        ("tidy", "") if is_write => vault.recognize(call).await.map(|_| Answer::tidied()),
+        ("roles", name) => token_roles::answer(vault, call, name).await,
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+/// The accessor that the client names. An empty one would mean the caller's own token.
+fn named(call: &Call) -> Result<String, Refusal> {
+    call.nonempty_text("accessor")?.ok_or_else(|| Refusal::bad("missing accessor"))
+}
+
+/// The accessor of the token with this text.
+fn accessor(vault: &Vault, text: &str) -> String {
+    Accessor::of(&vault.door.sealing.token_hash(text.trim())).to_string()
+}
+
+/// As Vault shows a token.
+fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
+    // Its end may have been counted from a moment before its record was stamped.
+    let lasts = |end_ms: u64| end_ms.saturating_sub(token.created_at_ms).saturating_add(500) / 1000;
+    let is_chosen = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
+    let explicit = Some(lasts(token.expires_latest_at_ms)).filter(is_chosen).unwrap_or(0);
+    let holder = Holder::of(vault, token);
+    let mut shown = json!({
+        "accessor": token.accessor,
+        "creation_time": token.created_at_ms / 1000,
+        "creation_ttl": if token.renewal_ms > 0 { token.renewal_ms / 1000 } else { lasts(token.expires_at_ms) },
+        "display_name": token.principal,
+        "expire_time": if token.expires_at_ms == 0 { Value::Null } else { moment_ms(token.expires_at_ms).into() },
+        "explicit_max_ttl": explicit,
+        "id": text,
+        "issue_time": moment_ms(token.created_at_ms),
+        "meta": metadata(vault, token),
+        "num_uses": token.uses_left.unwrap_or(0),
+        "orphan": token.parent.is_empty(),
+        "path": path_of(&vault.logins(), token),
+        "policies": policies(token, holder.note.as_ref()),
+        "renewable": is_renewable(token),
+        "ttl": seconds_left(token, call.now),
+        "type": "service",
+    });
+    if is_periodic(token) {
+        shown["period"] = (token.renewal_ms / 1000).into();
+    }
+    holder.show_in(&mut shown, token);
+    shown
+}
+
+/// Whether a token lasts for as long as it is renewed.
+fn is_periodic(token: &v1::Token) -> bool {
+    token.renewal_ms > 0 && token.expires_latest_at_ms == 0
+}
+
+/// What Vault says of a login besides its token.
+fn metadata(vault: &Vault, token: &v1::Token) -> Value {
+    match (token.login.as_str(), token.principal.strip_prefix("machine/")) {
+        ("machine", Some(name)) => json!({ "role_name": name }),
+        ("password", _) => json!({ "username": token.principal }),
+        ("jwt" | "certificate", _) => json!({ "role": role_of(&vault.logins(), token).1 }),
+        _ => Value::Null,
+    }
+}
+
+/// Where a token was asked for.
+pub(in crate::vault) fn path_of(logins: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
+    let principal = token.principal.as_str();
+    let (Mount { kind, path }, name) = match token.login.as_str() {
+        "password" => place_of(logins, "userpass", principal),
+        "machine" => place_of(logins, "approle", principal.strip_prefix("machine/").unwrap_or(principal)),
+        "certificate" | "jwt" => role_of(logins, token),
+        // The first token has no parent, either.
+        _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {
+            return "auth/token/create-orphan".to_owned();
+        }
+        _ => return "auth/token/create".to_owned(),
+    };
+    match kind {
+        "userpass" => format!("auth/{path}/login/{name}"),
+        LDAP => format!("auth/{path}/login/{}", principal.splitn(3, '/').nth(2).unwrap_or_default()),
+        _ => format!("auth/{path}/login"),
+    }
+}
+
+/// The mount and the name there of the role by which somebody has logged in with a certificate or a signed token.
+pub(super) fn role_of<'a>(logins: &'a BTreeMap<String, Entry>, token: &'a v1::Token) -> (Mount<'a>, &'a str) {
+    let kind = if token.login == "certificate" { "cert" } else { "jwt" };
+    place_of(logins, kind, token.principal.split('/').nth(1).unwrap_or_default())
+}
+
+/// The mount that a user, a machine or a role belongs to, and its name there. `name` is its name in Holdfast, which begins with
+/// the path of the mount, unless that mount is there from the start. The path of a login makes no difference.
+pub(super) fn place_of<'a>(logins: &'a BTreeMap<String, Entry>, kind: &'a str, name: &'a str) -> (Mount<'a>, &'a str) {
+    let own = logins.iter().find_map(|(path, about)| {
+        let mount = Mount::new(path, about);
+        let is_of_kind = mount.kind == kind || (kind == "jwt" && ["kubernetes", LDAP, OIDC].contains(&mount.kind));
+        if !is_of_kind || mount.is_first() {
+            return None;
+        }
+        Some((mount, name.strip_prefix(&start_of_names(path))?))
+    });
+    own.unwrap_or((Mount { kind, path: kind }, name))
+}
+
+pub(in crate::vault) async fn find(call: &Call, accessor: &str) -> Result<v1::Token, Status> {
+    let asked = v1::LookupTokenRequest { accessor: accessor.to_owned() };
+    let found = client!(call.asker(), tokens_client::TokensClient).lookup(asked).await?.into_inner();
+    let has_ended = found.expires_at_ms > 0 && found.expires_at_ms <= call.now.as_ms();
+    if has_ended { Err(Status::not_found("the token has ended")) } else { Ok(found) }
+}
+
+fn unknown(status: Status, words: &str) -> Refusal {
+    match status.code() {
+        Code::NotFound | Code::InvalidArgument => Refusal::bad(words).recorded(),
+        _ => status.into(),
+    }
+}
+
+async fn lookup(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    let text = call.nonempty_text("token")?.unwrap_or_else(|| call.token.to_string());
+    if text == *call.token {
+        return Ok(Answer::data(described(vault, call, &vault.look_at_self(call).await?, &text)));
+    }
+    let found = find(call, &accessor(vault, &text)).await;
+    let bad = |status: Status| match status.code() {
+        Code::NotFound => Refusal::new(axum::http::StatusCode::FORBIDDEN, vec!["bad token".into()]).recorded(),
+        _ => status.into(),
+    };
+    Ok(Answer::data(described(vault, call, &found.map_err(bad)?, &text)))
+}
+
+async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Answer, Refusal> {
+    let (text, accessor) = match operation {
+        "renew-self" => (call.token.to_string(), String::new()),
+        "renew" => {
+            let text = call.text("token")?.unwrap_or_default();
+            (text.clone(), accessor(vault, &text))
+        }
+        _ => (String::new(), named(call)?),
+    };
+    let increment_ms = call.span_ms("increment")?.unwrap_or(0);
+    let asked = v1::RenewTokenRequest { accessor: accessor.clone(), increment_ms };
+    let renewed = match client!(call.asker(), tokens_client::TokensClient).renew(asked).await {
+        Err(status) if status.code() == Code::InvalidArgument && is_fixed(vault, call, &accessor) => {
+            let missing = |status| unknown(status, "token not found");
+            let own = accessor.is_empty();
+            let found = if own { vault.look_at_self(call).await? } else { find(call, &accessor).await.map_err(missing)? };
+            Some(found).filter(is_renewable).ok_or_else(|| Refusal::bad("lease is not renewable").recorded())?
+        }
+        Err(status) if status.code() == Code::NotFound => return Err(Refusal::bad("token not found").recorded()),
+        renewed => renewed?.into_inner(),
+    };
+    let mut answer = granted(vault, &text, &renewed, metadata(vault, &renewed), call.now);
+    // No token ends earlier by a renewal: those that it has made would outlive it. Whoever asks for less time is told that time, which he has
+    // in any case. In Vault a token with a period gets all of that.
+    if let Answer::Enveloped(envelope) = &mut answer
+        && increment_ms > 0
+        && !is_periodic(&renewed)
+    {
+        let left = envelope.auth["lease_duration"].as_u64().unwrap_or(0);
+        envelope.auth["lease_duration"] = left.min(increment_ms.div_ceil(1000)).into();
+    }
+    Ok(answer)
+}
+
+/// Whether Holdfast renews this token for nobody. An empty accessor means the caller's own token.
+fn is_fixed(vault: &Vault, call: &Call, accessor: &str) -> bool {
+    let own = || call.introduction().0.as_ref().map(Accessor::of);
+    let accessor = if accessor.is_empty() { own() } else { Accessor::parse(accessor).ok() };
+    let view = vault.door.view();
+    accessor.and_then(|accessor| view.state.token_by_accessor(&accessor)).is_some_and(|token| token.terms.renewal_ms == 0)
+}
+
+/// Ends a token, where it has not ended already.
+pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Answer, Refusal> {
+    let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(v1::RevokeTokenRequest { accessor }).await;
+    done_or(revoked, Code::NotFound)?;
+    Ok(Answer::Nothing)
+}
+
+/// Ends the token whose accessor the client names. That there is none is no failure.
+async fn revoke_named(call: &Call) -> Result<Answer, Refusal> {
+    let asked = v1::RevokeTokenRequest { accessor: named(call)? };
+    match client!(call.asker(), tokens_client::TokensClient).revoke(asked).await {
+        Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
+            Ok(Answer::done(vec!["No token found with this accessor".to_owned()]))
+        }
+        revoked => Ok(revoked.map(|_| Answer::Nothing)?),
+    }
+}
+
+/// Revokes a token, but none of the tokens that were made with it.
+async fn revoke_alone(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    let text = call.nonempty_text("token")?.ok_or_else(|| Refusal::bad("missing token ID"))?;
+    let accessor = Accessor::of(&vault.door.sealing.token_hash(text.trim()));
+    // Whoever may not look at the token is not told whether it has made others.
+    let found = find(call, &accessor.to_string()).await.map_err(|status| unknown(status, "token to revoke not found"))?;
+    if vault.door.view().state.children_count(&accessor) == 0 {
+        return revoke(call, found.accessor).await;
+    }
+    vault.check_entities("a token ends alone").await?;
+    let asked = vault.asked_by(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
+    let (caller, asked) = vault.door.receive_change(asked, Operation::TokenRevoke);
+    let command = Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor }));
+    vault.door.submit(&caller, &asked, Ok(command)).await?;
+    Ok(Answer::Nothing)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vault::shelf::entry;
+
+    #[test]
+    fn a_token_was_asked_for_at_the_mount_that_its_name_belongs_to() {
+        let about = |kind: &str| entry([("type", kind.to_owned())]);
+        let logins =
+            [("approle", "approle"), ("team/ci", "approle"), ("people", "userpass"), ("userpass", "userpass"), ("corp", "ldap")];
+        let logins = logins.into_iter().map(|(path, kind)| (path.to_owned(), about(kind))).collect();
+        for (login, principal, path) in [
+            ("machine", "machine/web", "auth/approle/login"),
+            ("machine", "machine/team.ci.web", "auth/team/ci/login"),
+            ("password", "ana", "auth/userpass/login/ana"),
+            ("password", "people.ana", "auth/people/login/ana"),
+            ("password", "team.ci.ana", "auth/userpass/login/team.ci.ana"),
+            ("jwt", "jwt/github/repo:org/app", "auth/jwt/login"),
+            ("jwt", "jwt/corp.people/ana", "auth/corp/login/ana"),
+            ("token", "ana", "auth/token/create"),
+        ] {
+            let (login, principal, parent) = (login.to_owned(), principal.to_owned(), "0a".to_owned());
+            let token = v1::Token { login, principal, parent, ..Default::default() };
+            assert_eq!(path_of(&logins, &token), path);
+        }
+        let orphan = v1::Token { login: "token".to_owned(), ..Default::default() };
+        assert_eq!(path_of(&logins, &orphan), "auth/token/create-orphan");
+    }
+}

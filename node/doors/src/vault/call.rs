@@ -1,0 +1,393 @@
+//! A request of a client of Vault, read whole.
+
+use super::answer::Refusal;
+use super::times;
+use crate::http::body;
+use crate::inside::{Asker, Inside};
+use axum::body::Bytes;
+use axum::extract::Request;
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use axum::http::{HeaderMap, StatusCode};
+use node_domain::ids::{Stamp, TokenHash};
+use percent_encoding::percent_decode_str;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use zeroize::Zeroizing;
+
+/// What is to be done. Where Vault takes POST it takes PUT, too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verb {
+    Read,
+    Write,
+    Patch,
+    Delete,
+    List,
+}
+
+impl Verb {
+    /// What a method of HTTP asks for. Clients that cannot send LIST send GET and say in the query that they want a list.
+    fn of(method: &str, is_listing: bool) -> Option<Verb> {
+        match method {
+            "GET" if is_listing => Some(Verb::List),
+            "GET" | "HEAD" => Some(Verb::Read),
+            "POST" | "PUT" => Some(Verb::Write),
+            "PATCH" => Some(Verb::Patch),
+            "DELETE" => Some(Verb::Delete),
+            "LIST" | "SCAN" => Some(Verb::List),
+            _ => None,
+        }
+    }
+}
+
+/// The request.
+pub(super) struct Call {
+    pub(super) verb: Verb,
+    /// Whether the client asks for a list of all depths. Invariant: then the verb is `List`.
+    pub(super) is_scan: bool,
+    /// The environment that the client names.
+    pub(super) namespace: Option<String>,
+    /// What follows `/v1/`.
+    pub(super) path: String,
+    pub(super) body: Map<String, Value>,
+    pub(super) is_merge_patch: bool,
+    /// How long the answer can be unwrapped, if the client wants it wrapped.
+    pub(super) wrap_ms: Option<u64>,
+    /// The token that was shown, as text.
+    pub(super) token: Zeroizing<String>,
+    /// When it came in; 0 where the node has no clock yet.
+    pub(super) now: Stamp,
+    query: BTreeMap<String, String>,
+    asker: Asker,
+}
+
+impl Call {
+    pub(super) async fn read(inside: &Inside, request: Request, now: Stamp) -> Result<Call, Refusal> {
+        let (parts, sent) = request.into_parts();
+        let raw = parts.uri.path().strip_prefix("/v1/").unwrap_or_default();
+        let path = percent_decode_str(raw).decode_utf8().map_err(|_| Refusal::bad("the path is not UTF-8"))?.into_owned();
+        let query: BTreeMap<_, _> =
+            url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
+        let is_on = |name: &str| query.get(name).is_some_and(|word| flag(word) == Some(true));
+        let is_scan = parts.method.as_str() == "SCAN" || (parts.method.as_str() == "GET" && is_on("scan"));
+        if is_scan && is_on("list") {
+            return Err(Refusal::bad("a request asks for a list or for a scan, not for both"));
+        }
+        let verb = Verb::of(parts.method.as_str(), is_scan || is_on("list"));
+        let verb = verb.ok_or_else(|| Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Vec::new()))?;
+        let content_type = header(&parts.headers, CONTENT_TYPE.as_str());
+        if verb == Verb::Patch && content_type.is_none() {
+            return Err(Refusal::bad("mime: no media type"));
+        }
+        let is_sent_as = |kind: &str| content_type.is_some_and(|said| said.starts_with(kind));
+        let sent = match body::read(sent).await {
+            // A snapshot is no JSON and may be too large. Its sender is told how to restore instead.
+            _ if path.starts_with("sys/storage/raft/snapshot") => Bytes::new(),
+            sent => sent.map_err(|unread| Refusal::new(unread.code, vec![unread.status.message().to_owned()]))?,
+        };
+        let body = fields(&sent, is_sent_as("application/x-www-form-urlencoded"))?;
+        let token = header(&parts.headers, AUTHORIZATION.as_str()).and_then(|shown| shown.strip_prefix("Bearer "));
+        Ok(Call {
+            verb,
+            is_scan,
+            namespace: single_header(&parts.headers, "x-vault-namespace")?
+                .map(|name| name.trim_matches('/'))
+                .filter(|name| !name.is_empty() && *name != "root")
+                .map(str::to_owned),
+            path,
+            body,
+            is_merge_patch: is_sent_as("application/merge-patch+json"),
+            wrap_ms: single_header(&parts.headers, "x-vault-wrap-ttl")?.map(wrap_ms).transpose()?.flatten(),
+            token: Zeroizing::new(token.unwrap_or_default().to_owned()),
+            now,
+            query,
+            asker: inside.asked_by(&parts),
+        })
+    }
+
+    /// Whoever asks, for one of the calls that this request leads to. Each has an id of its own: clients of Vault send none, and proxies
+    /// send one with many requests.
+    pub(super) fn asker(&self) -> Asker {
+        self.asker.clone().with_request_id(uuid::Uuid::new_v4())
+    }
+
+    /// The token that the caller shows, as its hash, and the address that he comes from.
+    pub(super) fn introduction(&self) -> (Option<TokenHash>, Option<IpAddr>) {
+        self.asker.introduction()
+    }
+
+    /// Whether the client asks for a description of the path (`?help=1`), not for what is there.
+    pub(super) fn asks_for_help(&self) -> bool {
+        self.verb == Verb::Read && self.query.get("help").is_some_and(|word| flag(word) == Some(true))
+    }
+
+    /// The same request, with these fields alone.
+    pub(super) fn with_body(&self, body: Map<String, Value>) -> Call {
+        Call {
+            verb: self.verb,
+            is_scan: self.is_scan,
+            namespace: self.namespace.clone(),
+            path: self.path.clone(),
+            body,
+            is_merge_patch: self.is_merge_patch,
+            wrap_ms: self.wrap_ms,
+            token: self.token.clone(),
+            now: self.now,
+            query: BTreeMap::new(),
+            asker: self.asker.clone(),
+        }
+    }
+
+    /// A path or name in the request's namespace, as it is without one.
+    pub(super) fn whole(&self, name: &str) -> String {
+        self.namespace.as_ref().map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"))
+    }
+
+    /// The same request in this namespace, or in none.
+    pub(super) fn within(&self, namespace: Option<String>) -> Call {
+        Call { namespace, query: self.query.clone(), ..self.with_body(self.body.clone()) }
+    }
+
+    /// A parameter, from the body or the address.
+    pub(super) fn field(&self, name: &str) -> Option<Value> {
+        let named = self.body.get(name).filter(|value| !value.is_null()).cloned();
+        named.or_else(|| self.query.get(name).cloned().map(Value::String))
+    }
+
+    /// A text. Numbers are taken for one, as Vault does.
+    pub(super) fn text(&self, name: &str) -> Result<Option<String>, Refusal> {
+        match self.field(name) {
+            None => Ok(None),
+            Some(Value::String(text)) => Ok(Some(text)),
+            Some(Value::Number(number)) => Ok(Some(number.to_string())),
+            Some(Value::Bool(flag)) => Ok(Some(flag.to_string())),
+            Some(_) => Err(wrong(name, "a string")),
+        }
+    }
+
+    /// As `text`, where an empty text counts as none.
+    pub(super) fn nonempty_text(&self, name: &str) -> Result<Option<String>, Refusal> {
+        Ok(self.text(name)?.filter(|text| !text.is_empty()))
+    }
+
+    /// Texts: a list, or one text with commas.
+    pub(super) fn texts(&self, name: &str) -> Result<Option<Vec<String>>, Refusal> {
+        let words = match self.field(name) {
+            None => return Ok(None),
+            Some(Value::String(text)) => text.split(',').map(str::to_owned).collect(),
+            Some(Value::Array(items)) => items
+                .iter()
+                .map(|item| item.as_str().map(str::to_owned))
+                .collect::<Option<Vec<_>>>()
+                .ok_or_else(|| wrong(name, "strings"))?,
+            Some(_) => return Err(wrong(name, "strings")),
+        };
+        let words = words.iter().map(|word| word.trim().to_owned()).filter(|word| !word.is_empty());
+        Ok(Some(words.collect()))
+    }
+
+    /// A JSON object. A text in its place is refused, as Vault does: nothing could be found in it by name.
+    pub(super) fn object(&self, name: &str) -> Result<Option<&Map<String, Value>>, Refusal> {
+        match self.body.get(name) {
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::Object(fields)) => Ok(Some(fields)),
+            Some(_) => Err(wrong(name, "a map")),
+        }
+    }
+
+    /// Texts by name: a JSON object, or a string with one in it.
+    pub(super) fn named_texts(&self, name: &str) -> Result<BTreeMap<String, String>, Refusal> {
+        let said = match self.field(name) {
+            Some(Value::String(text)) if !text.is_empty() => serde_json::from_str(&text).unwrap_or(Value::Bool(false)),
+            Some(said) if said != "" => said,
+            _ => return Ok(BTreeMap::new()),
+        };
+        let text = |(name, value): (String, Value)| match value {
+            Value::String(text) => Some((name, text)),
+            Value::Number(_) | Value::Bool(_) => Some((name, value.to_string())),
+            _ => None,
+        };
+        let texts = if let Value::Object(fields) = said { fields.into_iter().map(text).collect() } else { None };
+        texts.ok_or_else(|| Refusal::bad(format!("failed to parse {name}: it is an object of texts, as JSON")))
+    }
+
+    pub(super) fn flag(&self, name: &str) -> Result<Option<bool>, Refusal> {
+        match self.text(name)?.as_deref() {
+            None | Some("") => Ok(None),
+            Some(word) => flag(word).map(Some).ok_or_else(|| wrong(name, "a boolean")),
+        }
+    }
+
+    /// Whether a flag is on. It is off where the client does not send it.
+    pub(super) fn is_on(&self, name: &str) -> Result<bool, Refusal> {
+        Ok(self.flag(name)?.unwrap_or(false))
+    }
+
+    pub(super) fn number(&self, name: &str) -> Result<Option<u64>, Refusal> {
+        self.nonempty_text(name)?.map(|text| text.parse().map_err(|_| wrong(name, "a number"))).transpose()
+    }
+
+    /// A number for a field of 32 bits. Instead of a larger number, the largest that fits is taken.
+    pub(super) fn number_u32(&self, name: &str) -> Result<Option<u32>, Refusal> {
+        Ok(self.number(name)?.map(|number| u32::try_from(number).unwrap_or(u32::MAX)))
+    }
+
+    /// A duration, in milliseconds.
+    pub(super) fn duration_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
+        self.nonempty_text(name)?.map(|text| times::parse_ms(&text).ok_or_else(|| wrong(name, "a duration"))).transpose()
+    }
+
+    /// As `duration_ms`, for fields in which a negative duration makes no sense.
+    pub(super) fn span_ms(&self, name: &str) -> Result<Option<u64>, Refusal> {
+        let ms = self.duration_ms(name)?;
+        ms.map(|ms| u64::try_from(ms).map_err(|_| wrong(name, "a duration of 0 or more"))).transpose()
+    }
+}
+
+fn wrong(name: &str, wanted: &str) -> Refusal {
+    Refusal::bad(format!("Field validation failed: error converting input for field {name:?}: expected {wanted}"))
+}
+
+/// The fields that a body names: as JSON, or as a form.
+fn fields(sent: &[u8], is_form: bool) -> Result<Map<String, Value>, Refusal> {
+    if sent.iter().all(u8::is_ascii_whitespace) {
+        return Ok(Map::new());
+    }
+    if is_form && is_no_json(sent) {
+        return Ok(form(sent));
+    }
+    // What is in it may be secret: the error says where, not what.
+    let fields: Option<Map<String, Value>> = serde_json::from_slice(sent).map_err(|error| {
+        Refusal::bad(format!("failed to decode JSON input: line {}, column {}", error.line(), error.column()))
+    })?;
+    // `write -f` sends null.
+    Ok(fields.unwrap_or_default())
+}
+
+/// `curl -d` declares every body to be a form, even if it is JSON.
+fn is_no_json(sent: &[u8]) -> bool {
+    !sent.trim_ascii_start().starts_with(b"{") && sent.trim_ascii() != b"null"
+}
+
+/// The fields of a form, as `curl -d name=text` sends it. One that is there more than once is a list.
+fn form(sent: &[u8]) -> Map<String, Value> {
+    let mut fields = Map::new();
+    for (name, text) in url::form_urlencoded::parse(sent).into_owned() {
+        let both = match fields.remove(&name) {
+            None => text.into(),
+            Some(Value::Array(mut texts)) => {
+                texts.push(text.into());
+                texts.into()
+            }
+            Some(first) => vec![first, text.into()].into(),
+        };
+        fields.insert(name, both);
+    }
+    fields
+}
+
+/// Yes or no, in each of the ways in which clients write it.
+fn flag(word: &str) -> Option<bool> {
+    match word {
+        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
+    }
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).and_then(|value| value.to_str().ok()).filter(|text| !text.is_empty())
+}
+
+/// A header that changes what a request does: one that cannot be read is refused, not left out.
+fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a str>, Refusal> {
+    let mut all = headers.get_all(name).iter();
+    let first = all.next().map(|value| value.to_str()).transpose();
+    let first = first.map_err(|_| Refusal::bad(format!("the header {name} has characters that are not ASCII")))?;
+    if all.next().is_some() {
+        return Err(Refusal::bad(format!("the header {name} is there more than once")));
+    }
+    Ok(first.filter(|text| !text.is_empty()))
+}
+
+fn wrap_ms(text: &str) -> Result<Option<u64>, Refusal> {
+    let ms = times::parse_ms(text).and_then(|ms| u64::try_from(ms).ok());
+    let ms = ms.ok_or_else(|| Refusal::bad("error parsing X-Vault-Wrap-TTL header: it is no duration"))?;
+    Ok((ms > 0).then_some(ms))
+}
+
+#[cfg(test)]
+impl Call {
+    /// A request to write this.
+    pub(super) async fn writing(body: Value) -> Call {
+        let request = Request::post("/v1/any/path").body(body.to_string().into()).unwrap();
+        Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::http::HeaderValue;
+    use serde_json::json;
+
+    #[tokio::test]
+    async fn a_text_in_place_of_an_object_is_refused_and_not_taken_for_none() {
+        let call = Call::writing(json!({ "options": "version=2", "config": { "a": 1 }, "none": null })).await;
+        assert!(call.object("options").is_err());
+        assert_eq!(call.object("config").unwrap().unwrap()["a"], 1);
+        assert!(call.object("none").unwrap().is_none() && call.object("other").unwrap().is_none());
+    }
+
+    #[tokio::test]
+    async fn named_texts_are_an_object_or_the_text_of_one() {
+        let call = Call::writing(json!({ "a": { "x": "1", "y": 2 }, "b": r#"{"x": "1"}"#, "c": "x=1", "d": { "x": [] } })).await;
+        let read = |name: &str| call.named_texts(name).ok().map(|texts| texts.into_values().collect::<Vec<_>>().join(","));
+        assert_eq!(["a", "b", "c", "d", "e"].map(read), [Some("1,2".into()), Some("1".into()), None, None, Some(String::new())]);
+    }
+
+    #[tokio::test]
+    async fn a_list_is_asked_for_as_each_client_writes_it() {
+        for (query, verb) in [("list=true", Verb::List), ("list=True", Verb::List), ("list=false", Verb::Read), ("", Verb::Read)]
+        {
+            let request = Request::get(format!("/v1/secret/app?{query}")).body(axum::body::Body::empty()).unwrap();
+            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await.unwrap();
+            assert!(call.verb == verb, "{query}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_scan_is_a_list_of_all_depths() {
+        for (method, query, meant) in [
+            ("SCAN", "", Some((Verb::List, true))),
+            ("GET", "scan=true", Some((Verb::List, true))),
+            ("GET", "scan=false", Some((Verb::Read, false))),
+            ("PUT", "scan=true", Some((Verb::Write, false))),
+            ("GET", "scan=true&list=true", None),
+        ] {
+            let request = Request::builder().method(method).uri(format!("/v1/secret/app?{query}"));
+            let request = request.body(axum::body::Body::empty()).unwrap();
+            let call = Call::read(&Inside::new(tonic::service::Routes::default(), None), request, Stamp(1)).await;
+            assert_eq!(call.ok().map(|call| (call.verb, call.is_scan)), meant, "{method} {query}");
+        }
+    }
+
+    #[test]
+    fn a_form_is_read_as_its_fields_and_json_stays_json() {
+        assert_eq!(Value::Object(form(b"ttl=1h&policies=a&policies=b+c")), json!({ "ttl": "1h", "policies": ["a", "b c"] }));
+        assert!(is_no_json(b"a=1") && !is_no_json(b" {}") && !is_no_json(b"null\n"));
+    }
+
+    #[test]
+    fn a_namespace_that_is_not_clear_is_refused() {
+        const NAME: &str = "x-vault-namespace";
+        let mut headers = HeaderMap::new();
+        assert_eq!(single_header(&headers, NAME).unwrap(), None);
+        headers.append(NAME, HeaderValue::from_static("staging"));
+        assert_eq!(single_header(&headers, NAME).unwrap(), Some("staging"));
+        headers.append(NAME, HeaderValue::from_static("production"));
+        assert!(single_header(&headers, NAME).is_err());
+        headers.insert(NAME, HeaderValue::from_bytes("süd".as_bytes()).unwrap());
+        assert!(single_header(&headers, NAME).is_err());
+    }
+}

@@ -1,0 +1,262 @@
+//! `database/config/` and `database/rotate-root/`: connections. The administrator's user and password become a secret of the environment. So does
+//! what a connection has in Vault alone: whoever may read that may know of the connection.
+
+use super::changing::{AT_ONCE, change, schedules};
+use super::url::{Address, login_of};
+use crate::vault::answer::{Answer, Refusal, done_or};
+use crate::vault::call::Call;
+use crate::vault::shelf::names_below;
+use crate::vault::{Vault, client, kv};
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::Capability;
+use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
+use node_domain::rotation::SystemTls;
+use node_services::api::rotation::ConnectionsService;
+use proto::v1;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use tonic::{Code, Status};
+
+/// What a plugin's name begins with, the kind of connection that this is, and the usual port.
+const PLUGINS: [(&str, &str, u16); 5] = [
+    ("postgresql", "postgres", 5432),
+    ("mysql", "mysql", 3306),
+    ("mariadb", "mysql", 3306),
+    ("redis", "redis", 6379),
+    ("valkey", "redis", 6379),
+];
+
+/// Where the secret of an administrator stands that comes in this way: no policy about secrets alone reaches it. One that an earlier release
+/// has kept stays where it is.
+fn admin_path(name: &str, known: &str) -> String {
+    let earlier = format!("connections/{name}");
+    if known == earlier { earlier } else { format!("{ADMINISTRATORS}{name}") }
+}
+
+pub(super) async fn list(vault: &Vault, call: &Call, environment: &str) -> Result<Answer, Refusal> {
+    let may_list = vault.could(call, Capability::List, environment, CONNECTIONS);
+    let named = if may_list { names_below(call, environment, CONNECTIONS).await? } else { Vec::new() };
+    let mut names: BTreeSet<String> =
+        named.into_iter().filter(|name| shown(vault, environment, name, &Value::Null).is_some()).collect();
+    if !may_list || vault.could(call, Capability::Governance, environment, "") {
+        names.extend(all(call, environment).await?.into_iter().map(|connection| connection.name));
+    }
+    Answer::keys(names.into_iter().collect())
+}
+
+async fn all(call: &Call, environment: &str) -> Result<Vec<v1::Connection>, Refusal> {
+    let asked = v1::ListConnectionsRequest { environment: environment.to_owned() };
+    Ok(client!(call.asker(), connections_client::ConnectionsClient).list(asked).await?.into_inner().connections)
+}
+
+async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::Connection>, Refusal> {
+    Ok(all(call, environment).await?.into_iter().find(|connection| connection.name == name))
+}
+
+pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let may_read = vault.could(call, Capability::Read, environment, &format!("{CONNECTIONS}{name}"));
+    let mut said = if may_read { said_of(call, environment, name).await? } else { None };
+    if said.is_none() && (!may_read || vault.could(call, Capability::Governance, environment, "")) {
+        // No client of Vault has made it.
+        said = find(call, environment, name).await?.map(|_| Value::Null);
+    }
+    said.and_then(|said| shown(vault, environment, name, &said)).map(Answer::data).ok_or_else(Refusal::missing)
+}
+
+/// What clients of Vault have said of a connection that Holdfast itself has no place for.
+async fn said_of(call: &Call, environment: &str, name: &str) -> Result<Option<Value>, Refusal> {
+    let asked = v1::GetRequest { environment: environment.to_owned(), path: format!("{CONNECTIONS}{name}"), version: 0 };
+    match client!(call.asker(), secrets_client::SecretsClient).get(asked).await {
+        Err(status) if matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Ok(None),
+        read => kv::plain(read?.into_inner()).map(|mut read| Some(read["data"].take())),
+    }
+}
+
+/// A connection as this node knows it. Call this only after a service has let the caller see the connection.
+fn shown(vault: &Vault, environment: &str, name: &str, said: &Value) -> Option<Value> {
+    let (view, home) = (vault.door.view(), EnvironmentName::parse(environment).ok()?);
+    let found = view.state.rotation().of(&home).connections.get(name)?;
+    let (kind, is_plain) = (found.kind.word(), matches!(found.tls, SystemTls::Off));
+    let address = Address { server: found.address.clone(), database: found.database.clone(), is_plain };
+    let mut details = json!({ "connection_url": address.show(kind) });
+    if let Some(user) = said.get("username") {
+        details["username"] = user.clone();
+    }
+    Some(json!({
+        "plugin_name": format!("{}-database-plugin", if kind == "postgres" { "postgresql" } else { kind }),
+        "plugin_version": "",
+        "connection_details": details,
+        "allowed_roles": said.get("allowed_roles").cloned().unwrap_or_else(|| json!(["*"])),
+        "root_credentials_rotate_statements": [],
+        "password_policy": "",
+    }))
+}
+
+/// What this request says of a connection that Holdfast itself has no place for.
+fn said_by(call: &Call, user: Option<&str>) -> Result<v1::Fields, Refusal> {
+    let roles = call.texts("allowed_roles")?.map(Value::from);
+    let said = [("allowed_roles", roles), ("username", user.map(Value::from))].into_iter();
+    Ok(v1::Fields { json: said.filter_map(|(name, value)| Some((name.to_owned(), value?.to_string()))).collect() })
+}
+
+async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, said: v1::Fields) -> Result<(), Refusal> {
+    if !is_new && said.json.is_empty() {
+        return Ok(());
+    }
+    let (environment, path) = (environment.to_owned(), format!("{CONNECTIONS}{name}"));
+    // By Holdfast's own rules, somebody may change a connection and write nothing at this path.
+    let unless_denied = |kept: Result<(), Status>| match kept {
+        Err(status) if status.code() != Code::PermissionDenied => Err(status.into()),
+        _ => Ok(()),
+    };
+    if !is_new {
+        let set = Some(said.clone());
+        let patch = v1::PatchRequest { environment: environment.clone(), path: path.clone(), set, ..Default::default() };
+        match client!(call.asker(), secrets_client::SecretsClient).patch(patch).await {
+            Err(status) if status.code() == Code::NotFound => {}
+            patched => return unless_denied(patched.map(drop)),
+        }
+    }
+    let value = Some(v1::Value { kind: Some(v1::value::Kind::Fields(said)) });
+    let put = v1::PutRequest { environment, path, value, ..Default::default() };
+    unless_denied(client!(call.asker(), secrets_client::SecretsClient).put(put).await.map(drop))
+}
+
+pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let [user, password] =
+        login_of(&call.text("connection_url")?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
+    let (user, password) = (call.text("username")?.or(user), call.text("password")?.or(password));
+    let (known, said) = (find(call, environment, name).await?, said_by(call, user.as_deref())?);
+    let is_new = known.is_none();
+    let plugin = call.text("plugin_name")?;
+    let (kind, port) = match (&plugin, &known) {
+        (Some(plugin), _) => {
+            let found = PLUGINS.iter().find(|(start, ..)| plugin.starts_with(start));
+            let unknown =
+                || Refusal::bad(format!("unknown database plugin {plugin:?}: use postgresql, mysql or redis")).recorded();
+            found.map(|(_, kind, port)| ((*kind).to_owned(), *port)).ok_or_else(unknown)?
+        }
+        (None, Some(known)) => {
+            let port = PLUGINS.iter().find(|(_, kind, _)| *kind == known.kind).map_or(0, |(_, _, port)| *port);
+            (known.kind.clone(), port)
+        }
+        (None, None) => return Err(Refusal::bad("plugin_name is required").recorded()),
+    };
+    let mut connection = known.unwrap_or_default();
+    if let Some(url) = call.text("connection_url")? {
+        let address = Address::parse(&url, port).map_err(|why| Refusal::bad(why).recorded())?;
+        (connection.address, connection.database, connection.tls_off) = (address.server, address.database, address.is_plain);
+    } else if let Some(host) = call.text("host")? {
+        connection.address = format!("{host}:{}", call.text("port")?.unwrap_or_else(|| port.to_string()));
+        connection.tls_off = !call.is_on("tls")?;
+    }
+    connection.ca_pem = call.text("tls_ca")?.or(call.text("ca_cert")?).unwrap_or(connection.ca_pem);
+    let mut kept = None;
+    if let Some(password) = password {
+        let username = user.ok_or_else(|| Refusal::bad("username is required with a password").recorded())?;
+        connection.admin = admin_path(name, &connection.admin);
+        let version = keep(call, environment, &connection.admin, [("username", username), ("password", password)]).await?;
+        kept = Some((connection.admin.clone(), version));
+    }
+    let unchecked = call.flag("verify_connection")? == Some(false);
+    let connection = v1::Connection { environment: environment.to_owned(), name: name.to_owned(), kind, unchecked, ..connection };
+    // Vault takes every administrator who can log in, whatever rights he lacks.
+    let put = ConnectionsService(vault.door.clone()).put_lacking(vault.asked_by(call, &call.token, connection)).await;
+    if let (Err(_), Some((admin, version @ 2..))) = (&put, kept) {
+        put_back(call, environment, admin, version).await;
+    }
+    let lacking = put?;
+    keep_said(call, environment, name, is_new, said).await?;
+    let warning = (!lacking.is_empty()).then(|| format!("the administrator lacks rights: {}", lacking.join("; ")));
+    Ok(Answer::done(warning.into_iter().collect()))
+}
+
+/// A connection that is there goes on with the password that it had, where the new one does not log in.
+async fn put_back(call: &Call, environment: &str, path: String, version: u64) {
+    let expect = Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) });
+    let back = v1::RollbackRequest { environment: environment.to_owned(), path, to_version: version - 1, expect };
+    if let Err(status) = client!(call.asker(), secrets_client::SecretsClient).rollback(back).await {
+        tracing::warn!(%status, "the password of a connection that was refused is still kept");
+    }
+}
+
+/// A secret with these fields, in the caller's name; its version.
+pub(super) async fn keep<const N: usize>(
+    call: &Call,
+    environment: &str,
+    path: &str,
+    fields: [(&str, String); N],
+) -> Result<u64, Refusal> {
+    let json = fields.map(|(name, text)| (name.to_owned(), Value::String(text).to_string())).into();
+    let put = v1::PutRequest {
+        environment: environment.to_owned(),
+        path: path.to_owned(),
+        value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
+        ..Default::default()
+    };
+    Ok(client!(call.asker(), secrets_client::SecretsClient).put(put).await?.into_inner().version)
+}
+
+/// The administrator's secret stays: somebody may need it to get in.
+pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let asked = v1::ConnectionRequest { environment: environment.to_owned(), name: name.to_owned() };
+    let mut deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked.clone()).await;
+    let is_used = deleted.as_ref().is_err_and(|status| status.code() == Code::FailedPrecondition);
+    if is_used && forget_rotation(call, environment, name).await? {
+        deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked).await;
+    }
+    done_or(deleted, Code::NotFound)?;
+    let path = format!("{CONNECTIONS}{name}");
+    let asked = v1::VersionsRequest { environment: environment.to_owned(), path, ..Default::default() };
+    match client!(call.asker(), secrets_client::SecretsClient).delete(asked).await {
+        // Without its connection it counts for nothing, so whoever may not delete it leaves it there.
+        Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition | Code::PermissionDenied) => {
+            Err(status.into())
+        }
+        _ => Ok(Answer::Nothing),
+    }
+}
+
+/// Deletes the schedule that `rotate` has made for the administrator, which uses the connection. Returns whether there was one.
+async fn forget_rotation(call: &Call, environment: &str, name: &str) -> Result<bool, Refusal> {
+    let Some(found) = find(call, environment, name).await? else { return Ok(false) };
+    let known = schedules(call, environment).await?;
+    let never = Some(v1::schedule::When::Every("never".into()));
+    let is_made = |schedule: &v1::Schedule| schedule.path == found.admin && schedule.connection == name && schedule.when == never;
+    if found.admin.is_empty() || !known.iter().any(is_made) {
+        return Ok(false);
+    }
+    let asked = v1::DeleteScheduleRequest { environment: environment.to_owned(), path: found.admin, ..Default::default() };
+    done_or(client!(call.asker(), schedules_client::SchedulesClient).delete(asked).await, Code::NotFound)?;
+    Ok(true)
+}
+
+/// The administrator's password changes like that of any other user: by a schedule, which waits until it is asked.
+pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let found = find(call, environment, name).await?.ok_or_else(Refusal::missing)?;
+    let known = schedules(call, environment).await?;
+    if !known.iter().any(|schedule| schedule.path == found.admin) {
+        let schedule = v1::Schedule {
+            environment: environment.to_owned(),
+            path: found.admin.clone(),
+            when: Some(v1::schedule::When::Every("never".into())),
+            strategy: AT_ONCE.to_owned(),
+            connection: found.name,
+            ..Default::default()
+        };
+        client!(call.asker(), schedules_client::SchedulesClient).put(schedule).await?;
+    }
+    change(vault, call, environment, &found.admin).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_administrator_stands_where_no_policy_about_secrets_reaches_unless_he_was_there_before() {
+        for (known, path) in [("", "~connections/db"), ("admins/db", "~connections/db"), ("connections/db", "connections/db")] {
+            assert_eq!(admin_path("db", known), path, "{known}");
+        }
+    }
+}

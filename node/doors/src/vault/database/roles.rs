@@ -1,0 +1,174 @@
+//! `database/roles/`: which credentials can be asked for. Statements of SQL are read for the one thing that Holdfast does by itself: giving
+//! the rights of a role.
+
+use crate::vault::answer::{Answer, Refusal, done_or};
+use crate::vault::call::Call;
+use crate::vault::paths::to_holdfast;
+use crate::vault::{Vault, client};
+use node_domain::ids::{ConnectionName, EnvironmentName};
+use proto::v1;
+use serde_json::json;
+
+pub(super) async fn list(call: &Call, environment: &str) -> Result<Answer, Refusal> {
+    Answer::keys(all(call, environment).await?.into_iter().map(|role| role.name).collect())
+}
+
+async fn all(call: &Call, environment: &str) -> Result<Vec<v1::CredentialRole>, Refusal> {
+    let asked = v1::ListCredentialRolesRequest { environment: environment.to_owned() };
+    Ok(client!(call.asker(), credentials_client::CredentialsClient).list_roles(asked).await?.into_inner().roles)
+}
+
+async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::CredentialRole>, Refusal> {
+    Ok(all(call, environment).await?.into_iter().find(|role| role.name == name))
+}
+
+pub(super) async fn read(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let role = find(call, environment, name).await?.ok_or_else(Refusal::missing)?;
+    Ok(Answer::data(json!({
+        "db_name": role.connection,
+        "creation_statements": [shown(&role.rights_of)],
+        "revocation_statements": [],
+        "rollback_statements": [],
+        "renew_statements": [],
+        "default_ttl": role.ttl_ms / 1000,
+        "max_ttl": role.ttl_ms_max / 1000,
+        "credential_type": "password",
+        "credential_config": null,
+    })))
+}
+
+pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let known = find(call, environment, name).await?.unwrap_or_default();
+    let statements = statements(call)?;
+    let rights_of = if statements.is_empty() {
+        known.rights_of
+    } else {
+        let why = "creation_statements: Holdfast makes the user by itself, so nothing else stands there than CREATE USER or CREATE ROLE \
+                   with a password and an end, and GRANT … TO \"{{name}}\"";
+        rights_of(&statements).or_else(|| granted(&statements)).ok_or_else(|| Refusal::bad(why).recorded())?
+    };
+    let db_name = call.text("db_name")?.unwrap_or(known.connection);
+    // In Vault a role may wait for a connection, even one whose name none can have.
+    let is_name = ConnectionName::parse(&db_name).is_ok();
+    let connection = if is_name { db_name.clone() } else { to_holdfast(&db_name).replace('~', ":") };
+    let role = v1::CredentialRole {
+        environment: environment.to_owned(),
+        name: name.to_owned(),
+        connection: connection.clone(),
+        rights_of,
+        ttl_ms: call.span_ms("default_ttl")?.unwrap_or(known.ttl_ms),
+        ttl_ms_max: call.span_ms("max_ttl")?.unwrap_or(known.ttl_ms_max),
+        ..Default::default()
+    };
+    client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?;
+    let (view, home) = (vault.door.view(), EnvironmentName::parse(environment));
+    let is_there = home.is_ok_and(|home| view.state.rotation().of(&home).connections.contains_key(connection.as_str()));
+    let awaited = (!is_there).then(|| format!("the role gives nothing until there is a connection {db_name:?}"));
+    Ok(Answer::done(awaited.into_iter().collect()))
+}
+
+pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let asked = v1::DeleteCredentialRoleRequest { environment: environment.to_owned(), name: name.to_owned() };
+    done_or(client!(call.asker(), credentials_client::CredentialsClient).delete_role(asked).await, tonic::Code::NotFound)?;
+    Ok(Answer::Nothing)
+}
+
+/// One text, or a list. What is in it may have commas.
+fn statements(call: &Call) -> Result<String, Refusal> {
+    match call.field("creation_statements") {
+        Some(serde_json::Value::Array(texts)) => {
+            let texts: Vec<&str> = texts.iter().filter_map(serde_json::Value::as_str).collect();
+            Ok(texts.join(";"))
+        }
+        _ => Ok(call.text("creation_statements")?.unwrap_or_default()),
+    }
+}
+
+/// Words that may stand in the statement that makes the user: Holdfast does the same by itself.
+const PLAIN: [&str; 11] =
+    ["WITH", "LOGIN", "INHERIT", "ENCRYPTED", "PASSWORD", "{{PASSWORD}}", "VALID", "UNTIL", "{{EXPIRATION}}", "IDENTIFIED", "BY"];
+
+/// The creation statements that clients are shown for the rights of a role.
+fn shown(rights_of: &str) -> String {
+    match rights_of.strip_prefix("GRANT") {
+        Some("") => "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}';".to_owned(),
+        Some(rest) if rest.starts_with(' ') => rights_of.to_owned(),
+        _ => format!("GRANT \"{rights_of}\" TO \"{{{{name}}}}\";"),
+    }
+}
+
+/// The `GRANT` statements among creation statements that otherwise only make the user. The result is the word `GRANT` where there
+/// are none.
+fn granted(statements: &str) -> Option<String> {
+    let mut given = Vec::new();
+    for statement in statements.split(';') {
+        let words: Vec<&str> = statement.split_whitespace().collect();
+        let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
+        match upper.first().map(String::as_str) {
+            None => {}
+            // The statements are joined to one line, where a comment would hide all that follows.
+            Some("GRANT")
+                if statement.contains("{{name}}") && !["{{password}}", "--"].iter().any(|other| statement.contains(*other)) =>
+            {
+                given.push(format!("GRANT {}", words[1..].join(" ")));
+            }
+            Some("CREATE") if rights_of(&format!("{statement}; GRANT x TO \"{{{{name}}}}\"")).is_some() => {}
+            _ => return None,
+        }
+    }
+    Some(if given.is_empty() { "GRANT".to_owned() } else { given.join("; ") })
+}
+
+/// The role whose rights these statements give. Making the user itself may be among them, and nothing else.
+fn rights_of(statements: &str) -> Option<String> {
+    let mut roles = Vec::new();
+    for statement in statements.split(';').filter(|statement| !statement.trim().is_empty()) {
+        // MySQL writes 'name'@'%'.
+        let plain = |word: &str| word.split('@').next().unwrap_or_default().trim_matches(['"', '\'', '`']).to_owned();
+        let words: Vec<String> = statement.split_whitespace().map(plain).collect();
+        let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
+        let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
+        let are_plain = |options: &[&str]| options.iter().all(|option| PLAIN.contains(option));
+        match upper.as_slice() {
+            ["GRANT", _, "TO", "{{NAME}}"] => roles.push(words[1].clone()),
+            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ .., "IN", "ROLE", _] if are_plain(options) => {
+                roles.extend(words.last().cloned())
+            }
+            ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ ..] if are_plain(options) => {}
+            _ => return None,
+        }
+    }
+    if let [role] = roles.as_slice() { Some(role.clone()) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rights_are_taken_as_they_are_granted_and_nothing_besides() {
+        let made = "CREATE USER \"{{name}}\" WITH PASSWORD '{{password}}'; ";
+        let all = "GRANT ALL PRIVILEGES ON DATABASE \"postgres\" to \"{{name}}\"";
+        assert_eq!(granted(&format!("{made}{all};")), Some(all.to_owned()));
+        assert_eq!(
+            (granted(made), granted("DROP TABLE a"), granted(&format!("{made}{all}; DROP TABLE a"))),
+            (Some("GRANT".into()), None, None)
+        );
+        assert_eq!(granted("GRANT a -- only\n TO \"{{name}}\""), None);
+        assert_eq!(shown(all), all);
+    }
+
+    #[test]
+    fn the_rights_of_one_role_are_understood_and_nothing_else_is_left_out() {
+        let made = "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'";
+        let read = |text: &str| rights_of(text);
+        assert_eq!(read("GRANT readers TO \"{{name}}\";"), Some("readers".into()));
+        assert_eq!(read(&format!("{made}; GRANT \"readers\" TO \"{{{{name}}}}\"")), Some("readers".into()));
+        assert_eq!(read(&format!("{made} IN ROLE readers;")), Some("readers".into()));
+        let more = format!("{made}; GRANT SELECT ON ALL TABLES IN SCHEMA public TO \"{{{{name}}}}\";");
+        assert_eq!((read(&more), read(made), read("DROP TABLE orders")), (None, None, None));
+        assert_eq!(read(&format!("{made} SUPERUSER; GRANT readers TO \"{{{{name}}}}\"")), None);
+        let mysql = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; GRANT readers TO '{{name}}'@'%'";
+        assert_eq!(read(mysql), Some("readers".into()));
+    }
+}

@@ -1,0 +1,94 @@
+//! `identity/oidc/`: signed tokens that say who somebody is, for services that trust this cluster.
+//!
+//! A key is one of the keys that sign for others, in the environment of Vault's clients, and never leaves this node. What is said of keys and
+//! roles is kept beside it. Whoever may read a role has a token signed for it, and that read is on the journal.
+
+mod kept;
+mod keys;
+mod published;
+mod roles;
+mod template;
+mod tokens;
+
+pub(in crate::vault) use published::{are_own, key_set, own_keys};
+
+use crate::vault::Vault;
+use crate::vault::answer::{Answer, Refusal};
+use crate::vault::call::{Call, Verb};
+use crate::vault::shelf::entry;
+use serde_json::json;
+
+/// Kind and name of the entry that keeps the address of this cluster.
+const SHELF: &str = "oidc";
+const CONFIG: &str = "config";
+
+/// Whether anybody may ask for this: services that check tokens have none of ours.
+pub(in crate::vault) fn is_open(path: &str) -> bool {
+    path.strip_prefix("oidc/.well-known/").is_some_and(|file| [published::CONFIGURATION, published::KEYS].contains(&file))
+}
+
+pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<Answer, Refusal> {
+    match (rest, call.verb) {
+        ([".well-known", published::CONFIGURATION], Verb::Read) => published::configuration(vault),
+        ([".well-known", published::KEYS], Verb::Read) => Ok(published::keys(vault, call)),
+        (["config"], Verb::Read) => {
+            vault.recognize(call).await?;
+            Ok(Answer::data(json!({ "issuer": named_issuer(vault) })))
+        }
+        (["config"], Verb::Write) => configure(vault, call).await,
+        (["key"], Verb::List) => keys::list(vault, call).await,
+        (["key", name], Verb::Read) => keys::read(vault, call, name).await,
+        (["key", name], Verb::Write) => keys::write(vault, call, name).await,
+        (["key", name], Verb::Delete) => keys::delete(vault, call, name).await,
+        (["key", name, "rotate"], Verb::Write) => keys::rotate(vault, call, name).await,
+        (["role"], Verb::List) => roles::list(vault, call).await,
+        (["role", name], Verb::Read) => roles::read(vault, call, name).await,
+        (["role", name], Verb::Write) => roles::write(vault, call, name).await,
+        (["role", name], Verb::Delete) => roles::delete(vault, call, name).await,
+        (["token", role], Verb::Read) => tokens::sign(vault, call, role).await,
+        (["introspect"], Verb::Write) => tokens::introspect(vault, call).await,
+        (["provider" | "client" | "scope" | "assignment", ..], _) => {
+            Err(Refusal::bad("logins of other services in a browser have no equal in Holdfast: identity/oidc/token signs tokens"))
+        }
+        (["config" | "key" | "role" | "token" | "introspect", ..], _) => Err(Refusal::unsupported_operation()),
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+/// Where clients have said that this cluster is; empty where they have not.
+fn named_issuer(vault: &Vault) -> String {
+    vault.shelved(SHELF, CONFIG).and_then(|mut config| config.remove("issuer")).unwrap_or_default()
+}
+
+/// Who signs, as tokens say it. No node's own address would be right for tokens of all nodes, so somebody has to say one.
+fn issuer(vault: &Vault) -> Result<String, Refusal> {
+    let address = named_issuer(vault);
+    if address.is_empty() {
+        let why = "no issuer is set: say under which address services find this cluster, as in \
+                   `vault write identity/oidc/config issuer=https://vault.example.org:8200`";
+        return Err(Refusal::bad(why).recorded());
+    }
+    Ok(format!("{address}/v1/identity/oidc"))
+}
+
+async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    let Some(issuer) = call.text("issuer")? else { return vault.recognize(call).await.map(|_| Answer::Nothing) };
+    let is_address = |text: &str| {
+        let parsed = url::Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()) && url.has_host());
+        // A scheme, a host and a port have nothing else of an address in them.
+        parsed.is_some() && !text.contains(['?', '#', '@']) && text.matches('/').count() == 2
+    };
+    if !issuer.is_empty() && !is_address(&issuer) {
+        let why = "invalid issuer, which must include only a scheme, host, and optional port (e.g. https://example.com:8200)";
+        return Err(Refusal::bad(why));
+    }
+    let is_said = !issuer.is_empty();
+    // Never empty, so that there is an entry.
+    vault.shelve(call, SHELF, CONFIG, entry([("kind", CONFIG.to_owned()), ("issuer", issuer)]), "").await?;
+    if !is_said {
+        return Ok(Answer::Nothing);
+    }
+    let warning =
+        "whoever checks tokens has to find their issuer at this address, and tokens signed before name another".to_owned();
+    Ok(Answer::done(vec![warning]))
+}

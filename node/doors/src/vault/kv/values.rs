@@ -1,0 +1,412 @@
+//! Values of versioned secrets.
+
+use super::known::{Known, Marks};
+use super::{TRIES, Target, client};
+use crate::vault::answer::{Answer, Refusal, Source};
+use crate::vault::times::moment_ms;
+use axum::http::StatusCode;
+use base64::Engine as _;
+use node_core::status::http_status;
+use node_domain::ids::{EnvironmentName, SecretId};
+use node_domain::secret::VersionState;
+use proto::v1;
+use serde_json::{Map, Value, json};
+use tonic::{Code, Status};
+
+/// A number that no version has.
+const NO_VERSION: u64 = u64::MAX;
+
+/// How deep a change of fields may go.
+const DEPTH_MAX: usize = 32;
+
+/// Whether a service refused because of what stands there, rather than of who asks or how.
+pub(super) fn is_of_state(status: &Status) -> bool {
+    matches!(http_status(status), StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE)
+}
+
+/// A value as clients of Vault read it. What has no fields is one field, `value`.
+fn shown(value: Option<v1::Value>) -> Result<Map<String, Value>, Refusal> {
+    match value.and_then(|value| value.kind) {
+        Some(v1::value::Kind::Fields(fields)) => {
+            let fields = fields.json.into_iter().map(|(name, json)| Ok((name, serde_json::from_str(&json)?)));
+            fields.collect::<Result<_, serde_json::Error>>().map_err(|_| {
+                Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, vec!["a field of the value is not JSON".into()]).recorded()
+            })
+        }
+        Some(v1::value::Kind::Bytes(bytes)) => Ok(match std::str::from_utf8(&bytes) {
+            Ok(text) => [("value".to_owned(), text.into())].into_iter().collect(),
+            Err(_) => [("value_base64".to_owned(), base64::engine::general_purpose::STANDARD.encode(&bytes).into())]
+                .into_iter()
+                .collect(),
+        }),
+        None => Ok(Map::new()),
+    }
+}
+
+/// A secret as it was wrapped by a client of Holdfast.
+pub(in crate::vault) fn plain(read: v1::GetResponse) -> Result<Value, Refusal> {
+    let version = read.version.unwrap_or_default();
+    let metadata = json!({ "version": version.version, "created_time": moment_ms(version.created_at_ms) });
+    Ok(json!({ "data": shown(read.value)?, "metadata": metadata }))
+}
+
+/// A value that was read.
+pub(super) struct Found {
+    pub(super) data: Map<String, Value>,
+    /// What is told with it.
+    pub(super) beside: Value,
+    pub(super) of: Option<Source>,
+}
+
+fn fields<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> v1::Fields {
+    v1::Fields { json: data.into_iter().map(|(name, value)| (name.clone(), value.to_string())).collect() }
+}
+
+impl Target<'_> {
+    /// Reads a version, by the number that clients of Vault know; 0 is the newest.
+    pub(super) fn get(&self, number: u64) -> impl Future<Output = Result<Found, Refusal>> + Send {
+        async move {
+            let mut tries = TRIES;
+            loop {
+                tries -= 1;
+                let after = self.after();
+                let version = if number == 0 { 0 } else { number.saturating_add(after) };
+                let asked = v1::GetRequest { environment: self.environment.clone(), path: self.path.clone(), version };
+                let got = self.call.asker().read(asked).await;
+                let known = self.known();
+                // It was removed and written anew while it was asked for.
+                if number > 0 && known.as_ref().map_or(0, |known| known.marks.after) != after && tries > 0 {
+                    continue;
+                }
+                let got =
+                    got.map_err(|status| if is_of_state(&status) { unread(known.as_ref(), number) } else { status.into() })?;
+                let found = got.version.as_ref().map_or(0, |version| version.version);
+                let known = known.ok_or_else(Refusal::missing)?;
+                // Clients of Vault do not know this version: it was removed, or stands beside metadata only.
+                if found <= known.marks.after {
+                    return Err(Refusal::missing());
+                }
+                let beside = known.version(found.saturating_sub(known.marks.after)).map(|version| known.beside_value(version));
+                let of = EnvironmentName::parse(&self.environment).ok().map(|home| (home, known.secret.id, found));
+                return Ok(Found { data: shown(got.value)?, beside: beside.unwrap_or_default(), of });
+            }
+        }
+    }
+
+    pub(super) fn put(
+        &self,
+        data: &Map<String, Value>,
+        cas: Option<u64>,
+    ) -> impl Future<Output = Result<Answer, Refusal>> + Send {
+        async move {
+            let (mut tries, mut is_described) = (TRIES, true);
+            loop {
+                tries -= 1;
+                let known = self.known();
+                let after = known.as_ref().map_or(0, |known| known.marks.after);
+                let expect =
+                    cas.map(|cas| v1::Expectation { kind: Some(v1::expectation::Kind::Version(cas.saturating_add(after))) });
+                let metadata = self.of_mount(known.as_ref()).filter(|_| is_described);
+                let has_metadata = metadata.is_some();
+                let put = v1::PutRequest {
+                    environment: self.environment.clone(),
+                    path: self.path.clone(),
+                    value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields(data))) }),
+                    expect,
+                    metadata,
+                };
+                match client!(self.call.asker(), secrets_client::SecretsClient).put(put).await {
+                    Ok(put) => return self.written(put.into_inner().version),
+                    // The value alone takes fewer rights.
+                    Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
+                        (tries, is_described) = (tries + 1, false);
+                    }
+                    Err(status) if cas.is_some() && is_of_state(&status) && self.after() != after && tries > 0 => {}
+                    Err(status) => return Err(mismatch(status, cas)),
+                }
+            }
+        }
+    }
+
+    /// What the mount says of all its secrets, where this one does not know it yet.
+    fn of_mount(&self, known: Option<&Known>) -> Option<v1::Metadata> {
+        let about =
+            known.map(|known| (known.secret.about.max_versions, known.secret.about.ttl_ms.unwrap_or(0))).unwrap_or_default();
+        let own = known.map(Known::own).unwrap_or_default();
+        let wanted = self.settings.with(own);
+        (wanted != about).then(|| {
+            let marks =
+                Marks { own: (wanted != own).then_some(own), ..known.map(|known| known.marks.clone()).unwrap_or_default() };
+            // A secret that is not there yet has no versions to count, and its id does not matter.
+            let id = known.map_or(SecretId(0), |known| known.secret.id);
+            let entries = marks.within(id, known.map(Known::custom).unwrap_or_default()).into_iter().collect();
+            v1::Metadata {
+                max_versions: Some(wanted.0),
+                ttl_ms: Some(wanted.1),
+                custom: Some(v1::Custom { entries }),
+                ..Default::default()
+            }
+        })
+    }
+
+    fn written(&self, version: u64) -> Result<Answer, Refusal> {
+        let known = self.known().ok_or_else(Refusal::missing)?;
+        let number = version.saturating_sub(known.marks.after);
+        // It has gone again where other writers were quick.
+        let told = known.version(number).filter(|_| number > 0).map(|version| known.beside_value(version));
+        Ok(Answer::data(told.unwrap_or_else(|| json!({ "version": number, "destroyed": false, "deletion_time": "" }))))
+    }
+
+    /// The version that the client expects.
+    fn cas(&self) -> Result<Option<u64>, Refusal> {
+        let wrong = || Refusal::bad("error parsing check-and-set parameter");
+        let cas = match self.call.object("options")?.and_then(|options| options.get("cas")) {
+            None | Some(Value::Null) => None,
+            Some(Value::Number(number)) => Some(number.as_i64().ok_or_else(wrong)?),
+            Some(Value::String(text)) => Some(text.parse().map_err(|_| wrong())?),
+            Some(_) => return Err(wrong()),
+        };
+        // No secret has ever less than no version.
+        Ok(cas.map(|cas| u64::try_from(cas).unwrap_or(NO_VERSION)))
+    }
+
+    /// As `cas`, with whether one is missing that has to be there. The write is asked for all the same, with a version that no secret has:
+    /// whoever may not write there is refused for that, and not told that a secret is there.
+    fn required_cas(&self) -> Result<(Option<u64>, bool), Refusal> {
+        let cas = self.cas()?;
+        let is_required = self.settings.cas_required || self.known().is_some_and(|known| known.marks.cas_required);
+        let is_missing = cas.is_none() && is_required;
+        Ok((if is_missing { Some(NO_VERSION) } else { cas }, is_missing))
+    }
+
+    fn sent(&self) -> Result<Map<String, Value>, Refusal> {
+        match self.call.body.get("data") {
+            None => Err(Refusal::bad("no data provided")),
+            Some(Value::Null) => Ok(Map::new()),
+            Some(Value::Object(data)) => Ok(data.clone()),
+            Some(_) => Err(Refusal::bad("error converting input for field \"data\": expected a map")),
+        }
+    }
+}
+
+fn unread(known: Option<&Known>, number: u64) -> Refusal {
+    let version = known.and_then(|known| Some((known, known.version(number)?)));
+    version.map_or_else(Refusal::missing, |(known, version)| {
+        Refusal::gone(json!({ "data": null, "metadata": known.beside_value(version) }))
+    })
+}
+
+/// What is told of a patch of nothing: another version than expected, one that cannot be read, or that there is none.
+fn unpatched(known: Option<&Known>, cas: Option<u64>) -> Option<Refusal> {
+    let Some(known) = known.filter(|known| known.is_there()) else { return Some(Refusal::missing()) };
+    if cas.is_some_and(|cas| cas != known.newest()) {
+        return Some(Refusal::mismatched());
+    }
+    match known.version(0) {
+        None => Some(Refusal::missing()),
+        Some((_, version)) if version.state == VersionState::Live => None,
+        Some(version) => Some(Refusal::gone(known.beside_value(version))),
+    }
+}
+
+/// The same refusal, or that a version is missing where it was refused for that.
+fn without_cas(refusal: Refusal) -> Refusal {
+    if refusal.is_mismatch { Refusal::bad("check-and-set parameter required for this call").recorded() } else { refusal }
+}
+
+/// The refusal of a write that expected a version. Both another version and changed rules for values are conflicts in HTTP. Their codes in gRPC
+/// differ: only another version is a failed precondition.
+fn mismatch(status: Status, cas: Option<u64>) -> Refusal {
+    if cas.is_some() && status.code() == Code::FailedPrecondition && http_status(&status) == StatusCode::CONFLICT {
+        return Refusal::mismatched();
+    }
+    status.into()
+}
+
+pub(super) async fn read(target: &Target<'_>) -> Result<Answer, Refusal> {
+    let Found { data, beside, of } = target.get(target.call.number("version")?.unwrap_or(0)).await?;
+    // `json!` would copy both.
+    let told = Map::from_iter([("data".to_owned(), data.into()), ("metadata".to_owned(), beside)]);
+    Ok(Answer::value(told.into(), of))
+}
+
+pub(super) async fn write(target: &Target<'_>) -> Result<Answer, Refusal> {
+    let (data, (cas, is_missing)) = (target.sent()?, target.required_cas()?);
+    let put = target.put(&data, cas).await;
+    if is_missing { put.map_err(without_cas) } else { put }
+}
+
+/// A change of some fields (RFC 7396).
+pub(super) async fn patch(target: &Target<'_>) -> Result<Answer, Refusal> {
+    if !target.call.is_merge_patch {
+        let why = "PATCH requires Content-Type of application/merge-patch+json".into();
+        return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, vec![why]));
+    }
+    let (change, (cas, is_missing)) = (target.sent()?, target.required_cas()?);
+    let patched = patched(target, &change, cas).await;
+    if is_missing { patched.map_err(without_cas) } else { patched }
+}
+
+/// Changes the secret, and tries again if somebody else changes it meanwhile. A client that expects a certain version is refused then.
+async fn patched(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Answer, Refusal> {
+    let mut tries = TRIES;
+    loop {
+        tries -= 1;
+        let patched = if change.values().any(Value::is_object) {
+            let (merged, at) = merged_with_newest(target, change, cas).await?;
+            target.put(&merged, Some(at)).await
+        } else {
+            patch_whole_fields(target, change, cas).await
+        };
+        match patched {
+            // Somebody else was quicker.
+            Err(refusal) if cas.is_none() && tries > 0 && refusal.is_mismatch => {}
+            patched => return patched,
+        }
+    }
+}
+
+/// What the newest version becomes with a change to parts of its fields, and the number of that version.
+async fn merged_with_newest(
+    target: &Target<'_>,
+    change: &Map<String, Value>,
+    cas: Option<u64>,
+) -> Result<(Map<String, Value>, u64), Refusal> {
+    let Found { data, beside, .. } = match target.get(0).await {
+        Err(refusal) if refusal.code == StatusCode::NOT_FOUND => {
+            return Err(unpatched(target.known().as_ref(), cas).unwrap_or(refusal));
+        }
+        read => read?,
+    };
+    let at = beside["version"].as_u64().unwrap_or(0);
+    if cas.is_some_and(|cas| cas != at) {
+        return Err(Refusal::mismatched());
+    }
+    Ok((merge_fields(data, change, DEPTH_MAX)?, at))
+}
+
+/// Sets and removes whole fields. The others need not be read for this.
+async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, cas: Option<u64>) -> Result<Answer, Refusal> {
+    let (gone, set): (Vec<_>, Vec<_>) = change.iter().partition(|(_, value)| value.is_null());
+    let known = target.known();
+    let after = known.as_ref().map_or(0, |known| known.marks.after);
+    // Where clients of Vault know no version, there is none to patch: the number is one that no version has.
+    let is_hidden = known.is_some_and(|known| known.newest() == 0);
+    let start = match cas {
+        Some(0) => Some(NO_VERSION),
+        None if is_hidden => Some(NO_VERSION),
+        cas => cas.map(|cas| cas.saturating_add(after)),
+    };
+    let patch = v1::PatchRequest {
+        environment: target.environment.clone(),
+        path: target.path.clone(),
+        set: Some(fields(set)),
+        remove: gone.into_iter().map(|(name, _)| name.clone()).collect(),
+        expect: start.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
+    };
+    match client!(target.call.asker(), secrets_client::SecretsClient).patch(patch).await {
+        Ok(patched) => target.written(patched.into_inner().version),
+        Err(status) if is_of_state(&status) => {
+            Err(unpatched(target.known().as_ref(), cas).unwrap_or_else(|| mismatch(status, start)))
+        }
+        Err(status) => Err(status.into()),
+    }
+}
+
+/// `change` folded into `value`.
+fn merge(value: Value, change: &Value, depth: usize) -> Result<Value, Refusal> {
+    let Value::Object(change) = change else { return Ok(change.clone()) };
+    let fields = match value {
+        Value::Object(fields) => fields,
+        _ => Map::new(),
+    };
+    merge_fields(fields, change, depth).map(Value::Object)
+}
+
+/// `change` folded into `fields`, in which it may go as deep as `depth`.
+fn merge_fields(
+    mut fields: Map<String, Value>,
+    change: &Map<String, Value>,
+    depth: usize,
+) -> Result<Map<String, Value>, Refusal> {
+    if depth == 0 {
+        return Err(Refusal::bad(format!("a patch goes at most {DEPTH_MAX} levels deep")));
+    }
+    for (name, value) in change {
+        let before = fields.remove(name).unwrap_or_default();
+        if !value.is_null() {
+            fields.insert(name.clone(), merge(before, value, depth - 1)?);
+        }
+    }
+    Ok(fields)
+}
+
+/// The names of all fields, without what is in them.
+pub(super) async fn subkeys(target: &Target<'_>) -> Result<Answer, Refusal> {
+    let depth = target.call.number("depth")?.filter(|depth| *depth > 0).and_then(|depth| usize::try_from(depth).ok());
+    let read = target.get(target.call.number("version")?.unwrap_or(0)).await;
+    let Found { data, beside, of } = read.map_err(|refusal| refusal.with_data_as("subkeys"))?;
+    let names = if data.is_empty() { json!({}) } else { names(&Value::Object(data), depth.unwrap_or(usize::MAX)) };
+    Ok(Answer::value(json!({ "subkeys": names, "metadata": beside }), of))
+}
+
+fn names(value: &Value, depth: usize) -> Value {
+    match value {
+        Value::Object(fields) if depth > 0 && !fields.is_empty() => {
+            fields.iter().map(|(name, value)| (name.clone(), names(value, depth - 1))).collect::<Map<_, _>>().into()
+        }
+        _ => Value::Null,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_core::status::Refused;
+    use node_domain::Rejection;
+    use node_domain::ids::{Revision, SecretPath};
+
+    #[test]
+    fn a_refusal_that_names_a_secret_is_no_conflict_of_versions_whatever_that_is_called() {
+        let path = SecretPath::parse("check-and-set/db").unwrap();
+        let refused = |rejection: Rejection| without_cas(mismatch(Refused::from(rejection).into(), Some(NO_VERSION))).errors;
+        assert_eq!(refused(Rejection::conflict(&path, 2, 1)), ["check-and-set parameter required for this call"]);
+        let (environment, rule, why) = ("production".to_owned(), "long".to_owned(), "it is too short".to_owned());
+        let weak = Rejection::AgainstRule { path: path.to_string(), environment, rule, why };
+        assert_eq!(refused(weak), ["rule long refuses the value of check-and-set/db in production: it is too short"]);
+        let moved = Rejection::RulesMoved { path: path.to_string(), rules: Revision(8) };
+        assert_eq!(refused(moved), ["the rules for check-and-set/db have changed at record 8: try again"]);
+    }
+
+    #[test]
+    fn a_patch_is_merged_as_rfc_7396_says() {
+        let cases = [
+            (
+                json!({"a": {"b": 1, "c": 2}}),
+                json!({"a": {"b": null, "d": {"e": null, "f": 1}}}),
+                json!({"a": {"c": 2, "d": {"f": 1}}}),
+            ),
+            (json!({"a": [1]}), json!({"a": {"b": 1}}), json!({"a": {"b": 1}})),
+            (json!({"a": 1}), json!({"a": [null]}), json!({"a": [null]})),
+        ];
+        for (value, change, merged) in cases {
+            assert_eq!(merge(value, &change, DEPTH_MAX).unwrap(), merged);
+        }
+        let deep = (0..=DEPTH_MAX).fold(json!(1), |inner, _| json!({ "a": inner }));
+        assert!(merge(json!({}), &deep, DEPTH_MAX).is_err());
+    }
+
+    #[test]
+    fn names_of_fields_tell_nothing_of_what_is_in_them() {
+        let value = json!({"a": {"b": 1, "c": {"d": "s3cret"}}, "e": [1], "f": {}});
+        assert_eq!(names(&value, usize::MAX), json!({"a": {"b": null, "c": {"d": null}}, "e": null, "f": null}));
+        assert_eq!(names(&value, 1), json!({"a": null, "e": null, "f": null}));
+    }
+
+    #[test]
+    fn a_value_without_fields_is_one_field() {
+        let bytes = |bytes: &'static [u8]| Some(v1::Value { kind: Some(v1::value::Kind::Bytes(bytes.into())) });
+        assert_eq!(shown(bytes(b"hunter2")).unwrap()["value"], "hunter2");
+        assert_eq!(shown(bytes(&[0xff])).unwrap()["value_base64"], "/w==");
+    }
+}

@@ -1,0 +1,169 @@
+//! Settings of a mount of certificates that its authority does not have, and only clients of Vault write. They are kept with the
+//! mount.
+
+use super::Desk;
+use crate::vault::answer::{Answer, Refusal, fault};
+use crate::vault::mounts::SHELF;
+use crate::vault::shelf::{Entry, mark, put};
+use axum::http::StatusCode;
+use node_domain::areas::pki::{Issuer, PkiTerms};
+use proto::v1;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// Addresses of this cluster: the field in requests, and the word for it in templates of URLs.
+const PLACES: [(&str, &str); 2] = [("path", "cluster_path"), ("aia_path", "cluster_aia_path")];
+
+/// Lists of URLs. They are kept here only if they are templates.
+const URLS: [&str; 3] = ["issuing_certificates", "crl_distribution_points", "ocsp_servers"];
+
+/// The ids of issuers that shorten certificates to their own end, instead of refusing those that would last longer.
+const TRUNCATING: &str = "truncating_issuers";
+
+/// A certificate is signed a little later than it was requested, and its end moves by as much. This is the tolerance for that.
+const MOMENT_MS: u64 = 60_000;
+
+/// Set where each new issuer becomes the default issuer.
+const FOLLOWS: &str = "default_follows_latest_issuer";
+
+/// Which user ids a role allows, for each role by its name. Authorities put none into certificates, so their roles do not know of them.
+pub(super) const USER_IDS: &str = "allowed_user_ids";
+
+impl Desk<'_> {
+    fn kept(&self) -> Entry {
+        // In a namespace, the entry with this path may be about another mount.
+        let own = self.mount.is_made().then(|| self.vault.shelved(SHELF, self.mount.path.trim_end_matches('/')));
+        own.flatten().unwrap_or_default()
+    }
+
+    async fn keep(&self, change: impl FnOnce(&mut Entry)) -> Result<(), Refusal> {
+        let before = self.kept();
+        let mut after = before.clone();
+        change(&mut after);
+        if after == before { Ok(()) } else { self.vault.keep_settings(self.call, self.mount, after).await }
+    }
+
+    pub(super) fn has_templates(&self) -> bool {
+        let kept = self.kept();
+        URLS.iter().any(|list| kept.contains_key(*list))
+    }
+
+    /// The URLs as clients wrote them: templates, or else the URLs of `terms`.
+    pub(super) fn written_urls(&self, terms: &PkiTerms) -> [Vec<String>; 3] {
+        let kept = self.kept();
+        let own = [&terms.issuing_urls, &terms.crl_urls, &terms.ocsp_urls];
+        std::array::from_fn(|at| {
+            let text = kept.get(URLS[at]).and_then(|json| serde_json::from_str(json).ok());
+            text.unwrap_or_else(|| own[at].clone())
+        })
+    }
+
+    /// Sets the URLs that new certificates contain.
+    pub(super) async fn set_urls(&self, urls: [Vec<String>; 3], are_templates: bool) -> Result<(), Refusal> {
+        let [issuing, crl, ocsp] = if are_templates { urls.clone().map(|urls| self.filled(urls)) } else { urls.clone() };
+        let urls_wanted = v1::PkiUrls { issuing, crl, ocsp };
+        self.service().configure(v1::ConfigurePkiRequest { urls: Some(urls_wanted), ..self.change() }).await?;
+        let keep = |about: &mut Entry| {
+            for (list, urls) in URLS.into_iter().zip(urls) {
+                put(about, list, Some(if are_templates { Value::from(urls).to_string() } else { String::new() }));
+            }
+        };
+        self.keep(keep).await
+    }
+
+    /// Fills the addresses of this cluster into templates. The id of the issuer is filled in when a certificate is signed.
+    fn filled(&self, urls: Vec<String>) -> Vec<String> {
+        let kept = self.kept();
+        let fill = |url: String, (_, name): &(&str, &str)| {
+            url.replace(&format!("{{{{{name}}}}}"), kept.get(*name).map_or("", |place| place.trim_end_matches('/')))
+        };
+        urls.into_iter().map(|url| PLACES.iter().fold(url, fill)).collect()
+    }
+
+    pub(super) fn truncates(&self, issuer: &Issuer) -> bool {
+        self.kept().get(TRUNCATING).is_some_and(|ids| ids.split(',').any(|id| id == issuer.id.as_str()))
+    }
+
+    pub(super) async fn set_truncating(&self, issuer: &str, is_so: bool) -> Result<(), Refusal> {
+        let change = |about: &mut Entry| {
+            let before = about.remove(TRUNCATING).unwrap_or_default();
+            let others = before.split(',').filter(|id| !id.is_empty() && *id != issuer);
+            let ids: Vec<&str> = others.chain(is_so.then_some(issuer)).collect();
+            put(about, TRUNCATING, Some(ids.join(",")));
+        };
+        self.keep(change).await
+    }
+
+    /// The end of a certificate that its issuer shortens, in milliseconds; `None` where the requested end is possible.
+    pub(super) fn end_of(&self, wish: &v1::CertificateWish, (issuer, role): (&str, &str)) -> Option<u64> {
+        let known = self.known()?;
+        let role = known.roles.get(role);
+        let named = if issuer.is_empty() { role.map_or("", |role| role.issuer.as_str()) } else { issuer };
+        let issuer: &Arc<Issuer> = known.issuer(named).filter(|issuer| self.truncates(issuer))?;
+        let usual = role.map_or(0, |role| role.ttl_ms);
+        let ttl_ms = if wish.ttl_ms == 0 { usual } else { wish.ttl_ms };
+        let wanted = if wish.ends_at_ms > 0 { wish.ends_at_ms } else { self.call.now.as_ms().saturating_add(ttl_ms) };
+        (wanted.saturating_add(MOMENT_MS) > issuer.ends.as_ms()).then(|| wanted.min(issuer.ends.as_ms()))
+    }
+
+    pub(super) fn user_ids(&self, role: &str) -> Vec<String> {
+        let kept = self.kept().remove(&format!("{USER_IDS}/{role}")).unwrap_or_default();
+        kept.split(',').filter(|id| !id.is_empty()).map(str::to_owned).collect()
+    }
+
+    /// Sets the user ids that a role allows. Whoever may write or delete a role may lack the right to change the settings of its mount. Then he
+    /// cannot set any, and those that he would take away stay: no certificate has user ids, so they give nothing.
+    pub(super) async fn set_user_ids(&self, role: &str, ids: &[String]) -> Result<(), Refusal> {
+        match self.keep(|about| put(about, &format!("{USER_IDS}/{role}"), Some(ids.join(",")))).await {
+            Err(refusal) if ids.is_empty() && refusal.code == StatusCode::FORBIDDEN => Ok(()),
+            kept => kept,
+        }
+    }
+
+    pub(super) fn follows_latest(&self) -> bool {
+        self.kept().contains_key(FOLLOWS)
+    }
+
+    pub(super) async fn set_following(&self, is_so: bool) -> Result<(), Refusal> {
+        self.keep(|about| put(about, FOLLOWS, Some(mark(is_so)))).await
+    }
+
+    /// Makes a new issuer the default, if the mount is set so. The result is what to tell of that. Where it is refused, that is a warning and no
+    /// error: the issuer exists, and no other answer may have its private key.
+    pub(super) async fn follow(&self, issuer: &str) -> Option<String> {
+        if !self.follows_latest() {
+            return None;
+        }
+        let asked = v1::ConfigurePkiRequest { issuer: Some(issuer.to_owned()), ..self.change() };
+        Some(match self.service().configure(asked).await {
+            Ok(_) => format!("the new issuer signs from now on where none is named: {FOLLOWS} is set"),
+            Err(refused) => format!("the new issuer does not sign yet where none is named: {}", refused.message()),
+        })
+    }
+}
+
+pub(super) async fn read_places(desk: &Desk<'_>) -> Result<Answer, Refusal> {
+    desk.seen("config/cluster").await?;
+    Ok(Answer::data(places(&desk.kept())))
+}
+
+fn places(kept: &Entry) -> Value {
+    let place = |name: &str| kept.get(name).cloned().unwrap_or_default();
+    json!({ "path": place(PLACES[0].1), "aia_path": place(PLACES[1].1) })
+}
+
+pub(super) async fn write_places(desk: &Desk<'_>) -> Result<Answer, Refusal> {
+    let mut said = Vec::new();
+    for (field, name) in PLACES {
+        let Some(url) = desk.call.text(field)? else { continue };
+        if !url.contains("://") {
+            return Err(fault(&format!("invalid, non-URL {field} given to cluster: {url}")));
+        }
+        said.push((name.to_owned(), url));
+    }
+    desk.keep(|about| about.extend(said)).await?;
+    if desk.has_templates() {
+        desk.set_urls(desk.written_urls(&PkiTerms::default()), true).await?;
+    }
+    Ok(Answer::data(places(&desk.kept())))
+}

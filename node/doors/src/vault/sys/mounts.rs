@@ -1,0 +1,377 @@
+//! Mounts of secrets: which there are, new ones, their settings.
+
+use super::policies;
+use super::tuning::{no_mount, tuned};
+use crate::vault::answer::{Answer, Envelope, Refusal};
+use crate::vault::call::{Call, Verb};
+use crate::vault::mounts::{DATABASE, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, add_remembered, described, engine};
+use crate::vault::paths::to_holdfast;
+use crate::vault::shelf::{Entry, HOME, entry};
+use crate::vault::{Vault, database, kv, pki, ssh, transit};
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::Rule;
+use node_domain::policy::vault_settings::{FOLDER, OFF, is_about_mount, is_of_server};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let path = path.trim_matches('/');
+    if path.is_empty() {
+        vault.recognize(call).await?;
+        return Ok(Answer::open(all(vault, call)));
+    }
+    if let Some(path) = path.strip_suffix("/tune") {
+        return match path.strip_prefix("auth/") {
+            // The command line of Vault changes settings of ways to log in at this path.
+            Some(login) => super::auths::answer(vault, call, &format!("{login}/tune")).await,
+            None => tune(vault, call, path).await,
+        };
+    }
+    match call.verb {
+        Verb::Read => {
+            vault.recognize(call).await?;
+            let found = vault.mounts(call).remove(&format!("{path}/"));
+            let unknown = || Refusal::bad(format!("No secret engine mount at {path}/")).recorded();
+            found.map(|mount| Answer::open(mount.show())).ok_or_else(unknown)
+        }
+        Verb::Write => enable(vault, call, path).await,
+        Verb::Delete => disable(vault, call, path).await,
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+fn all(vault: &Vault, call: &Call) -> Value {
+    let mut all: Map<String, Value> = vault.mounts(call).into_iter().map(|(path, mount)| (path, mount.show())).collect();
+    let about = entry([("description", "system endpoints used for control, policy and debugging".into())]);
+    all.insert("sys/".into(), described("system", "sys/", &about));
+    all.insert(CUBBYHOLE.into(), cubbyhole());
+    let about = entry([("description", "identity store".into())]);
+    all.entry("identity/").or_insert_with(|| described("identity", "identity/", &about));
+    let view = vault.door.view();
+    let environment = vault.environment_of(call).and_then(|name| EnvironmentName::parse(&name).ok());
+    if environment.is_some_and(|name| !view.state.rotation().of(&name).connections.is_empty()) {
+        let about = entry([("description", "databases of the environment".into())]);
+        all.entry("database/").or_insert_with(|| described("database", "database/", &about));
+    }
+    all.into()
+}
+
+/// Where each token has a place of its own.
+const CUBBYHOLE: &str = "cubbyhole/";
+
+fn cubbyhole() -> Value {
+    let about = entry([("description", "per-token private secret storage".into())]);
+    let mut shown = described("cubbyhole", CUBBYHOLE, &about);
+    shown["local"] = true.into();
+    shown
+}
+
+/// What the command line asks before each `kv` command: where a path is mounted, and which version that is.
+pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    vault.recognize(call).await?;
+    if path.is_empty() {
+        return Ok(Answer::data(json!({ "secret": all(vault, call), "auth": super::auths::all(vault, call) })));
+    }
+    let refused = || {
+        let why =
+            format!("preflight capability check returned 403, please ensure client's policies grant access to path \"{path}/\"");
+        Refusal::new(axum::http::StatusCode::FORBIDDEN, vec![why]).recorded()
+    };
+    if format!("{path}/").starts_with(CUBBYHOLE) {
+        let mut shown = cubbyhole();
+        shown["path"] = CUBBYHOLE.into();
+        return Ok(Answer::data(shown));
+    }
+    let (mount, _) = vault.mount_of(call, path.trim_end_matches('/')).ok_or_else(refused)?;
+    let mut shown = mount.show();
+    shown["path"] = mount.path.into();
+    Ok(Answer::data(shown))
+}
+
+async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let (kind, mut known) = (call.text("type")?.unwrap_or_default(), vault.mounts(call));
+    if (kind.as_str(), path) == (DATABASE, DATABASE) {
+        // It is there from the start, but earlier releases let others mount something at its paths.
+        let is_over = |mount: &&Mount| {
+            let (path, engine) = (mount.path.trim_end_matches('/'), mount.engine().unwrap_or_default());
+            mount.path.starts_with("database/") && is_of_server(path, engine)
+        };
+        return match known.values().find(is_over) {
+            Some(other) => Err(in_use(&other.path)),
+            None => vault.recognize(call).await.map(|_| Answer::Nothing),
+        };
+    }
+    let options = call.body.get("options").and_then(|options| options.get("version")).cloned().unwrap_or_default();
+    let version = options.as_str().map_or_else(|| options.to_string(), str::to_owned);
+    let version = match (kind.as_str(), version.as_str()) {
+        ("kv-v2", _) | ("kv", "2") => "2",
+        // Without a version in the request, answers name none either.
+        ("kv" | "generic", "" | "null") => "",
+        ("kv" | "generic", _) => "1",
+        (kind, version) if engine(kind).is_some() => match version {
+            "" | "null" => "",
+            _ => return Err(Refusal::bad(format!("secrets engine {kind:?} does not allow setting a version"))),
+        },
+        _ => return Err(Refusal::bad(format!("plugin not found in the catalog: {kind}"))),
+    };
+    if known.get(&format!("{path}/")).is_some_and(|mount| is_from_the_start(mount, &kind, version)) {
+        return vault.recognize(call).await.map(|_| Answer::Nothing);
+    }
+    if path == "secret" && call.namespace.is_none() && is_unused(vault, known.get("secret/")) {
+        known.remove("secret/");
+    }
+    check_free(path, engine(&kind), &known)?;
+    // Among all that somebody has mounted, also in other namespaces.
+    let (everywhere, whole) = (vault.mounts(&call.within(None)), call.whole(path));
+    if call.namespace.is_some() {
+        check_own(path, &whole, &everywhere)?;
+    }
+    let path = whole.as_str();
+    if kind == DATABASE {
+        database::check_path(path, &everywhere)?;
+    }
+    if version == "2" && vault.shelved(SHELF, path).is_some_and(|about| about.contains_key(OFF)) {
+        // It comes back with what it held.
+        vault.unshelve(call, SHELF, path).await?;
+        return Ok(Answer::Nothing);
+    }
+    let mut about = entry([("type", engine(&kind).unwrap_or_default().to_owned()), ("version", version.to_owned())]);
+    let folder = vault.door.view().state.folder_for(&to_holdfast(path), &about);
+    let why = "policies or connections are left of a mount with such names: write these policies again, or choose another path";
+    about.insert(FOLDER.to_owned(), folder.ok_or_else(|| Refusal::bad(why))?);
+    vault.shelve(call, SHELF, path, tuned(call, about)?, "").await?;
+    Ok(Answer::Nothing)
+}
+
+/// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace. That
+/// succeeds and changes nothing, for scripts that set up a server.
+fn is_from_the_start(mount: &Mount, kind: &str, version: &str) -> bool {
+    !mount.is_made() && mount.engine() == engine(kind) && mount.is_versioned == (version == "2")
+}
+
+/// Whether clients have found no secret yet at a mount that shows an environment, because there is none in any. In Vault, whoever sets up a server
+/// says what is at `secret/`.
+fn is_unused(vault: &Vault, mount: Option<&Mount>) -> bool {
+    let view = vault.door.view();
+    let mut shown = view.state.environments().filter(|environment| environment.about.name.as_str() != HOME);
+    mount.is_some_and(|mount| !mount.is_made()) && shown.all(|environment| environment.secrets.is_empty())
+}
+
+fn in_use(path: &str) -> Refusal {
+    Refusal::bad(format!("path is already in use at {path}"))
+}
+
+/// Whether a mount of this engine can be made at this path.
+fn check_free(path: &str, engine: Option<&str>, known: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
+    let slashed = format!("{path}/");
+    let is_taken = |other: &String| slashed.starts_with(other.as_str()) || other.starts_with(&slashed);
+    if let Some(other) = known.keys().find(|other| is_taken(other)) {
+        return Err(in_use(other));
+    }
+    if path.is_empty() || is_of_server(path, engine.unwrap_or_default()) {
+        return Err(Refusal::bad(format!("path {slashed:?} is reserved")));
+    }
+    Ok(())
+}
+
+/// Refuses a mount of a namespace whose path means something else already: `path` in the namespace, or `whole` outside it.
+fn check_own(path: &str, whole: &str, everywhere: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
+    let [own, namespace] = [path, whole].map(|path| path.split('/').next().unwrap_or_default());
+    if OF_SECRETS.contains(&own) || own == DATABASE || [DATABASE, HOME].contains(&namespace) {
+        return Err(Refusal::bad(format!("path \"{path}/\" is reserved")));
+    }
+    // One of the cluster may be above it, and what stands there would be out of reach.
+    let made = everywhere.iter().filter(|(_, mount)| mount.is_made());
+    check_free(whole, None, &made.map(|(path, mount)| (path.clone(), mount.clone())).collect())
+}
+
+pub(super) fn only_at_root(call: &Call, what: &str) -> Result<(), Refusal> {
+    let inside = || Refusal::bad(format!("{what} of the whole cluster are changed without a namespace"));
+    if call.namespace.is_some() { Err(inside()) } else { Ok(()) }
+}
+
+async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let mut known = vault.mounts(call);
+    let Some(mount) = known.remove(&format!("{path}/")) else {
+        vault.recognize(call).await?;
+        return Ok(Answer::Nothing);
+    };
+    only_at_root(call, "mounts")?;
+    let mut warnings = Vec::new();
+    // The secrets of an environment belong to all its users: only this view of them goes.
+    if mount.is_made() {
+        // Whoever may not change the mount is refused here, before a secret is gone.
+        vault.shelve(call, SHELF, path, mount.about.clone(), "").await?;
+        match mount.engine() {
+            // Where another mount holds the same, nothing is deleted.
+            _ if known.values().any(|other| other.meets(&mount)) => {}
+            Some(DATABASE) => warnings = database::remove_all(vault, call, &mount).await?,
+            Some(SSH) => ssh::remove_all(vault, call, &mount).await?,
+            Some(PKI) => pki::remove_all(vault, call, &mount).await?,
+            Some(_) => transit::remove_all(vault, call, &mount).await?,
+            None => kv::remove_all(vault, call, &mount).await?,
+        }
+    }
+    let concerned = policies_about(vault, &mount, |_| true);
+    leave(vault, call, path, if mount.is_made() { mount.about } else { Entry::new() }).await?;
+    // The next mount with this path may be of another kind, and policies mean something else there.
+    warnings.extend(policies::put_again(vault, call, concerned).await);
+    Ok(Answer::done(warnings))
+}
+
+/// Leaves a path without a mount. If an environment has this path, clients do not find it there, and `about` is kept: a mount that comes back gets
+/// its folder again.
+async fn leave(vault: &Vault, call: &Call, path: &str, mut about: Entry) -> Result<(), Refusal> {
+    if path != "secret" && !vault.has_environment(path) {
+        return vault.unshelve(call, SHELF, path).await;
+    }
+    about.insert(OFF.to_owned(), "true".to_owned());
+    vault.shelve(call, SHELF, path, about, "").await
+}
+
+async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let mount = vault.mounts(call).remove(&format!("{path}/"));
+    let mount = mount.ok_or_else(|| no_mount(call, &format!("{path}/")))?;
+    if call.verb == Verb::Read {
+        vault.recognize(call).await?;
+        return Ok(Answer::open(tuning(&mount)));
+    }
+    if !mount.is_made() {
+        return Err(Refusal::bad(format!("{path}/ is an environment and has no settings of this kind")));
+    }
+    only_at_root(call, "mounts")?;
+    let version = if mount.engine().is_some() { None } else { version(call, mount.is_versioned)? };
+    // Once a mount has versions, paths in policies mean something else there.
+    let gets_versions = version == Some("2") && !mount.is_versioned;
+    let concerned = if gets_versions { policies_about(vault, &mount, |_| true) } else { Vec::new() };
+    let mut about = tuned(call, mount.about)?;
+    about.extend(version.map(|version| ("version".to_owned(), version.to_owned())));
+    vault.shelve(call, SHELF, path, about, "").await?;
+    Ok(Answer::done(policies::put_again(vault, call, concerned).await))
+}
+
+/// The version that this request gives a mount of secrets, if any: one with versions keeps them.
+fn version(call: &Call, is_versioned: bool) -> Result<Option<&'static str>, Refusal> {
+    let said = call.body.get("options").and_then(|options| options.get("version")).filter(|version| !version.is_null());
+    let said = said.map(|version| version.as_str().map_or_else(|| version.to_string(), str::to_owned));
+    match (said.as_deref(), is_versioned) {
+        (None | Some(""), _) => Ok(None),
+        (Some("2"), _) => Ok(Some("2")),
+        (Some("1"), false) => Ok(Some("1")),
+        (Some("1"), true) => Err(Refusal::bad("cannot downgrade mount from version 2")),
+        (Some(other), _) => Err(Refusal::bad(format!("{other:?} is no version of the kv engine: there are 1 and 2"))),
+    }
+}
+
+fn tuning(mount: &Mount) -> Value {
+    let seconds = |name: &str| Some(mount.lease_seconds(name)).filter(|seconds| *seconds > 0).unwrap_or(LEASE_SECONDS);
+    let mut tuning = json!({
+        "default_lease_ttl": seconds("default_lease_ttl"),
+        "max_lease_ttl": seconds("max_lease_ttl"),
+        "description": mount.about.get("description").cloned().unwrap_or_default(),
+        "force_no_cache": false,
+    });
+    let options = mount.show()["options"].take();
+    if mount.engine().is_none() && !options.is_null() {
+        tuning["options"] = options;
+    }
+    add_remembered(&mut tuning, &mount.about);
+    tuning
+}
+
+/// Another path for a mount; its secrets stay where they are.
+pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    only_at_root(call, "mounts")?;
+    let name = |field: &str| Ok::<_, Refusal>(call.text(field)?.unwrap_or_default().trim_matches('/').to_owned());
+    let (from, to) = (name("from")?, name("to")?);
+    let known = vault.mounts(call);
+    let mount = known.get(&format!("{from}/")).filter(|mount| mount.is_made());
+    let mount = mount.ok_or_else(|| Refusal::bad(format!("no mount that can be moved at \"{from}/\"")))?;
+    check_free(&to, mount.engine(), &known)?;
+    // Whoever may not change the mount is refused here, before it has two paths.
+    vault.shelve(call, SHELF, &from, mount.about.clone(), "").await?;
+    // Policies that only deny something there do not matter: nobody gets more when their rules go with the secrets.
+    if let Some(policy) = policies_about(vault, mount, |rule| !rule.deny).first() {
+        let why = format!("policy {policy:?} is about \"{from}/\" and would go with its secrets: take that out of it first");
+        return Err(Refusal::bad(why).recorded());
+    }
+    vault.shelve(call, SHELF, &to, mount.about.clone(), "").await?;
+    // Its folder goes along, and does not come back with what is mounted here next.
+    vault.shelve(call, SHELF, &from, entry([(OFF, "true".into())]), "").await?;
+    leave(vault, call, &from, Entry::new()).await?;
+    let warnings = policies::put_again(vault, call, policies::awaiting(vault)).await;
+    let data = json!({ "migration_id": uuid::Uuid::new_v4().to_string() });
+    Ok(Envelope { data, is_open: true, warnings, ..Envelope::default() }.into())
+}
+
+/// Policies with a rule about something in a mount that somebody has made. Only rules that fit `is_meant` count.
+fn policies_about(vault: &Vault, mount: &Mount, is_meant: fn(&Rule) -> bool) -> Vec<String> {
+    let view = vault.door.view();
+    let is_about = |rule: &Rule| is_meant(rule) && is_about_mount(rule, &mount.about);
+    let found = view.state.policies().filter(|policy| mount.is_made() && policy.rules.iter().any(is_about));
+    found.map(|policy| policy.name.to_string()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vault::mounts::Place;
+
+    #[tokio::test]
+    async fn a_mount_with_versions_keeps_them() {
+        let inside = crate::inside::Inside::new(tonic::service::Routes::default(), None);
+        let asked = async |body: Value| {
+            let request = axum::extract::Request::post("/v1/sys/mounts/a/tune").body(body.to_string().into()).unwrap();
+            Call::read(&inside, request, node_domain::ids::Stamp(1)).await.unwrap()
+        };
+        for (body, is_versioned, expected) in [
+            (json!({}), true, Some(None)),
+            (json!({ "options": {} }), false, Some(None)),
+            (json!({ "options": { "version": "2" } }), false, Some(Some("2"))),
+            (json!({ "options": { "version": 1 } }), true, None),
+            (json!({ "options": { "version": "7" } }), false, None),
+        ] {
+            assert_eq!(version(&asked(body.clone()).await, is_versioned).ok(), expected, "{body}");
+        }
+    }
+
+    #[test]
+    fn a_mount_takes_no_path_of_another_nor_of_the_system() {
+        let place = Place { environment: HOME.to_owned(), folder: "kv/team/app/".to_owned() };
+        let mount = Mount { path: "team/app/".to_owned(), place, is_versioned: true, about: Entry::new() };
+        let known = BTreeMap::from([(mount.path.clone(), mount)]);
+        for taken in ["team/app", "team", "team/app/data", "sys/x", "auth", ""] {
+            assert!(check_free(taken, None, &known).is_err(), "{taken}");
+        }
+        assert!(check_free("team/application", None, &known).is_ok() && check_free("other", None, &known).is_ok());
+        // An administrator writes the password of a database to `database/config/orders-db`, and no other mount takes it.
+        for (path, engine, is_free) in [
+            ("database", None, false),
+            ("database/config", None, false),
+            ("database/creds", Some(DATABASE), false),
+            ("database/reports", Some(DATABASE), true),
+            ("databases", None, true),
+        ] {
+            assert_eq!(check_free(path, engine, &known).is_ok(), is_free, "{path}");
+        }
+        for (path, whole) in
+            [("keys", "team/app/keys"), ("data", "staging/data"), ("database", "staging/database"), ("x", "auth/x")]
+        {
+            assert!(check_own(path, whole, &known).is_err(), "{whole}");
+        }
+        assert!(check_own("notes", "staging/notes", &known).is_ok());
+    }
+
+    #[test]
+    fn what_is_there_from_the_start_can_be_enabled_as_it_is() {
+        let mount = |environment: &str, kind: &str, is_versioned| {
+            let place = Place { environment: environment.to_owned(), folder: String::new() };
+            Mount { path: "secret/".to_owned(), place, is_versioned, about: entry([("type", kind.to_owned())]) }
+        };
+        let (secret, transit, made) =
+            (mount("production", "", true), mount("production", "transit", false), mount(HOME, "", true));
+        assert!(is_from_the_start(&secret, "kv", "2") && is_from_the_start(&transit, "transit", ""));
+        assert!(!is_from_the_start(&secret, "kv", "1") && !is_from_the_start(&secret, "transit", ""));
+        assert!(!is_from_the_start(&made, "kv", "2"));
+    }
+}

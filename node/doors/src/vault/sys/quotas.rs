@@ -1,0 +1,121 @@
+//! `sys/quotas`: how many requests an address may send.
+
+use super::mounts::only_at_root;
+use crate::vault::Vault;
+use crate::vault::answer::{Answer, Refusal};
+use crate::vault::call::{Call, Verb};
+use crate::vault::quotas::{Quota, SETTINGS, SHELF};
+use crate::vault::shelf::{entry, mark};
+use serde_json::{Map, Value, json};
+
+/// The only type of quotas that there is.
+const KIND: &str = "rate-limit";
+
+pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let (kind, name) = path.split_once('/').unwrap_or((path, ""));
+    match (kind, name, call.verb) {
+        ("config", "", Verb::Read) => {
+            vault.recognize(call).await?;
+            let quotas = vault.quotas();
+            let settings = &quotas.settings;
+            Ok(Answer::data(json!({
+                "enable_rate_limit_audit_logging": settings.is_recorded,
+                "enable_rate_limit_response_headers": false,
+                "rate_limit_exempt_paths": settings.exempt,
+            })))
+        }
+        ("config", "", Verb::Write) => configure(vault, call).await,
+        (KIND, "", Verb::List) => {
+            vault.recognize(call).await?;
+            Answer::keys(vault.quotas().all.iter().map(|(name, _)| name.clone()).collect())
+        }
+        (KIND, "", _) => Err(Refusal::unsupported_path()),
+        (KIND, name, Verb::Read) => {
+            vault.recognize(call).await?;
+            let quotas = vault.quotas();
+            let found = quotas.all.iter().find(|(known, _)| known == name);
+            found.map(|(name, quota)| Answer::data(shown(name, quota))).ok_or_else(Refusal::missing)
+        }
+        (KIND, name, Verb::Write) => put(vault, call, name).await,
+        (KIND, name, Verb::Delete) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+fn shown(name: &str, quota: &Quota) -> Value {
+    json!({
+        "type": KIND,
+        "name": name,
+        "path": quota.path,
+        "role": quota.role,
+        "rate": quota.rate,
+        "interval": quota.interval_ms / 1000,
+        "block_interval": quota.block_ms / 1000,
+        "inheritable": quota.is_inherited,
+    })
+}
+
+async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    only_at_root(call, "quotas")?;
+    if call.is_on("enable_rate_limit_response_headers")? {
+        return Err(Refusal::bad(
+            "answers have no headers about quotas: one that is refused says in Retry-After how long to wait",
+        ));
+    }
+    let before = vault.quotas();
+    let is_recorded = call.flag("enable_rate_limit_audit_logging")?.unwrap_or(before.settings.is_recorded);
+    let exempt = call.texts("rate_limit_exempt_paths")?.unwrap_or_else(|| before.settings.exempt.clone());
+    let kept = entry([("recorded", mark(is_recorded)), ("exempt", Value::from(exempt).to_string())]);
+    vault.shelve(call, SETTINGS.0, SETTINGS.1, kept, "").await?;
+    Ok(Answer::Nothing)
+}
+
+async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
+    only_at_root(call, "quotas")?;
+    let rate = call.text("rate")?.and_then(|text| text.parse::<f64>().ok()).filter(|rate| rate.is_finite() && *rate > 0.0);
+    let path = place(vault, call, call.text("path")?.unwrap_or_default().trim_start_matches('/'))?;
+    let role = call.text("role")?.unwrap_or_default();
+    let is_login = path.starts_with("auth/") && path.ends_with('/') && path != "auth/token/";
+    if !(role.is_empty() || is_login) {
+        return Err(Refusal::bad(format!("a quota for a role is about a way to log in, and {path:?} is none")));
+    }
+    let quota = Quota {
+        rate: rate.ok_or_else(|| Refusal::bad("'rate' is invalid"))?,
+        interval_ms: call.span_ms("interval")?.filter(|ms| *ms > 0).unwrap_or(1000),
+        block_ms: call.span_ms("block_interval")?.unwrap_or(0),
+        is_inherited: call.flag("inheritable")?.unwrap_or(path.is_empty()),
+        path,
+        role,
+    };
+    let is_same = |(known, other): &&(String, Quota)| known != name && (&other.path, &other.role) == (&quota.path, &quota.role);
+    if let Some((other, _)) = vault.quotas().all.iter().find(is_same) {
+        return Err(Refusal::bad(format!("quota rule with similar properties exists under the name {other:?}")));
+    }
+    vault.shelve(call, SHELF, name, quota.kept(), "").await?;
+    Ok(Answer::Nothing)
+}
+
+/// A path as quotas name it: that of a whole mount ends in `/`.
+fn place(vault: &Vault, call: &Call, path: &str) -> Result<String, Refusal> {
+    if path.is_empty() {
+        return Ok(String::new());
+    }
+    let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+    if !rest.is_empty() && call.namespace.is_none() && vault.has_environment(first) {
+        let mut inside = call.with_body(Map::new());
+        inside.namespace = Some(first.to_owned());
+        if let Ok(place) = place(vault, &inside, rest) {
+            return Ok(format!("{first}/{place}"));
+        }
+    }
+    let own = ["cubbyhole/", "database/", "identity/", "sys/"].map(str::to_owned);
+    let logins = vault.logins().into_keys().map(|path| format!("auth/{path}/"));
+    let mounts: Vec<String> = vault.mounts(call).into_keys().chain(own).chain(logins).collect();
+    let path = path.trim_end_matches('/');
+    let slashed = format!("{path}/");
+    if mounts.contains(&slashed) {
+        return Ok(slashed);
+    }
+    let is_inside = mounts.iter().any(|mount| path.starts_with(mount.as_str()));
+    if is_inside { Ok(path.to_owned()) } else { Err(Refusal::bad(format!("invalid mount path {slashed:?}"))) }
+}

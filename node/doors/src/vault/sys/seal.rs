@@ -1,0 +1,219 @@
+//! Whether a node is there, sealed, or the leader; its seal. Most of it anybody may ask, as in Vault.
+
+use crate::vault::answer::{Answer, Refusal};
+use crate::vault::call::{Call, Verb};
+use crate::vault::{FOUNDING, Vault, client};
+use axum::http::StatusCode;
+use proto::v1;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The release of Vault whose API this is: clients read it, and some refuse to work with less.
+const VERSION: &str = "1.15.0+holdfast";
+
+/// How long a change of the seal is waited for, and how often it is looked at.
+const SETTLING: Duration = Duration::from_secs(20);
+const LOOK: Duration = Duration::from_millis(25);
+
+/// What a node that is not unsealed answers.
+pub(in crate::vault) async fn of_sealed(call: &Call) -> Result<Answer, Refusal> {
+    match call.path.strip_prefix("sys/") {
+        Some("health") => health(call, &standing(call).await?, None),
+        Some(area @ ("seal-status" | "init" | "unseal")) => of_running(call, area).await,
+        Some("leader") => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
+        // Sealing what is sealed.
+        Some("seal") if call.verb == Verb::Write => Ok(Answer::Nothing),
+        _ => Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["Vault is sealed".into()])),
+    }
+}
+
+pub(in crate::vault) async fn of_running(call: &Call, area: &str) -> Result<Answer, Refusal> {
+    match (area, call.verb) {
+        ("seal-status", Verb::Read) => Ok(Answer::Bare(StatusCode::OK, shown(&standing(call).await?))),
+        ("init", Verb::Read) => {
+            let is_initialized = standing(call).await?.phase != "uninitialized";
+            Ok(Answer::Bare(StatusCode::OK, json!({ "initialized": is_initialized })))
+        }
+        ("init", Verb::Write) => init(call).await,
+        ("unseal", Verb::Write) => unseal(call).await,
+        ("leader", Verb::Read) => leader(call).await,
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+/// Seals this node. Clients go on as soon as they are told: what they ask next is for a sealed node to answer, on a new connection.
+pub(super) async fn seal(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    client!(call.asker(), seal_client::SealClient).seal(v1::SealRequest {}).await?;
+    // Where it takes longer, the next answer does.
+    let _ = tokio::time::timeout(SETTLING, vault.door.gate.clone().closed()).await;
+    Ok(Answer::Nothing)
+}
+
+async fn standing(call: &Call) -> Result<v1::SealStatusResponse, Refusal> {
+    let status = client!(call.asker(), seal_client::SealClient).status(v1::SealStatusRequest {}).await;
+    Ok(status?.into_inner())
+}
+
+/// How the node is once it is no longer `passing`, or after a while.
+async fn settled(call: &Call, passing: &str) -> Result<v1::SealStatusResponse, Refusal> {
+    let until = Instant::now() + SETTLING;
+    loop {
+        let status = standing(call).await?;
+        if status.phase != passing || Instant::now() > until {
+            return Ok(status);
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+fn shown(status: &v1::SealStatusResponse) -> Value {
+    let is_sealed = status.phase != "unsealed";
+    // A passphrase or a key file opens the seal by itself, as a single share does in Vault.
+    let is_whole = ["passphrase", "key-file"].contains(&status.kind.as_str());
+    let (threshold, shares) = if is_whole { (1, 1) } else { (status.threshold, status.shares) };
+    let mut shown = json!({
+        "type": if status.kind.is_empty() { "shamir" } else { &status.kind },
+        "initialized": status.phase != "uninitialized",
+        "sealed": is_sealed,
+        "t": threshold,
+        "n": shares,
+        "progress": status.progress,
+        "nonce": status.set_id,
+        "version": VERSION,
+        "build_date": "",
+        "migration": false,
+        "recovery_seal": false,
+        "storage_type": "raft",
+    });
+    if !is_sealed {
+        shown["cluster_id"] = storage_crypto::hex::encode(&status.cluster_id).into();
+        shown["cluster_name"] = "holdfast".into();
+    }
+    shown
+}
+
+/// Clients ask as soon as they are told that a node is unsealed. It is ready a moment later, and says so then.
+pub(super) async fn health_of_running(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    loop {
+        let health = client!(call.asker(), cluster_client::ClusterClient).health(v1::HealthRequest {}).await?.into_inner();
+        if health.ready || vault.since.elapsed() > FOUNDING {
+            return self::health(call, &standing(call).await?, Some(health.ready));
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// The status says how the node is, as load balancers ask; each of them can be chosen. Every node answers every request, so each that is ready
+/// is what Vault calls active.
+fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) -> Result<Answer, Refusal> {
+    let is_standby_fine = call.is_on("standbyok")? || call.is_on("perfstandbyok")?;
+    let (name, default) = match (seal.phase.as_str(), is_ready) {
+        ("uninitialized", _) => ("uninitcode", 501),
+        ("unsealed", Some(true)) => ("activecode", 200),
+        ("unsealed", _) if is_standby_fine => ("activecode", 200),
+        ("unsealed", _) => ("standbycode", 429),
+        _ => ("sealedcode", 503),
+    };
+    let code = call.number(name)?.and_then(|code| u16::try_from(code).ok()).unwrap_or(default);
+    let code = StatusCode::from_u16(code).map_err(|_| Refusal::bad(format!("bad request: {name} is no status")))?;
+    let mut told = shown(seal);
+    for (name, value) in [
+        ("standby", json!(is_ready != Some(true))),
+        ("performance_standby", json!(false)),
+        ("server_time_utc", json!(call.now.as_ms() / 1000)),
+        ("replication_performance_mode", json!("disabled")),
+        ("replication_dr_mode", json!("disabled")),
+    ] {
+        told[name] = value;
+    }
+    Ok(Answer::Bare(code, told))
+}
+
+/// Where the leader is, for those who show a token; that there is one, for all.
+async fn leader(call: &Call) -> Result<Answer, Refusal> {
+    let mut cluster = client!(call.asker(), cluster_client::ClusterClient);
+    let is_self = cluster.health(v1::HealthRequest {}).await?.into_inner().role == "leader";
+    let mut told = json!({
+        "ha_enabled": true,
+        "is_self": is_self,
+        "leader_address": "",
+        "leader_cluster_address": "",
+        "performance_standby": false,
+        "performance_standby_last_remote_wal": 0,
+    });
+    if !call.token.is_empty()
+        && let Ok(status) = cluster.status(v1::StatusRequest {}).await
+    {
+        let status = status.into_inner();
+        let leader = status.members.iter().find(|member| member.leader);
+        told["leader_address"] = leader.map(|leader| format!("https://{}", leader.client_address)).into();
+        told["leader_cluster_address"] = leader.map(|leader| format!("https://{}", leader.peer_address)).into();
+        told["raft_committed_index"] = status.committed_index.into();
+        told["raft_applied_index"] = status.applied_index.into();
+    }
+    Ok(Answer::Bare(StatusCode::OK, told))
+}
+
+async fn init(call: &Call) -> Result<Answer, Refusal> {
+    if standing(call).await?.phase != "uninitialized" {
+        return Err(Refusal::bad("Vault is already initialized").recorded());
+    }
+    let asked = v1::InitRequest {
+        shares: call.number_u32("secret_shares")?.unwrap_or(0),
+        threshold: call.number_u32("secret_threshold")?.unwrap_or(0),
+        setup_code: call.text("setup_code")?.unwrap_or_default(),
+        ..Default::default()
+    };
+    let made = client!(call.asker(), seal_client::SealClient).init(asked).await?.into_inner();
+    Ok(Answer::Bare(StatusCode::OK, json!({ "keys": made.shares, "keys_base64": made.shares, "root_token": made.root_token })))
+}
+
+async fn unseal(call: &Call) -> Result<Answer, Refusal> {
+    let (key, reset) = (call.text("key")?.unwrap_or_default(), call.is_on("reset")?);
+    if key.is_empty() && !reset {
+        return Err(Refusal::bad("'key' must be specified in request body as JSON, or 'reset' set to true"));
+    }
+    let status = settled(call, "sealing").await?;
+    if status.phase == "unsealed" {
+        return Ok(Answer::Bare(StatusCode::OK, shown(&status)));
+    }
+    let mut asked = v1::UnsealRequest { reset, ..Default::default() };
+    match status.kind.as_str() {
+        "passphrase" => asked.passphrase = key,
+        "key-file" => asked.key_file = key,
+        _ => asked.share = key,
+    }
+    match client!(call.asker(), seal_client::SealClient).unseal(asked).await {
+        Err(refusal) if !is_given_again(refusal.message()) => return Err(refusal.into()),
+        _ => {}
+    }
+    // Clients go on as soon as they are told that it is unsealed: it has to be then.
+    let status = settled(call, "unsealing").await?;
+    Ok(Answer::Bare(StatusCode::OK, shown(&status)))
+}
+
+/// Whether a share was refused because it counts already. Vault takes it without an error. It costs an attempt all the same.
+fn is_given_again(refusal: &str) -> bool {
+    refusal.contains(" was given already: ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use storage_crypto::ShareError;
+
+    #[test]
+    fn a_share_that_is_given_again_is_told_from_a_wrong_one() {
+        assert!(is_given_again(&ShareError::Duplicate { index: 1, have: 1, need: 3 }.to_string()));
+        assert!(!is_given_again(&ShareError::WrongKey.to_string()));
+    }
+
+    #[test]
+    fn a_seal_that_one_key_opens_is_one_share_to_clients() {
+        for (kind, shares, told) in [("key-file", 0, 1), ("passphrase", 0, 1), ("shamir", 5, 5), ("aws-kms", 0, 0)] {
+            let status = v1::SealStatusResponse { kind: kind.into(), shares, ..Default::default() };
+            assert_eq!(shown(&status)["n"], told, "{kind}");
+        }
+    }
+}

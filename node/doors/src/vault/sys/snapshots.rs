@@ -1,0 +1,152 @@
+//! A snapshot as clients of Vault save it: a gzip archive. It holds Holdfast's own snapshot with its signed entry, a backup set of one.
+
+use crate::vault::answer::{Answer, Refusal};
+use crate::vault::call::Call;
+use crate::vault::client;
+use axum::body::{Body, Bytes};
+use crc32fast::Hasher;
+use futures::{StreamExt, stream};
+use proto::v1;
+use proto::v1::snapshot_part::Part;
+use sha2::{Digest, Sha256};
+use std::io;
+use tonic::{Status, Streaming};
+
+const BLOCK: usize = 512;
+
+/// An archive as it is written: files in the format of tar, one after the other, in blocks of gzip that are not compressed. What is in it is
+/// encrypted and would not get smaller.
+struct Archive {
+    parts: Streaming<v1::SnapshotPart>,
+    crc: Hasher,
+    bytes: u64,
+    /// Names and digests of the files so far.
+    sums: String,
+    digest: Sha256,
+    file: String,
+    left: u64,
+    is_over: bool,
+}
+
+/// The header of a file.
+fn header(name: &str, bytes: u64) -> [u8; BLOCK] {
+    let mut header = [0; BLOCK];
+    let mut put = |at: usize, text: &str| header[at..at + text.len()].copy_from_slice(text.as_bytes());
+    put(0, &name[..name.len().min(99)]);
+    put(100, "0000600\0");
+    put(108, "0000000\0");
+    put(116, "0000000\0");
+    put(124, &format!("{bytes:011o}\0"));
+    put(136, "00000000000\0");
+    put(148, "        ");
+    put(156, "0");
+    put(257, "ustar\x0000");
+    let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
+    header[148..156].copy_from_slice(format!("{sum:06o}\0 ").as_bytes());
+    header
+}
+
+fn padding(bytes: u64) -> usize {
+    let over = usize::try_from(bytes % BLOCK as u64).unwrap_or(0);
+    if over == 0 { 0 } else { BLOCK - over }
+}
+
+fn file(name: &str, contents: &[u8]) -> Vec<u8> {
+    let bytes = contents.len() as u64;
+    [&header(name, bytes)[..], contents, &vec![0; padding(bytes)]].concat()
+}
+
+impl Archive {
+    /// Bytes of the archive, as gzip has them.
+    fn pack(&mut self, bytes: &[u8]) -> Vec<u8> {
+        self.crc.update(bytes);
+        self.bytes += bytes.len() as u64;
+        let mut packed = Vec::with_capacity(bytes.len() + 64);
+        for block in bytes.chunks(usize::from(u16::MAX)) {
+            let length = u16::try_from(block.len()).unwrap_or(u16::MAX);
+            packed.push(0);
+            packed.extend_from_slice(&length.to_le_bytes());
+            packed.extend_from_slice(&(!length).to_le_bytes());
+            packed.extend_from_slice(block);
+        }
+        packed
+    }
+
+    fn add(&mut self, name: &str, contents: &[u8]) -> Vec<u8> {
+        self.sums += &format!("{}  {name}\n", storage_crypto::hex::encode(&Sha256::digest(contents)));
+        self.pack(&file(name, contents))
+    }
+
+    fn take(&mut self, part: Part) -> Result<Vec<u8>, io::Error> {
+        match part {
+            Part::Start(start) => {
+                (self.file, self.left) = (start.file.rsplit('/').next().unwrap_or_default().to_owned(), start.bytes);
+                let header = header(&self.file, start.bytes);
+                Ok(self.pack(&header))
+            }
+            Part::Chunk(bytes) => {
+                self.left = self.left.checked_sub(bytes.len() as u64).ok_or_else(|| io::Error::other("the snapshot grew"))?;
+                self.digest.update(&bytes);
+                Ok(self.pack(&bytes))
+            }
+            Part::Entry(entry) => {
+                let (name, bytes) = (std::mem::take(&mut self.file), self.bytes);
+                let digest = std::mem::take(&mut self.digest).finalize();
+                self.sums += &format!("{}  {name}\n", storage_crypto::hex::encode(&digest));
+                let mut packed = self.pack(&vec![0; padding(bytes)]);
+                let name = format!("{}.json", name.split('.').next().unwrap_or_default());
+                packed.extend(self.add(&name, &entry));
+                Ok(packed)
+            }
+        }
+    }
+
+    fn end(&mut self) -> Result<Vec<u8>, io::Error> {
+        if self.left > 0 || self.sums.is_empty() {
+            return Err(io::Error::other("the snapshot broke off"));
+        }
+        let sums = std::mem::take(&mut self.sums).into_bytes();
+        // Clients look for this file to know that the archive is whole. What seals it here is the signed entry.
+        let last = [file("SHA256SUMS", &sums), file("SHA256SUMS.sealed", &sums), vec![0; 2 * BLOCK]].concat();
+        let mut packed = self.pack(&last);
+        packed.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
+        packed.extend_from_slice(&self.crc.clone().finalize().to_le_bytes());
+        packed.extend_from_slice(&self.bytes.to_le_bytes()[..4]);
+        Ok(packed)
+    }
+
+    async fn next(&mut self) -> Option<Result<Bytes, io::Error>> {
+        if self.is_over {
+            return None;
+        }
+        let other = |status: Status| io::Error::other(status.message().to_owned());
+        let next = match self.parts.message().await.map_err(other) {
+            Ok(Some(v1::SnapshotPart { part: Some(part) })) => self.take(part),
+            Ok(Some(_)) => Ok(Vec::new()),
+            Ok(None) => {
+                self.is_over = true;
+                self.end()
+            }
+            Err(error) => Err(error),
+        };
+        self.is_over |= next.is_err();
+        Some(next.map(Bytes::from))
+    }
+}
+
+pub(super) async fn save(call: &Call) -> Result<Answer, Refusal> {
+    let parts = client!(call.asker(), snapshots_client::SnapshotsClient).save(v1::SaveSnapshotRequest::default()).await?;
+    let archive = Archive {
+        parts: parts.into_inner(),
+        crc: Hasher::new(),
+        bytes: 0,
+        sums: String::new(),
+        digest: Sha256::new(),
+        file: String::new(),
+        left: 0,
+        is_over: false,
+    };
+    let start = stream::iter([Ok(Bytes::from_static(&[0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff]))]);
+    let rest = stream::unfold(archive, |mut archive| async { archive.next().await.map(|next| (next, archive)) });
+    Ok(Answer::File(Body::from_stream(start.chain(rest))))
+}

@@ -1,0 +1,84 @@
+//! Settings of mounts, both of secrets and of ways to log in.
+
+use crate::vault::answer::Refusal;
+use crate::vault::call::{Call, Verb};
+use crate::vault::mounts::{REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY};
+use crate::vault::shelf::{Entry, mark, put};
+use crate::vault::times;
+use serde_json::{Map, Value};
+
+/// Settings with the client's changes. What it does not name stays.
+pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
+    // Clients send these settings within `config` or beside it.
+    let mut said = call.body.clone();
+    said.extend(call.object("config")?.cloned().unwrap_or_default().into_iter().filter(|(_, value)| !value.is_null()));
+    let call = call.with_body(said);
+    if call.field("user_lockout_config").is_some_and(|config| config != Value::Object(Map::new())) {
+        return Err(Refusal::bad(
+            "user_lockout_config has no equal in Holdfast: five wrong passwords lock a user for 15 minutes",
+        ));
+    }
+    put(&mut about, "description", call.text("description")?);
+    for name in ["default_lease_ttl", "max_lease_ttl"] {
+        put(&mut about, name, lease(&call, name)?);
+    }
+    for name in REMEMBERED_LISTS {
+        let list = call.texts(name)?;
+        put(&mut about, name, list.map(|list| if list.is_empty() { String::new() } else { Value::from(list).to_string() }));
+    }
+    for name in REMEMBERED_FLAGS {
+        put(&mut about, name, call.flag(name)?.map(mark));
+    }
+    let visibility = call.text(VISIBILITY)?;
+    if let Some(unknown) = visibility.as_ref().filter(|word| !["", "hidden", "unauth"].contains(&word.as_str())) {
+        return Err(Refusal::bad(format!("invalid listing_visibility {unknown}")));
+    }
+    put(&mut about, VISIBILITY, visibility);
+    Ok(about)
+}
+
+/// Vault's words for a mount that does not exist, when its settings are read or changed.
+pub(super) fn no_mount(call: &Call, path: &str) -> Refusal {
+    Refusal::bad(match call.verb {
+        Verb::Read => format!("cannot fetch sysview for path \"{path}\""),
+        _ => format!("tune of path \"{path}\" failed: no mount entry found"),
+    })
+}
+
+/// A duration in seconds, as text; empty where the mount is to have the usual one.
+fn lease(call: &Call, name: &str) -> Result<Option<String>, Refusal> {
+    let Some(text) = call.nonempty_text(name)? else { return Ok(None) };
+    let ms = if text == "system" { Some(0) } else { times::parse_ms(&text).and_then(|ms| u64::try_from(ms).ok()) };
+    let ms = ms.ok_or_else(|| Refusal::bad(format!("unable to parse {name} as a duration")))?;
+    Ok(Some(if ms == 0 { String::new() } else { (ms / 1000).to_string() }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::vault::shelf::entry;
+    use serde_json::json;
+
+    #[tokio::test]
+    async fn what_a_client_names_is_changed_and_the_rest_stays() {
+        let before = entry([("description", "a".into()), ("default_lease_ttl", "60".into()), ("at", "kv/a/".into())]);
+        for (body, expected) in [
+            (json!({}), Some(before.clone())),
+            (json!({ "description": "", "default_lease_ttl": "0s" }), Some(entry([("at", "kv/a/".into())]))),
+            (
+                json!({ "config": { "default_lease_ttl": "1h", "audit_non_hmac_request_keys": ["b"] }, "local": true }),
+                Some(entry([
+                    ("description", "a".into()),
+                    ("default_lease_ttl", "3600".into()),
+                    ("at", "kv/a/".into()),
+                    ("audit_non_hmac_request_keys", r#"["b"]"#.into()),
+                    ("local", "yes".into()),
+                ])),
+            ),
+            (json!({ "listing_visibility": "everybody" }), None),
+            (json!({ "user_lockout_config": { "lockout_threshold": "3" } }), None),
+        ] {
+            assert_eq!(tuned(&Call::writing(body.clone()).await, before.clone()).ok(), expected, "{body}");
+        }
+    }
+}

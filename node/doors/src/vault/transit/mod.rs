@@ -1,0 +1,131 @@
+//! Encryption as a service, as Vault's `transit` has it. The keys are those of the node's service `Transit`: a mount is a folder of them.
+
+mod importing;
+mod keys;
+mod plain;
+mod signing;
+mod taking;
+mod texts;
+
+pub(super) use keys::remove_all;
+
+use super::answer::{Answer, Refusal};
+use super::call::{Call, Verb};
+use super::mounts::Mount;
+use super::paths::{to_holdfast, to_vault};
+use super::shelf::number;
+use super::{Vault, client};
+use node_domain::areas::transit::TransitKey;
+use node_domain::ids::{EnvironmentName, SecretPath};
+use proto::v1;
+use serde_json::json;
+use std::sync::Arc;
+
+/// The setting of a mount that says how many of its keys are held in memory.
+const CACHE: &str = "cache_size";
+
+/// A request to one mount of keys.
+struct Desk<'a> {
+    vault: &'a Vault,
+    call: &'a Call,
+    environment: String,
+    /// Where its keys are among those of the environment: empty, or ends in `/`.
+    folder: String,
+}
+
+type TransitClient = v1::transit_client::TransitClient<crate::inside::Asker>;
+
+impl<'a> Desk<'a> {
+    fn new(vault: &'a Vault, call: &'a Call, mount: &Mount) -> Desk<'a> {
+        Desk { vault, call, environment: mount.place.environment.clone(), folder: mount.engine_folder().to_owned() }
+    }
+
+    fn service(&self) -> TransitClient {
+        client!(self.call.asker(), transit_client::TransitClient)
+    }
+
+    /// The key as Holdfast names it.
+    fn at(&self, name: &str) -> String {
+        format!("{}{}", self.folder, to_holdfast(name))
+    }
+
+    /// The key as clients of Vault name it.
+    fn name_of(&self, at: &str) -> String {
+        to_vault(at.strip_prefix(&self.folder).unwrap_or(at))
+    }
+
+    /// The key at this place as this node knows it. After a service has answered that is at least as new as its answer.
+    fn known(&self, at: &str) -> Option<Arc<TransitKey>> {
+        let (environment, at) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(at).ok()?);
+        self.vault.door.view().state.areas().transit.key(&environment, &at).cloned()
+    }
+
+    fn key(&self, name: &str) -> v1::TransitKeyRequest {
+        v1::TransitKeyRequest { environment: self.environment.clone(), name: self.at(name) }
+    }
+}
+
+pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
+    vault.risen().await;
+    let desk = Desk::new(vault, call, mount);
+    let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
+    match (parts.as_slice(), call.verb) {
+        (["keys"], Verb::List) => keys::list(&desk).await,
+        (["keys", name], Verb::Read) => keys::read(&desk, name).await,
+        (["keys", name], Verb::Write) => keys::create(&desk, name).await,
+        (["keys", name], Verb::Delete) => keys::delete(&desk, name).await,
+        (["keys", name, "config"], Verb::Write) => keys::configure(&desk, name).await,
+        (["keys", name, "rotate"], Verb::Write) => keys::rotate(&desk, name).await,
+        (["keys", name, "trim"], Verb::Write) => keys::trim(&desk, name).await,
+        (["keys", name, "import"], Verb::Write) => importing::import(&desk, name).await,
+        (["keys", name, "import_version"], Verb::Write) => importing::import_version(&desk, name).await,
+        (["wrapping_key"], Verb::Read) => importing::wrapping_key(&desk).await,
+        (["encrypt", name], Verb::Write) => texts::encrypt(&desk, name).await,
+        (["decrypt", name], Verb::Write) => texts::decrypt(&desk, name).await,
+        (["rewrap", name], Verb::Write) => texts::rewrap(&desk, name).await,
+        (["datakey", form, name], Verb::Write) => texts::data_key(&desk, form, name).await,
+        (["sign", name], Verb::Write) => signing::sign(&desk, name, "").await,
+        (["sign", name, hash], Verb::Write) => signing::sign(&desk, name, hash).await,
+        (["hmac", name], Verb::Write) => signing::hmac(&desk, name, "").await,
+        (["hmac", name, hash], Verb::Write) => signing::hmac(&desk, name, hash).await,
+        (["verify", name], Verb::Write) => signing::verify(&desk, name, "").await,
+        (["verify", name, hash], Verb::Write) => signing::verify(&desk, name, hash).await,
+        (["export", part, name], Verb::Read) => taking::export(&desk, part, name, "").await,
+        (["export", part, name, version], Verb::Read) => taking::export(&desk, part, name, version).await,
+        (["backup", name], Verb::Read) => taking::backup(&desk, name).await,
+        (["restore"], Verb::Write) => taking::restore(&desk, "").await,
+        (["restore", name], Verb::Write) => taking::restore(&desk, name).await,
+        (["hash" | "random", ..], Verb::Write) => tools(vault, call, rest).await,
+        (["cache-config"], Verb::Read | Verb::Write) => cache(vault, call, mount).await,
+        (["keys" | "encrypt" | "decrypt" | "rewrap" | "sign" | "verify" | "hmac" | "export" | "backup", ..], _) => {
+            Err(Refusal::unsupported_operation())
+        }
+        _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+/// How many keys a client wants held in memory. Holdfast holds all of them, so this setting is kept and changes nothing.
+async fn cache(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refusal> {
+    if call.verb == Verb::Read {
+        vault.recognize(call).await?;
+        return Ok(Answer::data(json!({ "size": number(&mount.about, CACHE) })));
+    }
+    let size = call.number("size")?.unwrap_or(0);
+    if (1..10).contains(&size) {
+        return Err(Refusal::bad("size must be 0 or a value greater or equal to 10"));
+    }
+    let mut about = mount.about.clone();
+    about.insert(CACHE.to_owned(), size.to_string());
+    vault.keep_settings(call, mount, about).await?;
+    Ok(Answer::data(json!({ "size": size })))
+}
+
+/// What needs no key. It is below `sys/tools/`, too.
+pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
+    let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
+    match parts.as_slice() {
+        ["hash", rest @ ..] => plain::hash(vault, call, rest.first().copied()).await,
+        ["random", rest @ ..] => plain::random(vault, call, rest).await,
+        _ => Err(Refusal::unsupported_path()),
+    }
+}

@@ -1,0 +1,154 @@
+//! The service of tokens.
+
+use crate::api::door::{Call, Done, Reply};
+use crate::api::identity::check_ttl;
+use crate::api::{Door, convert, served};
+use node_core::engine::sealing::new_token;
+use node_core::journal_index::{Whose, last_uses};
+use node_core::status::Refused;
+use node_domain::command::TokenWish;
+use node_domain::identity::{IdentityCommand, NotedWish, TokenNote};
+use node_domain::ids::{Accessor, PrincipalName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection};
+use proto::v1;
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+/// The service of tokens, behind the door.
+pub(crate) struct TokensService(pub(crate) Arc<Door>);
+
+impl TokensService {
+    async fn add_last_uses(&self, tokens: &mut [v1::Token]) {
+        let whose = tokens.iter().filter_map(|token| Accessor::parse(&token.accessor).ok()).map(Whose::Token).collect();
+        let created_ms = tokens.iter().map(|token| token.created_at_ms).min().unwrap_or_default();
+        let uses = last_uses(&self.0, whose, Stamp(created_ms * 1000)).await;
+        tokens.iter_mut().zip(uses).for_each(|(token, last)| token.last_used_at_ms = convert::show_end(last));
+    }
+}
+
+served! {
+    tokens_server::Tokens for TokensService {
+        create(v1::CreateTokenRequest) -> v1::CreateTokenResponse;
+        lookup_self(v1::LookupSelfRequest) -> v1::Token;
+        lookup(v1::LookupTokenRequest) -> v1::Token;
+        renew(v1::RenewTokenRequest) -> v1::Token;
+        list(v1::ListTokensRequest) -> v1::ListTokensResponse;
+        revoke(v1::RevokeTokenRequest) -> v1::RevokeTokenResponse;
+    }
+}
+
+impl TokensService {
+    async fn create(&self, call: Call<v1::CreateTokenRequest>) -> Reply<v1::CreateTokenResponse> {
+        let text = new_token(self.0.sealing.entropy());
+        make_token(&self.0, call, text, None).await
+    }
+
+    async fn lookup_self(&self, call: Call<v1::LookupSelfRequest>) -> Reply<v1::Token> {
+        let (caller, message) = self.0.receive(call, Operation::TokenLookupSelf);
+        let done = self.0.submit(&caller, &message, Ok(Command::LookupSelf)).await?;
+        let token = caller.token_of_answer(&done.view)?;
+        Ok(convert::show_token(token))
+    }
+
+    async fn lookup(&self, call: Call<v1::LookupTokenRequest>) -> Reply<v1::Token> {
+        let (caller, message) = self.0.receive(call, Operation::TokenLookup);
+        let parse = || {
+            let accessor = Accessor::parse(&message.accessor)?;
+            Ok::<_, Rejection>(Command::Identity(Box::new(IdentityCommand::LookupToken { accessor })))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        let mut token = shown(&done, Accessor::parse(&message.accessor).ok())?;
+        self.add_last_uses(std::slice::from_mut(&mut token)).await;
+        Ok(token)
+    }
+
+    async fn renew(&self, call: Call<v1::RenewTokenRequest>) -> Reply<v1::Token> {
+        let (caller, message) = self.0.receive_change(call, Operation::TokenRenew);
+        let named = (!message.accessor.is_empty()).then(|| Accessor::parse(&message.accessor)).transpose();
+        let own = caller.ask.credential.as_ref().map(Accessor::of);
+        let renewed = named.as_ref().ok().copied().flatten().or(own);
+        let increment_ms = message.increment_ms;
+        let parse = || {
+            let accessor = named?;
+            Ok::<_, Rejection>(Command::Identity(Box::new(IdentityCommand::RenewToken { accessor, increment_ms })))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        shown(&done, renewed)
+    }
+
+    async fn list(&self, call: Call<v1::ListTokensRequest>) -> Reply<v1::ListTokensResponse> {
+        let (caller, message) = self.0.receive(call, Operation::TokenList);
+        let done = self.0.submit(&caller, &message, Ok(Command::ListTokens)).await?;
+        let mut tokens: Vec<v1::Token> = done.view.state.tokens().map(convert::show_token).collect();
+        self.add_last_uses(&mut tokens).await;
+        Ok(v1::ListTokensResponse { tokens })
+    }
+
+    async fn revoke(&self, call: Call<v1::RevokeTokenRequest>) -> Reply<v1::RevokeTokenResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::TokenRevoke);
+        let own = caller.ask.credential.as_ref().map(Accessor::of).filter(|_| message.accessor.is_empty());
+        let parse = || {
+            let accessor = own.map_or_else(|| Accessor::parse(&message.accessor), Ok)?;
+            Ok::<_, Rejection>(Command::RevokeToken { accessor })
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::RevokeTokenResponse { index: done.index })
+    }
+}
+
+/// Makes a token. `text` is random, unless somebody with the policy `root` has chosen it. `note` has what only some tokens have,
+/// such as metadata.
+pub async fn make_token(
+    door: &Door,
+    call: Call<v1::CreateTokenRequest>,
+    text: Zeroizing<String>,
+    note: Option<TokenNote>,
+) -> Reply<v1::CreateTokenResponse> {
+    let (caller, message) = door.receive_change(call, Operation::TokenCreate);
+    let hash = door.sealing.token_hash(&text);
+    let parse = || {
+        if message.wrap_ttl_ms > 0 {
+            check_ttl(message.wrap_ttl_ms)?;
+        }
+        let principal = PrincipalName::parse(&message.principal)?;
+        let policies = convert::policies(&message.policies)?;
+        let wish = TokenWish {
+            roles: convert::roles(&message.roles)?,
+            renewal_ms: message.renewal_ms,
+            ttl_ms_max: message.ttl_ms_max,
+            uses_max: message.uses_max,
+            networks: convert::networks(&message.networks)?,
+            environments: convert::environments(&message.environments)?,
+            orphan: message.orphan,
+            ..TokenWish::plain(hash, principal, policies, message.ttl_ms)
+        };
+        Ok::<_, Rejection>(match note {
+            Some(note) => Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(NotedWish { wish, note })))),
+            None => Command::CreateToken(Box::new(wish)),
+        })
+    };
+    let done = door.submit(&caller, &message, parse()).await?;
+    // A repeated request finds the token that the first one made. Only the answer to the first had its text.
+    let token = done.view.state.token_by_accessor(&Accessor::of(&hash)).ok_or_else(|| {
+        Refused::failed_precondition(
+            "this request made its token before; the text was in the first answer only: revoke it and ask anew",
+        )
+    })?;
+    let details = Some(convert::show_token(token));
+    let made = v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None };
+    if message.wrap_ttl_ms == 0 {
+        return Ok(made);
+    }
+    let about = format!("token of {}", message.principal);
+    let contents = v1::unwrap_response::Contents::Token(made);
+    let wrapped = door.wrap(&caller.again().doing(Operation::Wrap), about, contents, (message.wrap_ttl_ms, None)).await?;
+    Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped) })
+}
+
+/// A token as the view that holds the answer's record knows it.
+fn shown(done: &Done, accessor: Option<Accessor>) -> Reply<v1::Token> {
+    let token = accessor.and_then(|accessor| done.view.state.token_by_accessor(&accessor));
+    let token = token.ok_or_else(|| Refused::not_found("the token has ended meanwhile"))?;
+    Ok(convert::show_token(token))
+}

@@ -1,0 +1,321 @@
+//! The service of the journal: query, tail, export, head, and who has read what. Looking at the journal is journalled too.
+
+mod counts;
+mod filter;
+mod older;
+
+use crate::api::door::{Call, Caller, Door, Reply};
+use crate::api::served;
+use crate::api::streams::OpenStream;
+use crate::api::watch::{READ_RECORDS, unread};
+use bytes::Bytes;
+use filter::Filter;
+use node_core::archive::PastSearch;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::ids::Accessor;
+use node_domain::operation::Operation;
+use node_domain::policy::Capability;
+use node_domain::token::Token;
+use node_domain::{Command, Rejection};
+use older::{Reading, unreached};
+use proto::v1;
+use proto_record::leaf::Leaf;
+use std::sync::Arc;
+use storage::journal::{JournalError, StoredRecord};
+use storage::journal_index::Search;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// Records that wait for a slow reader.
+const QUEUE_MAX: usize = 256;
+
+type Records<T> = ReceiverStream<Reply<T>>;
+
+/// The service, behind the door.
+pub(crate) struct AuditService(pub(crate) Arc<Door>);
+
+impl AuditService {
+    fn command(operation: Operation, subject: &str) -> Command {
+        Command::Audit { operation, subject: subject.chars().take(node_domain::limits::QUOTE_BYTES_MAX).collect() }
+    }
+}
+
+served! {
+    audit_server::Audit for AuditService {
+        head(v1::HeadRequest) -> v1::HeadResponse;
+        readers(v1::ReadersRequest) -> v1::ReadersResponse;
+        seen(v1::SeenRequest) -> v1::SeenResponse;
+        totals(v1::TotalsRequest) -> v1::TotalsResponse;
+    }
+    streams {
+        query(v1::QueryRequest) -> QueryStream = Records<v1::AuditRecord>;
+        tail(v1::TailRequest) -> TailStream = Records<v1::AuditRecord>;
+        export(v1::ExportRequest) -> ExportStream = Records<v1::ExportedRecord>;
+    }
+}
+
+impl AuditService {
+    async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
+        let (caller, message) = self.0.receive(call, Operation::AuditQuery);
+        let open = self.0.streams.open(&self.0.view(), &caller);
+        let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
+        let done = self.0.submit(&caller, &message, command).await?;
+        let open = open?;
+        let filter = Filter::parse(message)?;
+        Ok(stream(|sender| query(self.0.clone(), (caller, filter), done.index, (sender, open))))
+    }
+
+    async fn tail(&self, call: Call<v1::TailRequest>) -> Reply<Records<v1::AuditRecord>> {
+        let (caller, message) = self.0.receive(call, Operation::AuditTail);
+        let open = self.0.streams.open(&self.0.view(), &caller);
+        let command = open.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
+        let done = self.0.submit(&caller, &message, command).await?;
+        let open = open?;
+        let first = self.0.archive.first_seq();
+        check_held(message.from_seq, first)?;
+        let last = done.index.saturating_sub(u64::from(message.last)).max(first);
+        let from = if message.from_seq == 0 { last } else { message.from_seq };
+        Ok(stream(|sender| tail(self.0.clone(), caller, from, (sender, open))))
+    }
+
+    async fn export(&self, call: Call<v1::ExportRequest>) -> Reply<Records<v1::ExportedRecord>> {
+        let (caller, message) = self.0.receive(call, Operation::AuditExport);
+        let open = self.0.streams.open(&self.0.view(), &caller);
+        let command = open.as_ref().map(|_| Self::command(caller.operation, "")).map_err(Clone::clone);
+        let done = self.0.submit(&caller, &message, command).await?;
+        let open = open?;
+        let first = self.0.archive.first_seq();
+        check_held(message.from_seq, first)?;
+        let from = message.from_seq.max(first);
+        let to = if message.to_seq == 0 { done.index } else { message.to_seq.min(done.index) };
+        Ok(stream(|sender| export(self.0.clone(), caller, from..=to, (sender, open))))
+    }
+
+    async fn head(&self, call: Call<v1::HeadRequest>) -> Reply<v1::HeadResponse> {
+        let (caller, message) = self.0.receive(call, Operation::AuditHead);
+        let command = Self::command(caller.operation, "");
+        let done = self.0.submit(&caller, &message, Ok(command)).await?;
+        let state = &done.view.state;
+        Ok(v1::HeadResponse {
+            cluster_id: state.cluster().to_vec().into(),
+            epoch: state.epoch(),
+            seq: state.revision().0,
+            chain: done.view.chain.to_vec().into(),
+            first_seq: self.0.archive.first_seq(),
+            state_digest: state.digest().to_vec().into(),
+            node_id: self.0.node_id,
+            held_seq: self.0.journal.first_seq(),
+        })
+    }
+}
+
+/// Refuses a record that this node cannot read any more; 0 is none.
+fn check_held(from_seq: u64, first: u64) -> Result<(), Refused> {
+    if from_seq == 0 || from_seq >= first {
+        return Ok(());
+    }
+    Err(Refused::out_of_range(format!("this node's journal starts at record {first}: ask another node")))
+}
+
+/// Runs `work` beside the answer; an error it ends with is the stream's last item.
+fn stream<T: Send + 'static, F>(work: impl FnOnce(mpsc::Sender<Reply<T>>) -> F) -> Records<T>
+where
+    F: Future<Output = Result<(), Refused>> + Send + 'static,
+{
+    let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+    let work = work(sender.clone());
+    tokio::spawn(async move {
+        if let Err(refused) = work.await {
+            let _ = sender.send(Err(refused)).await;
+        }
+    });
+    ReceiverStream::new(receiver)
+}
+
+/// Sends what is found on this node's disk and in the backup store, in the order that was asked for.
+async fn query(
+    door: Arc<Door>,
+    (caller, filter): (Caller, Filter),
+    head: u64,
+    (sender, _open): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
+) -> Result<(), Refused> {
+    let (index, archive) = (door.index.clone(), door.archive.clone());
+    let (left, is_oldest_first) = (filter.limit, filter.is_oldest_first());
+    let (search, past) = offloaded(move || filter.search(index, archive, head)).await?;
+    let mut answer = Answer { door, caller, left, sender };
+    if is_oldest_first {
+        answer.send_archived(past).await?;
+        answer.send_held(search).await
+    } else {
+        answer.send_held(search).await?;
+        answer.send_archived(past).await
+    }
+}
+
+/// The answer to a query on its way out.
+struct Answer {
+    door: Arc<Door>,
+    caller: Caller,
+    /// How many more records it may have.
+    left: usize,
+    sender: mpsc::Sender<Reply<v1::AuditRecord>>,
+}
+
+impl Answer {
+    /// How many records are wanted next; none where the answer is whole, or nobody waits for it.
+    fn wanted(&self) -> Result<Option<usize>, Refused> {
+        if self.left == 0 || self.sender.is_closed() {
+            return Ok(None);
+        }
+        check_answer_allowed(&self.door, &self.caller)?;
+        Ok(Some(self.left.min(READ_RECORDS)))
+    }
+
+    async fn send_held(&mut self, mut search: Search) -> Result<(), Refused> {
+        while let Some(most) = self.wanted()? {
+            let found;
+            (search, found) = offloaded(move || search.next(most).map(|found| (search, found))).await?;
+            let Some(records) = found else { break };
+            self.send(&records, shown).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_archived(&mut self, mut search: PastSearch) -> Result<(), Refused> {
+        while let Some(most) = self.wanted()? {
+            let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
+            self.send(&records, |leaf| Ok(v1::AuditRecord { archived: true, ..shown(leaf)? })).await?;
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, records: &[(u64, Bytes)], shown: impl Fn(&Bytes) -> Reply<v1::AuditRecord>) -> Result<(), Refused> {
+        self.left -= records.len();
+        for (_, leaf) in records {
+            // Check whether the caller has gone before searching further.
+            if self.sender.send(Ok(shown(leaf)?)).await.is_err() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads the journal off the threads that serve.
+/// Reads the journal off the threads that serve.
+pub(super) async fn offloaded<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, JournalError> + Send + 'static,
+) -> Result<T, Refused> {
+    let done = raft::offload(work).await.map_err(|error| Refused::fault("read the journal", &error))?;
+    done.map_err(|error| unread(&error))
+}
+
+/// Records `from..=to`, at most one reading of them, all of those asked for when they are at most that many.
+async fn read_range(reading: &mut Reading, from: u64, to: u64) -> Result<Vec<StoredRecord>, Refused> {
+    let wanted = usize::try_from(to + 1 - from).unwrap_or(usize::MAX).min(READ_RECORDS);
+    let mut records: Vec<StoredRecord> = Vec::with_capacity(wanted);
+    while records.len() < wanted {
+        let next = records.last().map_or(from, |record| record.seq + 1);
+        let more = reading.read(next, wanted - records.len()).await?;
+        if more.is_empty() {
+            break;
+        }
+        records.extend(more);
+    }
+    records.retain(|record| record.seq <= to);
+    Ok(records)
+}
+
+async fn tail(
+    door: Arc<Door>,
+    caller: Caller,
+    from: u64,
+    (sender, _open): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
+) -> Result<(), Refused> {
+    let (mut next, mut reading) = (from, Reading::new(door.clone()));
+    let mut revision = door.conduit.published().watch();
+    loop {
+        let applied = *revision.borrow_and_update();
+        while next <= applied {
+            check_still_allowed(&door, &caller)?;
+            let records = reading.read(next, READ_RECORDS).await?;
+            let Some(last) = records.last() else { break };
+            next = last.seq + 1;
+            for record in &records {
+                if sender.send(Ok(shown(&record.leaf)?)).await.is_err() {
+                    return Ok(());
+                }
+            }
+        }
+        tokio::select! {
+            changed = revision.changed() => if changed.is_err() { return Ok(()) },
+            () = sender.closed() => return Ok(()),
+            () = door.gate.clone().closed() => return Err(door.gate.elsewhere()),
+        }
+    }
+}
+
+fn check_still_allowed(door: &Door, caller: &Caller) -> Result<(), Refused> {
+    let view = door.view();
+    check_allowed(&view, caller, caller.token(&view))
+}
+
+/// As `check_still_allowed`, for an answer that ends: the use of a token that it was asked with counts for all of it.
+fn check_answer_allowed(door: &Door, caller: &Caller) -> Result<(), Refused> {
+    let view = door.view();
+    check_allowed(&view, caller, caller.token_of_answer(&view))
+}
+
+fn check_allowed(view: &View, caller: &Caller, token: Result<&Token, Rejection>) -> Result<(), Refused> {
+    let may = |token| view.state.authorize(&caller.asking(view, token), Capability::Audit, None, String::new());
+    token.and_then(may).map(drop).map_err(Refused::from)
+}
+
+async fn export(
+    door: Arc<Door>,
+    caller: Caller,
+    range: std::ops::RangeInclusive<u64>,
+    (sender, _open): (mpsc::Sender<Reply<v1::ExportedRecord>>, OpenStream),
+) -> Result<(), Refused> {
+    let (mut next, to) = range.into_inner();
+    let mut reading = Reading::new(door.clone());
+    while next <= to {
+        check_answer_allowed(&door, &caller)?;
+        let records = read_range(&mut reading, next, to).await?;
+        let Some(last) = records.last() else { break };
+        next = last.seq + 1;
+        for StoredRecord { seq, leaf, chain } in records {
+            let exported = v1::ExportedRecord { seq, leaf, chain: chain.to_vec().into() };
+            if sender.send(Ok(exported)).await.is_err() {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
+}
+
+fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
+    let leaf = Leaf::decode(leaf).map_err(|error| Refused::fault("read the journal", &error))?;
+    Ok(v1::AuditRecord {
+        seq: leaf.seq,
+        stamp_ms: leaf.stamp_us / 1000,
+        actor: leaf.actor.to_owned(),
+        source: leaf.source.to_owned(),
+        operation: word(leaf.operation).to_owned(),
+        environment: leaf.environment.to_owned(),
+        subject: leaf.subject.to_owned(),
+        version: leaf.version,
+        outcome: leaf.outcome.word().to_owned(),
+        reason: leaf.reason.to_owned(),
+        request_id: leaf.request.to_vec().into(),
+        secret_id: leaf.secret,
+        accessor: if leaf.accessor == [0; 12] { String::new() } else { Accessor(leaf.accessor).to_string() },
+        policies: leaf.policies,
+        archived: false,
+    })
+}
+
+fn word(operation: u16) -> &'static str {
+    Operation::from_number(operation).map_or("unknown", Operation::word)
+}

@@ -1,0 +1,117 @@
+//! Who has read what, and how often.
+
+use super::AuditService;
+use crate::api::convert;
+use crate::api::door::{Call, Reply};
+use crate::api::watch::unread;
+use node_core::engine::Engine;
+use node_core::journal_index::{self, Unanswered};
+use node_core::status::Refused;
+use node_domain::folder::Folder;
+use node_domain::ids::{EnvironmentName, PrincipalName, Stamp};
+use node_domain::members::READERS_LEVEL;
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection};
+use proto::v1;
+
+impl AuditService {
+    pub(super) async fn readers(&self, call: Call<v1::ReadersRequest>) -> Reply<v1::ReadersResponse> {
+        let (door, operation) = (&self.0, self.known(Operation::AuditReaders));
+        let (caller, message) = door.receive(call, operation);
+        let place = convert::environment(&message.environment);
+        let place = place.and_then(|environment| Ok((environment, convert::path(&message.path)?)));
+        let command = place.clone().map(|(environment, path)| match operation {
+            Operation::AuditReaders => Command::AskReaders { environment, path },
+            older => Self::command(older, path.as_str()),
+        });
+        let done = door.submit(&caller, &message, command).await?;
+        let (environment, path) = place?;
+        let home = done.view.state.environment(&environment);
+        let secret = home.and_then(|home| home.secret(&path))?;
+        let (since, counted_from_ms) = since(door, message.from_ms);
+        let readers = journal_index::readers(door, secret.id, since).await.map_err(unanswered)?;
+        let refused = journal_index::refused_at(door, (&environment, &path), since).await.map_err(unanswered)?;
+        let reader = |reader: journal_index::Reader| v1::SecretReader {
+            principal: reader.principal.to_string(),
+            version: reader.version,
+            count: reader.count,
+            last_at_ms: reader.last.as_ms(),
+        };
+        let refused = refused.into_iter().map(|(principal, times)| v1::RefusedReader {
+            principal,
+            count: times.count,
+            last_at_ms: Stamp(times.last_us).as_ms(),
+        });
+        Ok(v1::ReadersResponse {
+            readers: readers.into_iter().map(reader).collect(),
+            refused: refused.collect(),
+            secret_id: secret.id.0,
+            newest_version: secret.newest,
+            counted_from_ms,
+        })
+    }
+
+    pub(super) async fn seen(&self, call: Call<v1::SeenRequest>) -> Reply<v1::SeenResponse> {
+        let operation = self.known(Operation::AuditSeen);
+        let (caller, message) = self.0.receive(call, operation);
+        let principal = PrincipalName::parse(&message.principal).map_err(Rejection::from);
+        let command = principal.clone().map(|principal| Self::command(caller.operation, principal.as_str()));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let principal = principal?;
+        let (since, counted_from_ms) = since(&self.0, message.from_ms);
+        let seen = journal_index::seen_by(&self.0, &principal, since).await.map_err(unanswered)?;
+        let shown = |seen: journal_index::Seen| {
+            let now = done.view.state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
+            v1::SeenSecret {
+                environment: seen.environment.to_string(),
+                path: now.map_or(&seen.path, |now| &now.path).to_string(),
+                secret_id: seen.secret.0,
+                version: seen.version,
+                count: seen.count,
+                last_at_ms: seen.last.as_ms(),
+            }
+        };
+        Ok(v1::SeenResponse { secrets: seen.into_iter().map(shown).collect(), counted_from_ms })
+    }
+
+    pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {
+        let operation = self.known(Operation::AuditTotals);
+        let (caller, message) = self.0.receive(call, operation);
+        let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, Folder::parse(&message.prefix)?));
+        let place = parse();
+        let about = format!("{}:{}", message.environment, message.prefix);
+        let command = place.clone().map(|_| Self::command(caller.operation, &about));
+        self.0.submit(&caller, &message, command).await?;
+        let (environment, folder) = place?;
+        let (since, counted_from_ms) = since(&self.0, message.from_ms);
+        let totals = journal_index::totals(&self.0, &environment, folder.as_str(), since).await;
+        let secrets = totals.map_err(unanswered)?.into_iter().map(|(path, total)| v1::SecretTotals {
+            path,
+            read: total.read,
+            changed: total.changed,
+            refused: total.refused,
+        });
+        Ok(v1::TotalsResponse { secrets: secrets.collect(), counted_from_ms })
+    }
+
+    /// Under which word a question is recorded. While a member runs that does not know it, it is a search of the journal as any other.
+    fn known(&self, operation: Operation) -> Operation {
+        if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
+    }
+}
+
+/// The start of the time that is asked about, as far as requests are counted; and that, where it is another one.
+fn since(engine: &Engine, from_ms: u64) -> (Stamp, u64) {
+    let asked = Stamp(from_ms.saturating_mul(1000));
+    let countable = journal_index::countable(engine, asked);
+    (countable, if countable > asked { countable.as_ms() } else { 0 })
+}
+
+fn unanswered(why: Unanswered) -> Refused {
+    match why {
+        Unanswered::Missing(_) => Refused::unavailable(why.to_string()),
+        Unanswered::Archived(_) => Refused::out_of_range(why.to_string()),
+        Unanswered::Journal(error) => unread(&error),
+        Unanswered::Name(_) | Unanswered::GivenUp(_) => Refused::fault("ask the journal", &why),
+    }
+}

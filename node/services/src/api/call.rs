@@ -1,0 +1,38 @@
+//! What handlers take and give, whichever protocol a request came by.
+
+use crate::api::caller::Shown;
+use axum::http::HeaderMap;
+use node_core::status::Refused;
+use rustls_pki_types::CertificateDer;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// What a handler gives: the answer, or what there is instead.
+pub(crate) type Reply<T> = Result<T, Refused>;
+
+/// A message for a handler, and how it came.
+pub struct Call<T> {
+    pub message: T,
+    /// They name the token, the request's id and its deadline.
+    pub(super) headers: HeaderMap,
+    /// Where it comes from, where that is known.
+    pub address: Option<IpAddr>,
+    /// Those that the client has shown on its connection.
+    pub certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
+    /// Whether its caller knows no other node to go on to.
+    pub(super) has_one_address: bool,
+    /// Its token, where that was looked up already.
+    pub(super) shown: Option<Shown>,
+}
+
+impl<T> Call<T> {
+    /// A call by the node itself for whoever shows this token, from there.
+    pub fn by(shown: Shown, address: Option<IpAddr>, message: T) -> Call<T> {
+        Call::handed_on(HeaderMap::new(), Some(shown), address, message)
+    }
+
+    /// A call that a door for plain HTTP hands on, with these headers of its request.
+    pub fn handed_on(headers: HeaderMap, shown: Option<Shown>, address: Option<IpAddr>, message: T) -> Call<T> {
+        Call { message, headers, address, certificates: None, has_one_address: true, shown }
+    }
+}

@@ -1,0 +1,212 @@
+//! Who asks, and until when.
+
+use crate::api::grpc::Messages;
+use crate::api::throttle::Throttled;
+use crate::traces::Traced;
+use node_core::engine::View;
+use node_core::network::{Network, network};
+use node_domain::ids::TokenHash;
+use node_domain::operation::Operation;
+use node_domain::policy::Asking;
+use node_domain::token::Token;
+use node_domain::{Ask, Rejection};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a call may take when its caller does not say.
+pub(super) const DEADLINE_DEFAULT: Duration = Duration::from_secs(10);
+/// How long a call may take at most.
+pub(super) const DEADLINE_MAX: Duration = Duration::from_secs(60);
+
+/// What a call showed, looked up before its message was read.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Shown {
+    /// Keyed hash of its token.
+    pub credential: Option<TokenHash>,
+    /// Whether that is valid, as far as this node knows.
+    pub is_known: bool,
+    /// Whether this node has waited in vain for news of it, and may say so.
+    pub is_awaited: bool,
+}
+
+/// With a call: whoever asks knows one address, and cannot go on to another node.
+#[derive(Clone, Copy, Debug)]
+pub struct OneAddress;
+
+/// Who asks, and until when.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    pub(crate) ask: Ask,
+    /// What is asked: records, measures and fingerprints name it.
+    pub operation: Operation,
+    pub(crate) deadline: Instant,
+    /// How long a leader is looked for.
+    pub(super) patience: Duration,
+    /// Its trace, where somebody wants one.
+    pub(super) traced: Option<Traced>,
+    /// What this node knew of the token when the call came in.
+    pub(super) shown: Shown,
+    /// What is wrong with the call's metadata; its command is refused for it.
+    pub(super) flaw: Option<Rejection>,
+    /// Set when it asks too much: nothing is done for it.
+    pub(super) throttled: Option<Box<Throttled>>,
+}
+
+impl Caller {
+    /// The same caller asking something else: another request id, and as long again as a call has by default.
+    pub(crate) fn again(&self) -> Caller {
+        let mut caller = self.clone();
+        caller.ask.request = uuid::Uuid::new_v4().into_bytes();
+        // The journal shows the id: nobody else can ask the same, whatever he asks under it.
+        caller.ask.fingerprint = uuid::Uuid::new_v4().as_u64_pair().0 | 1;
+        caller.deadline = Instant::now() + DEADLINE_DEFAULT;
+        caller.shown.is_known = false;
+        caller
+    }
+
+    /// The same caller, for another operation that the call consists of.
+    pub fn doing(self, operation: Operation) -> Caller {
+        Caller { operation, ..self }
+    }
+
+    /// Where it comes from.
+    pub fn network(&self) -> Network {
+        self.ask.address.map(network)
+    }
+
+    /// Whether anything is done for this call before it is decided.
+    ///
+    /// # Errors
+    /// When it asks too much.
+    pub fn admitted(&self) -> Result<(), Rejection> {
+        self.throttled.as_ref().map_or(Ok(()), |throttled| Err(throttled.rejection.clone()))
+    }
+
+    /// The caller's token, as `view` knows it.
+    ///
+    /// # Errors
+    /// When it does not count, or not any more.
+    pub fn token<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
+        Ok(view.state.authenticate(self.ask.credential.as_ref(), self.ask.address, view.state.stamp())?)
+    }
+
+    /// As `token`, for what has just been decided: a token whose last use that was counts for its answer still.
+    ///
+    /// # Errors
+    /// When it does not count, or not any more.
+    pub(crate) fn token_of_answer<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
+        let shown = self.ask.credential.as_ref().and_then(|hash| view.state.token(hash));
+        match shown.filter(|token| token.terms.uses_left == Some(0)) {
+            Some(spent) => Ok(spent),
+            None => self.token(view),
+        }
+    }
+
+    /// Who asks, from where, at the stamp of `view`.
+    pub(crate) fn asking<'a>(&self, view: &View, token: &'a Token) -> Asking<'a> {
+        Asking { token, address: self.ask.address, now: view.state.stamp() }
+    }
+}
+
+/// What a request is about, for the record of its refusal when it cannot be parsed.
+pub trait Asked {
+    fn environment(&self) -> &str {
+        ""
+    }
+
+    fn subject(&self) -> &str {
+        ""
+    }
+
+    /// The subject as records of the operation name it. Areas have paths for what is done, and a message has only the name in them.
+    fn recorded_subject(&self, _operation: Operation) -> String {
+        self.subject().to_owned()
+    }
+
+    /// As how many requests it counts.
+    fn weight(&self) -> usize {
+        1
+    }
+}
+
+/// Each message of a stream is asked by itself.
+impl<T> Asked for Messages<T> {}
+
+/// The `grpc-timeout` header: up to eight digits and a unit.
+pub(super) fn timeout(text: &str) -> Option<Duration> {
+    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
+    Some(match unit {
+        "H" => Duration::from_secs(count * 3600),
+        "M" => Duration::from_secs(count * 60),
+        "S" => Duration::from_secs(count),
+        "m" => Duration::from_millis(count),
+        "u" => Duration::from_micros(count),
+        "n" => Duration::from_nanos(count),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::streams::Streams;
+    use crate::api::throttle::Throttle;
+    use node_core::config::LimitsConfig;
+    use node_core::engine::standing::Standing;
+    use node_domain::State;
+    use proto::v1;
+
+    /// Somebody without a token who calls from there.
+    fn stranger(address: &str) -> Caller {
+        let address = Some(address.parse().unwrap());
+        let ask = Ask { credential: None, request: [0; 16], fingerprint: 0, source: String::new(), address };
+        Caller {
+            ask,
+            operation: Operation::SecretRead,
+            deadline: Instant::now(),
+            patience: Duration::ZERO,
+            traced: None,
+            shown: Shown::default(),
+            flaw: None,
+            throttled: None,
+        }
+    }
+
+    #[test]
+    fn requests_and_streams_from_one_64_of_ipv6_count_together() {
+        struct Question;
+        impl Asked for Question {}
+        let Standing { state, chain } = Standing::before_everything(State::empty([1; 16]));
+        let view = View { state, chain };
+        let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: 1, ..LimitsConfig::default() };
+        let (throttle, streams) = (Throttle::new(&limits), Streams::new(&limits));
+        let [one, other, elsewhere] = ["2001:db8:0:7::1", "2001:db8:0:7::2", "2001:db8:0:8::1"].map(stranger);
+        assert!(throttle.check(&view, &one, &Question).is_ok());
+        assert!(throttle.check(&view, &other, &Question).is_err() && throttle.check(&view, &elsewhere, &Question).is_ok());
+        let _open = streams.open(&view, &one).ok().unwrap();
+        assert!(streams.open(&view, &other).is_err() && streams.open(&view, &elsewhere).is_ok());
+    }
+
+    #[test]
+    fn a_request_that_does_not_parse_is_recorded_by_the_path_of_its_area() {
+        let (authority, name) = ("web".to_owned(), "no name".to_owned());
+        let encrypt = v1::EncryptRequest { name: name.clone(), ..Default::default() };
+        assert_eq!(encrypt.recorded_subject(Operation::TransitEncrypt), "transit/encrypt/no name");
+        let role = v1::SshRoleRequest { name: name.clone(), ..Default::default() };
+        assert_eq!(role.recorded_subject(Operation::SshRoleRead), "ssh/roles/no name");
+        let role = v1::PkiRoleRequest { authority, name: name.clone(), ..Default::default() };
+        assert_eq!(role.recorded_subject(Operation::PkiRoleDelete), "pki/web/roles/no name");
+        let secret = v1::GetRequest { path: name, ..Default::default() };
+        assert_eq!(secret.recorded_subject(Operation::SecretRead), "no name");
+    }
+
+    #[test]
+    fn a_timeout_header_is_digits_and_a_unit() {
+        assert_eq!(timeout("250m"), Some(Duration::from_millis(250)));
+        assert_eq!(timeout("2S"), Some(Duration::from_secs(2)));
+        for bad in ["", "m", "12", "123456789m", "-1S", "1x", "1é"] {
+            assert_eq!(timeout(bad), None, "{bad}");
+        }
+    }
+}

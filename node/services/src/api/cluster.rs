@@ -1,0 +1,330 @@
+//! The service of the cluster: where it stands, and who belongs to it.
+
+use crate::api::door::{Call, Caller, Door, Reply};
+use crate::api::served;
+use crate::health::Health;
+use node_core::leadership;
+use node_core::members::silence::Silence;
+use node_core::members::{self, placement};
+use node_core::network::check_address;
+use node_core::repair::{UnderWay, records, service::span_of};
+use node_core::status::Refused;
+use node_domain::Command;
+use node_domain::operation::Operation;
+use proto::v1;
+use raft::{Member, MemberState, MembershipError, Replica, ReplicaStatus};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long nodes may take to answer before one of them is taken out.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+const ANSWER_LOOK: Duration = Duration::from_millis(20);
+/// How long a change of members may take to be on the journal.
+const TOLD_MAX: Duration = Duration::from_secs(5);
+
+/// The service, behind the door.
+pub(crate) struct ClusterService {
+    pub(crate) door: Arc<Door>,
+    pub(crate) replica: Replica,
+    pub(crate) health: Arc<Health>,
+    pub(crate) silence: Arc<Silence>,
+}
+
+served! {
+    cluster_server::Cluster for ClusterService {
+        status(v1::StatusRequest) -> v1::StatusResponse;
+        add_learner(v1::AddLearnerRequest) -> v1::MembershipResponse;
+        promote(v1::MemberRequest) -> v1::MembershipResponse;
+        demote(v1::MemberRequest) -> v1::MembershipResponse;
+        remove(v1::MemberRequest) -> v1::MembershipResponse;
+        replace(v1::ReplaceRequest) -> v1::MembershipResponse;
+        transfer_leader(v1::MemberRequest) -> v1::MembershipResponse;
+        health(v1::HealthRequest) -> v1::HealthResponse;
+        drain(v1::MemberRequest) -> v1::MembershipResponse;
+        resume(v1::MemberRequest) -> v1::MembershipResponse;
+        trigger_snapshot(v1::TriggerSnapshotRequest) -> v1::TriggerSnapshotResponse;
+    }
+}
+
+impl ClusterService {
+    async fn status(&self, call: Call<v1::StatusRequest>) -> Reply<v1::StatusResponse> {
+        let (caller, message) = self.door.receive(call, Operation::ClusterStatus);
+        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
+        let done = self.door.submit(&caller, &message, Ok(command)).await?;
+        let status = self.replica.status();
+        let state = &done.view.state;
+        Ok(v1::StatusResponse {
+            cluster_id: state.cluster().to_vec().into(),
+            node_id: self.door.node_id,
+            leader_id: status.leader.unwrap_or(0),
+            term: status.term,
+            last_log_index: status.last_log.unwrap_or(0),
+            committed_index: status.committed.unwrap_or(0),
+            applied_index: status.applied.unwrap_or(0),
+            snapshot_index: status.snapshot.unwrap_or(0),
+            seq: state.revision().0,
+            chain: done.view.chain.to_vec().into(),
+            state_digest: state.digest().to_vec().into(),
+            members: self.members(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            journal_first_seq: self.door.journal.first_seq(),
+            epoch: state.epoch(),
+            draining: self.door.gate.is_closed(),
+            damages: self.damages(),
+        })
+    }
+
+    async fn add_learner(&self, call: Call<v1::AddLearnerRequest>) -> Reply<v1::MembershipResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::ClusterAddLearner);
+        let command = Command::Cluster { operation: caller.operation, node: message.node_id };
+        // Which numbers were taken once stands in the state, and a node that left a moment ago not yet.
+        let told = !self.leads() || self.is_told().await;
+        self.door.submit(&caller, &message, Ok(command)).await?;
+        if message.node_id == 0 || message.peer_address.is_empty() || message.client_address.is_empty() {
+            return Err(Refused::invalid_argument("a member has a node id above 0, a peer address and a client address"));
+        }
+        let addresses = [&message.peer_address, &message.client_address];
+        if let Some(why) = addresses.into_iter().find_map(|address| check_address(address).err()) {
+            return Err(Refused::invalid_argument(why));
+        }
+        if !told {
+            return Err(Refused::unavailable("the journal does not know yet who is a member: ask again in a moment"));
+        }
+        let member = Member { peer_address: message.peer_address, client_address: message.client_address, zone: message.zone };
+        self.changed(self.replica.add_learner(message.node_id, member).await)
+    }
+
+    async fn promote(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        let even_so = call.message.even_so;
+        let node = self.permitted(call, Operation::ClusterPromote).await?;
+        if !even_so && let Some((why, instead)) = placement::better_than(&self.member_states(), node) {
+            return Err(Refused::failed_precondition(format!("{why}: promote node {instead} instead, or say --even-so")));
+        }
+        if !even_so && self.leads() {
+            self.check_answering(|members, status, since| placement::can_vote(members, status, node, since)).await?;
+        }
+        self.changed(self.replica.promote(node).await)
+    }
+
+    async fn demote(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        let even_so = call.message.even_so;
+        let node = self.permitted(call, Operation::ClusterDemote).await?;
+        if !even_so && self.leads() {
+            self.check_spared(node).await?;
+        }
+        // Without a vote it could not lead, and the others would have to notice first.
+        if self.leads() && node == self.door.node_id {
+            let leader = leadership::hand_over(&self.replica).await;
+            return self.changed(leader.and_then(|leader| Err(MembershipError::NotLeader { leader: Some(leader) })));
+        }
+        self.changed(self.replica.demote(node).await)
+    }
+
+    async fn remove(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        let even_so = call.message.even_so;
+        let node = self.permitted(call, Operation::ClusterRemove).await?;
+        if !even_so && self.leads() {
+            self.check_spared(node).await?;
+            self.check_kept(node).await?;
+        }
+        self.changed(self.replica.remove(node).await)
+    }
+
+    async fn replace(&self, call: Call<v1::ReplaceRequest>) -> Reply<v1::MembershipResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::ClusterReplace);
+        let command = Command::Cluster { operation: caller.operation, node: message.node_id };
+        self.door.submit(&caller, &message, Ok(command)).await?;
+        let (old, by) = (message.node_id, message.by_node_id);
+        if self.leads() {
+            self.check_answering(|members, status, since| placement::can_take_over(members, status, (old, by), since)).await?;
+            self.check_kept(old).await?;
+        }
+        self.changed(self.replica.replace(old, by).await)
+    }
+
+    async fn transfer_leader(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        let node = self.permitted(call, Operation::ClusterTransferLeader).await?;
+        if node == 0 {
+            return self.changed(leadership::hand_over(&self.replica).await.map(drop));
+        }
+        self.changed(self.replica.transfer_leader(node).await)
+    }
+
+    async fn health(&self, call: Call<v1::HealthRequest>) -> Reply<v1::HealthResponse> {
+        let report = self.health.report().await;
+        let report = if self.door.is_known(&call) { report.in_full() } else { report.for_strangers() };
+        let indicators = report.indicators.into_iter().map(|indicator| v1::Indicator {
+            name: indicator.name.to_owned(),
+            status: indicator.status.word().to_owned(),
+            says: indicator.says,
+            value: indicator.value,
+            unit: indicator.unit.to_owned(),
+        });
+        Ok(v1::HealthResponse {
+            node_id: report.node,
+            zone: report.zone,
+            role: report.role.to_owned(),
+            status: report.status.word().to_owned(),
+            ready: report.ready,
+            version: report.version.to_owned(),
+            indicators: indicators.collect(),
+        })
+    }
+
+    async fn drain(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        self.permitted_here(call, Operation::ClusterDrain).await?;
+        self.door.gate.close();
+        tracing::info!(node = self.door.node_id, "drained: this node takes no calls until it is resumed or started again");
+        leadership::let_go(&self.replica).await;
+        self.changed(Ok(()))
+    }
+
+    async fn resume(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
+        self.permitted_here(call, Operation::ClusterResume).await?;
+        self.door.gate.open();
+        tracing::info!(node = self.door.node_id, "this node takes calls again");
+        self.changed(Ok(()))
+    }
+
+    async fn trigger_snapshot(&self, call: Call<v1::TriggerSnapshotRequest>) -> Reply<v1::TriggerSnapshotResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::ClusterSnapshot);
+        let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
+        self.door.submit(&caller, &message, Ok(command)).await?;
+        let index = self.replica.trigger_snapshot().await.map_err(|error| Refused::fault("take a snapshot", &error))?;
+        Ok(v1::TriggerSnapshotResponse { index: index.unwrap_or(0) })
+    }
+}
+
+impl ClusterService {
+    /// Only a node itself can be drained: a caller who meant another one goes on to it.
+    fn is_meant(&self, node: u64) -> Result<(), Refused> {
+        let own = self.door.node_id;
+        if node == own {
+            return Ok(());
+        }
+        if !self.replica.members().contains_key(&node) {
+            return Err(Refused::not_found(format!("node {node} is not a member")));
+        }
+        Err(Refused::unavailable(format!("this is node {own}: node {node} has to be asked itself, name its address")))
+    }
+
+    fn damages(&self) -> Vec<v1::Damage> {
+        let under_way = self.door.mending.repairs.under_way().into_iter();
+        let damage = |UnderWay { part, found, failed }| v1::Damage {
+            part: part.word().to_owned(),
+            found,
+            failed: failed.unwrap_or_default(),
+        };
+        under_way.map(damage).collect()
+    }
+
+    async fn permitted(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
+        let (caller, message) = self.door.receive_change(call, operation);
+        self.permit(&caller, &message).await
+    }
+
+    /// As `permitted`, for what only the node itself can do. Strangers are not told who belongs to the cluster.
+    async fn permitted_here(&self, call: Call<v1::MemberRequest>, operation: Operation) -> Result<u64, Refused> {
+        let (caller, message) = self.door.receive_change(call, operation);
+        if self.door.check_known(&caller).await.is_ok() {
+            self.is_meant(message.node_id)?;
+        }
+        self.permit(&caller, &message).await
+    }
+
+    async fn permit(&self, caller: &Caller, message: &v1::MemberRequest) -> Result<u64, Refused> {
+        let command = Command::Cluster { operation: caller.operation, node: message.node_id };
+        self.door.submit(caller, message, Ok(command)).await?;
+        Ok(message.node_id)
+    }
+
+    /// Those left vote on without it.
+    async fn check_spared(&self, node: u64) -> Result<(), Refused> {
+        self.check_answering(|members, status, since| placement::can_spare(members, status, node, since)).await
+    }
+
+    /// Those left must answer now: that they did a moment ago says nothing of a node that has just died.
+    async fn check_answering(
+        &self,
+        check: impl Fn(&[MemberState], &ReplicaStatus, Duration) -> Result<(), String>,
+    ) -> Result<(), Refused> {
+        let asked = Instant::now();
+        loop {
+            let elapsed = asked.elapsed();
+            // Who leads now has to be asked, and will be.
+            if !self.leads() {
+                return Ok(());
+            }
+            match check(&self.member_states(), &self.replica.status(), elapsed) {
+                Ok(()) => return Ok(()),
+                Err(why) if elapsed > ANSWER_MAX => return Err(Refused::failed_precondition(why)),
+                Err(_) => tokio::time::sleep(ANSWER_LOOK).await,
+            }
+        }
+    }
+
+    /// Waits until the state knows all changes of members; whether it does.
+    async fn is_told(&self) -> bool {
+        let told = async {
+            while !members::are_told(&self.door.view().state, &self.replica) {
+                tokio::time::sleep(ANSWER_LOOK).await;
+            }
+        };
+        tokio::time::timeout(TOLD_MAX, told).await.is_ok()
+    }
+
+    /// The journal must not go with a node.
+    async fn check_kept(&self, leaving: u64) -> Result<(), Refused> {
+        let own = span_of(&self.door.journal).await.map_err(Refused::unavailable)?;
+        let spans = self.door.mending.peers.spans().await.into_iter().map(|(id, _, span)| (id, span));
+        let spans = spans.chain([(self.door.node_id, own)]);
+        let spans: Vec<_> = spans.map(|(id, span)| (id, records::without_archived(&self.door, span))).collect();
+        let view = self.door.view();
+        let archived = view.state.areas().archive.newest().0;
+        let is_beginning = |first| first <= archived + 1 || records::is_beginning(first, view.state.recovery().timelines());
+        records::check_kept(&spans, leaving, is_beginning).map_err(Refused::failed_precondition)
+    }
+
+    fn member_states(&self) -> Vec<MemberState> {
+        self.replica.members().into_values().collect()
+    }
+
+    fn leads(&self) -> bool {
+        self.replica.leader().is_some_and(|leader| leader.id == self.door.node_id)
+    }
+
+    fn changed(&self, outcome: Result<(), MembershipError>) -> Reply<v1::MembershipResponse> {
+        outcome.map_err(|error| match error {
+            // Another endpoint may be the leader: clients go on to it.
+            MembershipError::NotLeader { .. } | MembershipError::Stopped(_) => Refused::unavailable(error.to_string()),
+            MembershipError::NotMember(_) => Refused::not_found(error.to_string()),
+            MembershipError::AlreadyMember(_) => Refused::already_exists(error.to_string()),
+            other => Refused::failed_precondition(other.to_string()),
+        })?;
+        let leader_id = self.replica.leader().map_or(0, |leader| leader.id);
+        Ok(v1::MembershipResponse { leader_id })
+    }
+
+    fn members(&self) -> Vec<v1::Member> {
+        let status = self.replica.status();
+        let lag_of = |id| status.followers.iter().find(|follower| follower.id == id).map(|follower| follower.lag);
+        let leads = status.leader == Some(self.door.engine.node_id);
+        let silence_of =
+            |id| self.silence.of(id).filter(|_| leads).map(|silent| u64::try_from(silent.as_millis()).unwrap_or(u64::MAX));
+        let members = self.replica.members();
+        members
+            .into_values()
+            .map(|state| v1::Member {
+                node_id: state.id,
+                zone: state.member.zone,
+                peer_address: state.member.peer_address,
+                client_address: state.member.client_address,
+                voter: state.voter,
+                leader: status.leader == Some(state.id),
+                lag: lag_of(state.id),
+                silent_ms: silence_of(state.id),
+            })
+            .collect()
+    }
+}

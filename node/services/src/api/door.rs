@@ -1,0 +1,434 @@
+//! Where every call comes in: who asks, under which request id, until when; and where its outcome goes out.
+
+pub use crate::api::call::Call;
+pub(crate) use crate::api::call::Reply;
+pub(crate) use crate::api::caller::Asked;
+pub use crate::api::caller::{Caller, OneAddress, Shown};
+use crate::api::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
+use crate::api::identity::opening::Openings;
+use crate::api::refusals::Refusals;
+use crate::api::streams::Streams;
+use crate::api::throttle::Throttle;
+use crate::api::writing::TRIES;
+use crate::authn::Authn;
+use crate::outgoing::Outgoing;
+use crate::pki::Lists;
+use crate::rotation::Pulse;
+use crate::traces::{Outcome, Traces};
+use axum::http::HeaderMap;
+use node_core::archive::Archive;
+use node_core::engine::conduit::{PATIENCE, PATIENCE_OF_ONE_ADDRESS};
+use node_core::engine::proposer::Decided;
+use node_core::engine::rules::RuleChecker;
+use node_core::engine::{Engine, Lost, View};
+use node_core::gate::Gate;
+use node_core::repair::values::ValueRepair;
+use node_core::status::Refused;
+use node_domain::ids::{ConnectionName, EnvironmentName, TokenHash};
+use node_domain::limits;
+use node_domain::operation::Operation;
+use node_domain::policy::{Asking, Capability};
+use node_domain::state::EnvironmentAbout;
+use node_domain::{Answer, Ask, Command, Rejection};
+use std::net::IpAddr;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::planted;
+use tokio::time::Instant;
+
+/// How often, and how many times, it is looked whether this node hears of a token that another node made a moment ago.
+const NEWS_LOOK: Duration = Duration::from_millis(25);
+const NEWS_LOOKS_MAX: usize = 10;
+/// How long what needs a new feature level waits for a cluster that was founded a moment ago.
+const RISING: Duration = Duration::from_secs(3);
+
+/// What the services share: the engine, and what stands before it.
+pub struct Door {
+    pub engine: Arc<Engine>,
+    /// Where records lie that this node has let go of.
+    pub archive: Arc<Archive>,
+    /// Where values come from that are damaged here.
+    pub mending: Arc<ValueRepair>,
+    /// Rules for values, compiled.
+    pub rules: RuleChecker,
+    /// How much may be asked.
+    pub throttle: Throttle,
+    /// How many streams may be open.
+    pub streams: Streams,
+    /// How many refusals of callers without a valid token are recorded.
+    pub refusals: Refusals,
+    /// Wrappings that are being opened.
+    pub openings: Openings,
+    /// What is told of requests to a collector.
+    pub traces: Traces,
+    pub authn: Authn,
+    /// How servers outside the cluster are asked.
+    pub outgoing: Outgoing,
+    /// Whether secrets that change by themselves are looked after.
+    pub rotation: Arc<Pulse>,
+    /// Closed when the node is drained or stops: streams end then.
+    pub gate: Gate,
+    /// Lists of revoked certificates.
+    pub lists: Lists,
+}
+
+/// The committed outcome of a call.
+pub struct Done {
+    pub index: u64,
+    pub answer: Answer,
+    /// A view that holds the call's records.
+    pub view: Arc<View>,
+}
+
+impl Deref for Door {
+    type Target = Engine;
+
+    fn deref(&self) -> &Engine {
+        &self.engine
+    }
+}
+
+impl Door {
+    /// Takes a call in: its caller and its message. Before anything else it takes from the measure of what may be asked.
+    pub fn receive<T: Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let (caller, message) = self.take_in(call, operation);
+        (self.measured(caller, &message), message)
+    }
+
+    /// As `receive`, without the token that may have been shown: logging in needs none, and uses none up.
+    pub fn receive_login<T: Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let (mut caller, message) = self.take_in(call, operation);
+        caller.ask.credential = None;
+        caller.shown = Shown::default();
+        (self.measured(caller, &message), message)
+    }
+
+    /// The caller, admitted to ask this or not.
+    pub(crate) fn measured(&self, mut caller: Caller, asked: &dyn Asked) -> Caller {
+        caller.throttled = self.throttle.check(&self.view(), &caller, asked).err();
+        caller
+    }
+
+    /// Whether the caller shows a valid token, as far as this node knows: for what is told more to some, and is on no journal.
+    pub(crate) fn is_known<T>(&self, call: &Call<T>) -> bool {
+        self.shown(call).is_known
+    }
+
+    fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let Call { message, headers, address, certificates, has_one_address, shown } = call;
+        (self.caller_of(Call { message: (), headers, address, certificates, has_one_address, shown }, operation), message)
+    }
+
+    /// Who makes a call, and how long he waits.
+    fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
+        let shown = self.shown(&call);
+        let Call { headers, address, has_one_address, .. } = call;
+        let asked_id =
+            headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
+        let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
+        let asked_id = asked_id.filter(|_| !planted::is_back("request-forgotten"));
+        let id = asked_id.flatten().unwrap_or_else(uuid::Uuid::new_v4);
+        let timeout = headers.get("grpc-timeout").and_then(|value| value.to_str().ok()).and_then(timeout);
+        let deadline = Instant::now() + timeout.unwrap_or(DEADLINE_DEFAULT).min(DEADLINE_MAX);
+        let patience = if has_one_address { PATIENCE_OF_ONE_ADDRESS } else { PATIENCE };
+        let traced = self.traces.begin(&headers);
+        Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) }
+    }
+
+    /// Who shows this token, from there.
+    pub(super) fn caller(&self, shown: Shown, address: Option<IpAddr>, request: uuid::Uuid, operation: Operation) -> Caller {
+        let from = address.map_or_else(|| "unknown".to_owned(), |address| address.to_string());
+        let ask = Ask {
+            credential: shown.credential,
+            request: request.into_bytes(),
+            fingerprint: 0,
+            source: format!("{}/{from}", self.node_id),
+            address,
+        };
+        let deadline = Instant::now() + DEADLINE_DEFAULT;
+        Caller { ask, operation, deadline, patience: PATIENCE, traced: None, shown, flaw: None, throttled: None }
+    }
+
+    /// The caller's token, looked up.
+    fn shown<T>(&self, call: &Call<T>) -> Shown {
+        // Callers in this process have no connection, on which it would have been done.
+        call.shown.unwrap_or_else(|| self.recognize(&call.headers, call.address))
+    }
+
+    /// Looks up the token in the headers of a call.
+    pub fn recognize(&self, headers: &HeaderMap, address: Option<IpAddr>) -> Shown {
+        let header = headers.get("authorization").and_then(|value| value.to_str().ok());
+        let bearer = header.and_then(|value| value.strip_prefix("Bearer "));
+        let credential = bearer.map(|text| self.sealing.token_hash(text.trim()));
+        let is_known = credential.is_some() && self.knows(credential.as_ref(), address);
+        Shown { credential, is_known, is_awaited: false }
+    }
+
+    /// Whether a token is valid from there, as far as this node knows.
+    pub fn knows(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> bool {
+        let view = self.view();
+        view.state.authenticate(credential, address, view.state.stamp()).is_ok()
+    }
+
+    /// Why the leader would refuse a command, as far as this node knows. Nothing is recorded.
+    pub fn foresee(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
+        let view = self.view();
+        let now = view.state.stamp().max(self.authn.clock.now());
+        node_domain::decide(&view.state, &caller.ask.at(now), command.clone()).err()
+    }
+
+    /// Whether the holder of a token may see the cluster, as far as this node knows: for what is looked at just when nobody can record it.
+    ///
+    /// # Errors
+    /// The refusal.
+    pub fn may_see_cluster(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> Result<(), Rejection> {
+        let view = self.view();
+        let now = view.state.stamp().max(self.authn.clock.now());
+        let token = view.state.authenticate(credential, address, now)?;
+        let permit =
+            view.state.authorize(&Asking { token, address, now }, Capability::Cluster, None, format!("node-{}", self.node_id));
+        permit.map(drop)
+    }
+
+    /// As `knows`, for a token that may just have been made.
+    pub(crate) async fn knows_soon(&self, credential: Option<&TokenHash>, address: Option<IpAddr>) -> bool {
+        for _ in 0..NEWS_LOOKS_MAX {
+            if credential.is_none() || self.knows(credential, address) {
+                break;
+            }
+            tokio::time::sleep(NEWS_LOOK).await;
+        }
+        self.knows(credential, address)
+    }
+
+    /// Takes a call in that changes something: the same id with another content is not the same request.
+    pub fn receive_change<T: prost::Message + Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
+        let (caller, message) = self.receive(call, operation);
+        (self.fingerprinted(caller, &message), message)
+    }
+
+    /// As `receive_change`, for what holds a password: `without` takes it out, so that no fast hash of it is kept in log and receipts.
+    pub(crate) fn receive_secretive<T: prost::Message + Clone + Asked>(
+        &self,
+        call: Call<T>,
+        operation: Operation,
+        without: impl FnOnce(&mut T),
+    ) -> (Caller, T) {
+        let (caller, message) = self.receive(call, operation);
+        let mut rest = message.clone();
+        without(&mut rest);
+        (self.fingerprinted(caller, &rest), message)
+    }
+
+    fn fingerprinted<T: prost::Message>(&self, mut caller: Caller, message: &T) -> Caller {
+        // Two methods may take the same message: which one was called is part of what was asked. Nodes of earlier releases have patches
+        // under this number, and the same request may come to them and to this one.
+        let operation = match caller.operation {
+            Operation::SecretPatch => Operation::SecretSetMetadata,
+            operation => operation,
+        };
+        let mut asked = zeroize::Zeroizing::new((operation as u16).to_be_bytes().to_vec());
+        message.encode(&mut *asked).expect("a vector takes every byte");
+        caller.ask.fingerprint = self.sealing.fingerprint(&asked);
+        caller
+    }
+
+    /// Waits until all members understand this feature level, or it is known that they do not: a cluster that was founded a moment ago has
+    /// not been told yet.
+    pub async fn risen(&self, needed: u32) {
+        let until = Instant::now() + RISING;
+        loop {
+            let view = self.view();
+            let members = view.state.members();
+            let have_all_said = || members.members().count() > 0 && members.members().all(|(_, member)| member.build.is_some());
+            if members.level() >= needed || have_all_said() || Instant::now() > until {
+                return;
+            }
+            tokio::time::sleep(NEWS_LOOK).await;
+        }
+    }
+
+    /// Brings a command, or the refusal of what could not become one, to its committed outcome.
+    ///
+    /// # Errors
+    /// The refusal, or that there is no outcome.
+    pub fn submit(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        command: Result<Command, Rejection>,
+    ) -> impl Future<Output = Result<Done, Refused>> + Send {
+        async move { Ok(self.decided(caller, asked, command).await??) }
+    }
+
+    /// As `submit`, for who goes on from a refusal: the outer error is that there is no outcome.
+    pub async fn decided(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        command: Result<Command, Rejection>,
+    ) -> Result<Result<Done, Rejection>, Refused> {
+        // Older members could not read the record, and the leader may be one.
+        self.risen(caller.operation.level()).await;
+        let view = self.view();
+        let command = command.and_then(|command| view.state.check_level(caller.operation).map(|()| command));
+        let operation = caller.operation.as_known_at(view.state.members().level());
+        let malformed = |rejection| {
+            let subject = asked.recorded_subject(caller.operation);
+            malformed(operation, (asked.environment(), &subject), rejection)
+        };
+        let command = match (&caller.flaw, command) {
+            (None, Ok(command)) => command,
+            (Some(flaw), _) => malformed(flaw.clone()),
+            (None, Err(rejection)) => malformed(rejection),
+        };
+        let command = match &caller.throttled {
+            None => command,
+            Some(throttled) if throttled.is_recorded => malformed(throttled.rejection.clone()),
+            Some(throttled) => return Ok(Err(throttled.rejection.clone())),
+        };
+        let began = Instant::now();
+        let submitted = match self.submit_for(caller, command).await {
+            Ok(submitted) => submitted,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        if let Some(traced) = caller.traced {
+            let outcome = match &submitted {
+                Ok((decided, _)) if decided.answer.is_ok() => Outcome::Done,
+                Ok(_) => Outcome::Refused,
+                Err(_) => Outcome::Lost,
+            };
+            self.traces.end(traced, caller.ask.request, (operation.word(), outcome), (began, self.authn.clock.now()));
+        }
+        let (decided, view) = submitted
+            .inspect_err(|_| metrics::counter!("holdfast_operations_lost_total", "operation" => operation.word()).increment(1))?;
+        metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
+        metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if decided.answer.is_ok() { "no" } else { "yes" })
+            .increment(1);
+        Ok(decided.answer.map(|answer| Done { index: decided.index, answer, view }))
+    }
+
+    /// Brings a command to its outcome, unless its caller has no valid token and too many of those were refused.
+    pub(super) fn submit_for(
+        &self,
+        caller: &Caller,
+        command: Command,
+    ) -> impl Future<Output = Result<Result<(Decided, Arc<View>), Lost>, Rejection>> + Send {
+        async move {
+            if caller.shown.is_known || self.knows(caller.ask.credential.as_ref(), caller.ask.address) {
+                return Ok(self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await);
+            }
+            self.submit_unknown(caller, command).await
+        }
+    }
+
+    /// As `submit`, for a command that carries values held against rules: where the rules moved meanwhile, it is made again.
+    pub(crate) async fn submit_checked<F: Future<Output = Result<Command, Rejection>> + Send>(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        parse: impl Fn() -> F + Send + Sync,
+    ) -> Result<Done, Refused> {
+        for _ in 1..TRIES {
+            let command = parse().await;
+            match self.decided(caller, asked, command).await? {
+                Err(Rejection::RulesMoved { .. }) => {}
+                decided => return Ok(decided?),
+            }
+        }
+        let command = parse().await;
+        self.submit(caller, asked, command).await
+    }
+
+    /// The environment with this name. One that this node does not know may be new: it catches up once before it says no.
+    pub async fn environment(&self, caller: &Caller, name: &str) -> Result<(EnvironmentName, Arc<EnvironmentAbout>), Rejection> {
+        caller.admitted()?;
+        let name = EnvironmentName::parse(name)?;
+        if let Ok(environment) = self.view().state.environment(&name) {
+            return Ok((name, environment.about.clone()));
+        }
+        let view = self.catch_up(caller).await;
+        let about = view.state.environment(&name)?.about.clone();
+        Ok((name, about))
+    }
+
+    /// A view that is not older than this call. It costs a record, though no use of a counted token, so it is asked for in doubt only.
+    pub fn catch_up(&self, caller: &Caller) -> impl Future<Output = Arc<View>> + Send {
+        async move {
+            let mut caller = caller.clone().doing(Operation::CatchUp);
+            caller.ask.request = uuid::Uuid::new_v4().into_bytes();
+            match self.submit_for(&caller, Command::CatchUp).await {
+                Ok(Ok((_, view))) => view,
+                _ => self.view(),
+            }
+        }
+    }
+
+    /// Whether the caller may have work done before the leader has decided: it may not ask too much, and its token must be one that
+    /// this node knows, or the leader.
+    pub(crate) async fn check_known(&self, caller: &Caller) -> Result<(), Rejection> {
+        self.settled(caller, |view| caller.token(view).map(drop)).await
+    }
+
+    /// As `check_known`, for work that only holders of a capability may have done, or be told about. No environment is the system.
+    pub async fn check_may(
+        &self,
+        caller: &Caller,
+        capability: Capability,
+        (environment, subject): (Option<&EnvironmentName>, &str),
+    ) -> Result<(), Rejection> {
+        let may = |view: &View| {
+            let asking = caller.asking(view, caller.token(view)?);
+            view.state.authorize(&asking, capability, environment, subject).map(drop)
+        };
+        self.settled(caller, may).await
+    }
+
+    /// As `check_may`, for something in an environment.
+    pub(crate) async fn check_may_in(
+        &self,
+        caller: &Caller,
+        capability: Capability,
+        environment: &EnvironmentName,
+        subject: &str,
+    ) -> Result<(), Rejection> {
+        let may = |view: &View| {
+            let asking = caller.asking(view, caller.token(view)?);
+            view.state.authorize(&asking, capability, Some(environment), subject).map(drop)
+        };
+        self.settled(caller, may).await
+    }
+
+    /// As `check_may`, for whoever governs a connection.
+    pub(crate) async fn check_governs(
+        &self,
+        caller: &Caller,
+        environment: &EnvironmentName,
+        connection: &ConnectionName,
+    ) -> Result<(), Rejection> {
+        let may = |view: &View| {
+            let asking = caller.asking(view, caller.token(view)?);
+            view.state.authorize_connection(&asking, environment, connection.as_str())
+        };
+        self.settled(caller, may).await
+    }
+
+    /// What `check` says of this node's view. One that refuses may be old: it counts after this node has caught up.
+    async fn settled(&self, caller: &Caller, check: impl Fn(&View) -> Result<(), Rejection>) -> Result<(), Rejection> {
+        caller.admitted()?;
+        if check(&self.view()).is_ok() { Ok(()) } else { check(&*self.catch_up(caller).await) }
+    }
+}
+
+fn malformed(operation: Operation, (environment, subject): (&str, &str), rejection: Rejection) -> Command {
+    // What parses stands whole in the record, to be found there; the rest of what does not is cut. So is what is said of it, here
+    // already: it travels to the leader.
+    let quote = |text: &str, bytes_max: usize| text[..text.floor_char_boundary(bytes_max)].to_owned();
+    Command::Malformed {
+        operation,
+        environment: quote(environment, limits::NAME_BYTES_MAX),
+        subject: quote(subject, limits::PATH_BYTES_MAX),
+        rejection: rejection.quotable(),
+    }
+}

@@ -1,0 +1,121 @@
+//! gRPC in front of the handlers: the one place that makes its services of them.
+
+use crate::api::call::Call;
+use crate::api::caller::OneAddress;
+use futures::future::BoxFuture;
+use futures::stream::{MapErr, TryStream, TryStreamExt};
+use node_core::status::Refused;
+use tonic::{Request, Status};
+
+pub(crate) use tonic::service::Routes;
+
+/// The largest message that a client may send: a whole transaction.
+pub(crate) const RECEIVE_BYTES_MAX: usize = 8 << 20;
+/// The largest answer: 256 values of the largest size do not fit, and a client that asks so much is told.
+pub(crate) const SEND_BYTES_MAX: usize = 64 << 20;
+
+const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES_MAX);
+
+/// Messages that a client sends one after another.
+pub(crate) type Messages<T> = tonic::Streaming<T>;
+
+/// An answer that is still to come, as gRPC takes it.
+pub(crate) type Answering<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
+
+/// A stream of answers, as gRPC takes it.
+pub(crate) type Told<S> = MapErr<S, fn(Refused) -> Status>;
+
+pub(crate) fn told<S: TryStream<Error = Refused>>(answers: S) -> Told<S> {
+    let as_status: fn(Refused) -> Status = Status::from;
+    answers.map_err(as_status)
+}
+
+impl<T> From<Request<T>> for Call<T> {
+    fn from(request: Request<T>) -> Call<T> {
+        let address = request.remote_addr().map(|address| address.ip().to_canonical());
+        let (certificates, shown) = (request.peer_certs(), request.extensions().get().copied());
+        let has_one_address = request.extensions().get::<OneAddress>().is_some();
+        let (metadata, _, message) = request.into_parts();
+        Call { message, headers: metadata.into_headers(), address, certificates, has_one_address, shown }
+    }
+}
+
+/// Makes a service of the contract of methods with the same names. Each call is one line: the message that it takes and the one that it
+/// gives, or the stream of those.
+macro_rules! served {
+    (
+        $module:ident::$contract:ident for $service:ident {
+            $($call:ident($message:ty) -> $answer:ty;)*
+        }
+        $(streams {
+            $($streaming:ident($asked:ty) -> $name:ident = $answers:ty;)*
+        })?
+    ) => {
+        impl proto::v1::$module::$contract for $service {
+            $($crate::api::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
+
+            $($(
+                type $name = $crate::api::grpc::Told<$answers>;
+
+                $crate::api::grpc::method!($service, $streaming($asked) -> $crate::api::grpc::Told<$answers>, $crate::api::grpc::told);
+            )*)?
+        }
+    };
+}
+
+/// One method of a gRPC service, as `async_trait` would write it. `$told` turns the handler's answer into that of gRPC.
+///
+/// The future is boxed in a function without bounds. Under the bounds of the method, the compiler proves anew for each service that all
+/// of the node is `Send`, which doubles the time that this crate takes to build.
+macro_rules! method {
+    ($service:ident, $call:ident($message:ty) -> $answer:ty, $told:path) => {
+        fn $call<'service, 'answer>(
+            &'service self,
+            request: tonic::Request<$message>,
+        ) -> $crate::api::grpc::Answering<'answer, $answer>
+        where
+            'service: 'answer,
+            Self: 'answer,
+        {
+            fn boxed(service: &$service, request: tonic::Request<$message>) -> $crate::api::grpc::Answering<'_, $answer> {
+                Box::pin(async move { Ok(tonic::Response::new($told(service.$call(request.into()).await?))) })
+            }
+            boxed(self, request)
+        }
+    };
+}
+
+macro_rules! sized {
+    ($server:expr) => {
+        $server
+            .max_decoding_message_size($crate::api::grpc::RECEIVE_BYTES_MAX)
+            .max_encoding_message_size($crate::api::grpc::SEND_BYTES_MAX)
+    };
+}
+
+/// A service that sends its callers to another node while this one's gate is closed.
+macro_rules! gated {
+    ($gate:expr, $server:expr) => {
+        tonic::service::interceptor::InterceptedService::new($crate::api::sized!($server), $gate.clone())
+    };
+}
+
+pub(crate) use {gated, method, served, sized};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tonic::transport::server::TcpConnectInfo;
+
+    #[test]
+    fn a_call_has_the_address_and_the_headers_of_its_request() {
+        let mut request = Request::new(7);
+        request.metadata_mut().insert("x-request-id", "a".parse().unwrap());
+        let remote_addr = Some("[::ffff:192.0.2.1]:4000".parse().unwrap());
+        request.extensions_mut().insert(TcpConnectInfo { local_addr: None, remote_addr });
+        let call = Call::from(request);
+        assert_eq!((call.message, call.address), (7, Some("192.0.2.1".parse().unwrap())));
+        assert_eq!(call.headers["x-request-id"], "a");
+        assert!(call.shown.is_none() && call.certificates.is_none());
+    }
+}

@@ -1,0 +1,91 @@
+//! Claims that a role was bound to in words which an earlier release did not understand.
+//!
+//! The command line of Vault sends `bound_claims` as a text. Earlier releases kept that text, and put an issuer in force that binds nothing.
+//! Such an issuer takes only tokens with the claims in the kept text. Where that cannot be read it takes none.
+
+use crate::api::Door;
+use crate::authn::claims;
+use node_core::engine::View;
+use node_domain::folder::Folder;
+use node_domain::identity::Issuer;
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::vault_settings::{HOME, ROLES_ELSEWHERE, identities_of};
+use node_domain::secret::Secret;
+use prost::Message as _;
+use proto::v1;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The claim that a role could be bound to in another field, which was understood.
+const SUBJECT: &str = "sub";
+
+impl Door {
+    /// The issuer with all claims that whoever wrote it has named.
+    ///
+    /// # Errors
+    /// When nobody can say which they are.
+    pub(super) async fn as_written(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Issuer, String> {
+        let mut written = issuer.clone();
+        for role in kept_of(view, issuer) {
+            let Some(version) = role.live() else { continue };
+            let opened = self.opened(view, &home()?, role.id, version).await;
+            let (_, opened) = opened.map_err(|why| format!("what {} is bound to cannot be read: {why}", role.path))?;
+            let fields = v1::Fields::decode(opened.expose()).map_err(|_| format!("{} holds no role", role.path))?;
+            for (claim, wanted) in named_in(&fields)? {
+                let before = written.bound_claims.insert(claim, wanted.clone());
+                if before.is_some_and(|before| before != wanted) {
+                    return Err(format!("{} is bound to two subjects", role.path));
+                }
+            }
+        }
+        Ok(written)
+    }
+}
+
+fn home() -> Result<EnvironmentName, String> {
+    EnvironmentName::parse(HOME).map_err(|bad| bad.to_string())
+}
+
+/// What is kept of the role that is this issuer, where there may be claims in it that the issuer lacks.
+fn kept_of(view: &View, issuer: &Issuer) -> Vec<Arc<Secret>> {
+    if issuer.bound_claims.keys().any(|claim| claim != SUBJECT) {
+        return Vec::new();
+    }
+    let home = home().ok().and_then(|home| view.state.environment(&home).ok());
+    let (Some(home), Ok(roles)) = (home, Folder::parse(ROLES_ELSEWHERE)) else { return Vec::new() };
+    let is_of = |secret: &&Arc<Secret>| {
+        let names = identities_of(&secret.path.as_str()[ROLES_ELSEWHERE.len()..]);
+        names.iter().any(|name| name == issuer.name.as_str())
+    };
+    home.under(&roles, "").filter(is_of).cloned().collect()
+}
+
+/// The claims of a role that came as a text. All others were understood when the role was written.
+fn named_in(kept: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
+    let text: Option<String> = kept.json.get("text").and_then(|json| serde_json::from_str(json).ok());
+    let said: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
+    match said.ok_or("what is kept of the role is not what was said of it")?.get("bound_claims") {
+        Some(text @ Value::String(_)) => claims::bound(text),
+        _ => Ok(BTreeMap::new()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_role_that_was_kept_with_a_text_binds_what_it_says() {
+        let kept = |claims: Value| {
+            let text = json!({ "role_type": "jwt", "bound_claims": claims }).to_string();
+            named_in(&v1::Fields { json: [("text".to_owned(), Value::from(text).to_string())].into() })
+        };
+        assert_eq!(kept(json!(r#"{"project": "shop"}"#)), Ok([("project".to_owned(), "shop".to_owned())].into()));
+        assert!(kept(json!("project=shop")).is_err(), "nobody is let in by what is not understood");
+        assert_eq!(kept(json!({ "project": "shop" })), Ok(BTreeMap::new()), "its issuer has them, or somebody took them away");
+        assert_eq!(kept(json!(null)), Ok(BTreeMap::new()));
+        assert!(named_in(&v1::Fields::default()).is_err(), "somebody has written over it");
+    }
+}

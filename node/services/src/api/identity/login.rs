@@ -1,0 +1,249 @@
+//! Logging in. What was shown is checked here, against this node's view; the decision checks that the view still stood.
+
+mod browsers;
+mod directories;
+mod settings;
+
+pub use browsers::ShownCode;
+pub use directories::ShownToDirectory;
+
+use super::without_token;
+use crate::api::door::{Asked, Call, Caller, Reply};
+use crate::api::{Door, convert, served};
+use crate::authn::key_sets::{self, NotNow};
+use crate::authn::{certificate, codes, jwt, token_reviews};
+use node_core::engine::sealing::new_token;
+use node_core::status::Refused;
+use node_domain::Rejection;
+use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, MachineLogin, OWN_KEYS, PasswordLogin};
+use node_domain::ids::{Accessor, IdentityName, TokenHash};
+use node_domain::operation::Operation;
+use proto::v1;
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+/// How often a login is checked again because its user or issuer was changed meanwhile, or is news to this node.
+const TRIES: usize = 3;
+
+/// The service of logging in, behind the door.
+pub struct LoginService(pub Arc<Door>);
+
+/// The token that a login will lead to.
+struct Drawn {
+    text: Zeroizing<String>,
+    hash: TokenHash,
+}
+
+/// Why a signed token does not log in.
+enum Flaw {
+    Wrong(jwt::Wrong),
+    /// It may be good: only the keys of its issuer are missing.
+    LacksKeys,
+}
+
+impl From<jwt::Wrong> for Flaw {
+    fn from(wrong: jwt::Wrong) -> Flaw {
+        Flaw::Wrong(wrong)
+    }
+}
+
+impl From<NotNow> for Flaw {
+    fn from(NotNow: NotNow) -> Flaw {
+        Flaw::LacksKeys
+    }
+}
+
+impl LoginService {
+    fn draw(&self) -> Drawn {
+        let text = new_token(self.0.sealing.entropy());
+        let hash = self.0.sealing.token_hash(&text);
+        Drawn { text, hash }
+    }
+
+    async fn log_in(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        command: Result<LoginCommand, Rejection>,
+        drawn: &Drawn,
+    ) -> Result<Result<v1::LoginResponse, Rejection>, Refused> {
+        let operation = caller.operation;
+        let command = command.unwrap_or_else(|rejection| LoginCommand::Flawed { operation, subject: String::new(), rejection });
+        let done = match self.0.decided(caller, asked, Ok(without_token(command))).await? {
+            Ok(done) => done,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        let token = done.view.state.token_by_accessor(&Accessor::of(&drawn.hash));
+        let token =
+            token.ok_or_else(|| Refused::unauthenticated("the token of this login was revoked meanwhile: log in again"))?;
+        Ok(Ok(v1::LoginResponse { token: drawn.text.to_string(), details: Some(convert::show_token(token)) }))
+    }
+
+    async fn check_password(
+        &self,
+        message: &v1::LoginPasswordRequest,
+        name: &IdentityName,
+        caller: &Caller,
+        token: TokenHash,
+    ) -> Result<LoginCommand, Rejection> {
+        caller.admitted()?;
+        let view = self.0.view();
+        let user = view.state.identity().user(name);
+        let known = user.and_then(|user| user.password.as_ref());
+        let password_fits = self.0.authn.passwords.fits(&message.password, known, caller.ask.address).await?;
+        let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
+        let now = self.0.authn.clock.now();
+        let factor = codes::second_factor(&self.0.sealing, name, sealed, &message.code, now).map_err(|error| {
+            drop(Refused::fault("open a second factor", &error));
+            Rejection::NodeFault("a second factor could not be opened".into())
+        })?;
+        let credential = user.map_or(0, |user| user.credential);
+        Ok(LoginCommand::Password(PasswordLogin { user: name.clone(), credential, password_fits, factor, token }))
+    }
+
+    /// What is to be decided, and whether only keys are missing.
+    async fn check_jwt(
+        &self,
+        message: &v1::LoginJwtRequest,
+        name: &IdentityName,
+        caller: &Caller,
+        token: TokenHash,
+    ) -> Result<(LoginCommand, bool), Rejection> {
+        caller.admitted()?;
+        let view = self.0.view();
+        let Some(issuer) = view.state.identity().issuer(name) else {
+            // The leader may know it: then it says so, and this node looks again.
+            let (subject, id, expires) = (String::new(), String::new(), node_domain::ids::Stamp(u64::MAX));
+            return Ok((LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token }), false));
+        };
+        let (issuer_name, version) = (name.clone(), issuer.version);
+        let refused = |cause| LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
+        let verified = match self.0.as_written(&view, issuer).await {
+            Ok(issuer) => self.verify(&issuer, &message.jwt).await,
+            Err(why) => Err(Flaw::Wrong((FailedBy::Claims, why))),
+        };
+        Ok(match verified {
+            Ok(jwt::Verified { subject, id, expires }) => {
+                (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), false)
+            }
+            Err(Flaw::Wrong((cause, why))) => {
+                tracing::info!(issuer = %name, why, "a signed token does not count");
+                (refused(cause), false)
+            }
+            Err(Flaw::LacksKeys) => (refused(FailedBy::Keys), true),
+        })
+    }
+
+    async fn verify(&self, issuer: &Issuer, text: &str) -> Result<jwt::Verified, Flaw> {
+        if issuer.is_directory() {
+            return Err(Flaw::Wrong((FailedBy::Keys, "its people log in with a password".to_owned())));
+        }
+        if issuer.is_of_browser() {
+            return Err(Flaw::Wrong((FailedBy::Claims, "its people log in in a browser".to_owned())));
+        }
+        let key = jwt::key_id(text)?;
+        let keys = match &issuer.keys {
+            IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?),
+            IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
+            IssuerKeys::Url(url) => match (self.0.authn.key_sets.fetch(url, key.as_deref()).await, token_reviews::address(url)) {
+                (Err(NotNow), Some(address)) => {
+                    let (authn, now) = (&self.0.authn, self.0.authn.clock.now());
+                    let reviewed = token_reviews::review(&authn.key_sets, &address, (issuer, text), now).await;
+                    return reviewed.map_err(|wrong| wrong.map_or(Flaw::LacksKeys, Flaw::Wrong));
+                }
+                (fetched, _) => fetched?,
+            },
+        };
+        Ok(jwt::verify(issuer, text, &keys, self.0.authn.clock.now())?)
+    }
+}
+
+served! {
+    login_server::Login for LoginService {
+        password(v1::LoginPasswordRequest) -> v1::LoginResponse;
+        machine(v1::LoginMachineRequest) -> v1::LoginResponse;
+        certificate(v1::LoginCertificateRequest) -> v1::LoginResponse;
+        jwt(v1::LoginJwtRequest) -> v1::LoginResponse;
+    }
+}
+
+impl LoginService {
+    async fn password(&self, call: Call<v1::LoginPasswordRequest>) -> Reply<v1::LoginResponse> {
+        let (caller, mut message) = self.0.receive_login(call, Operation::LoginPassword);
+        let drawn = self.draw();
+        let mut tries = TRIES;
+        let outcome = loop {
+            tries -= 1;
+            let command = match IdentityName::parse(&message.user) {
+                Ok(name) => self.check_password(&message, &name, &caller, drawn.hash).await,
+                Err(_) => Err(Rejection::NotLoggedIn("this is no name of a user".into())),
+            };
+            match self.log_in(&caller, &message, command, &drawn).await? {
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                outcome => break outcome,
+            }
+        };
+        zeroize::Zeroize::zeroize(&mut message.password);
+        Ok(outcome?)
+    }
+
+    async fn machine(&self, call: Call<v1::LoginMachineRequest>) -> Reply<v1::LoginResponse> {
+        let (caller, message) = self.0.receive_login(call, Operation::LoginMachine);
+        let drawn = self.draw();
+        let role_id = storage_crypto::hex::decode(message.role_id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
+        let command = match role_id {
+            Some(role_id) => {
+                let secret = self.0.sealing.secret_id_hash(&role_id, message.secret_id.trim());
+                Ok(LoginCommand::Machine(MachineLogin { role_id, secret, token: drawn.hash }))
+            }
+            None => Err(Rejection::NotLoggedIn("a role id is 32 hexadecimal digits".into())),
+        };
+        Ok(self.log_in(&caller, &message, command, &drawn).await??)
+    }
+
+    async fn certificate(&self, call: Call<v1::LoginCertificateRequest>) -> Reply<v1::LoginResponse> {
+        let shown = call.certificates.clone().filter(|chain| !chain.is_empty());
+        let (caller, message) = self.0.receive_login(call, Operation::LoginCertificate);
+        let drawn = self.draw();
+        let parse = || {
+            let role = (!message.role.is_empty()).then(|| IdentityName::parse(&message.role)).transpose()?;
+            let none = "no certificate was shown: give --cert-file and --key-file; the node needs tls.client_ca";
+            let chain = shown.ok_or_else(|| Rejection::NotLoggedIn(none.into()))?;
+            self.0.authn.check_certificate(&chain).map_err(|why| {
+                tracing::info!(%why, "the certificate of an open connection counts no more");
+                Rejection::NotLoggedIn("the certificate has ended or was revoked since it was shown: connect with another".into())
+            })?;
+            let login = certificate::login(&chain[0], role, drawn.hash);
+            let mut login = login.map_err(|_| Rejection::NotLoggedIn("the certificate cannot be read".into()))?;
+            let authn = &self.0.authn;
+            let authority =
+                certificate::authority_names(&chain, &authn.client_authorities(), |way| authn.check_certificate(way).is_ok());
+            login.names.extend(authority);
+            Ok(LoginCommand::Certificate(login))
+        };
+        Ok(self.log_in(&caller, &message, parse(), &drawn).await??)
+    }
+
+    async fn jwt(&self, call: Call<v1::LoginJwtRequest>) -> Reply<v1::LoginResponse> {
+        let (caller, message) = self.0.receive_login(call, Operation::LoginJwt);
+        let drawn = self.draw();
+        let mut tries = TRIES;
+        loop {
+            tries -= 1;
+            let looked = match IdentityName::parse(&message.issuer) {
+                Ok(name) => self.check_jwt(&message, &name, &caller, drawn.hash).await,
+                Err(bad) => Err(bad.into()),
+            };
+            let lacks_keys = matches!(looked, Ok((_, true)));
+            let command = looked.map(|(command, _)| command);
+            match self.log_in(&caller, &message, command, &drawn).await? {
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                // For the journal it is a refusal as any other; who logs in may come again.
+                Err(Rejection::NotLoggedIn(_)) if lacks_keys => {
+                    return Err(Refused::unavailable("the keys of the issuer cannot be fetched now: try again"));
+                }
+                outcome => return Ok(outcome?),
+            }
+        }
+    }
+}

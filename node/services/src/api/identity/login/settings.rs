@@ -1,0 +1,36 @@
+//! What clients of Vault have said of a mount where people log in. It is kept as secrets, which this node opens for itself: nobody who logs in may
+//! read them.
+
+use crate::api::Door;
+use node_core::engine::View;
+use node_domain::Rejection;
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::vault_settings::HOME;
+use prost::Message as _;
+use proto::v1;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What is said of something that is kept, and the texts in it.
+type Kept = (BTreeMap<String, String>, BTreeMap<String, String>);
+
+impl Door {
+    /// What is kept at a path of the environment [`HOME`]: what is said of it, and its fields. `None` where nothing is.
+    pub(super) async fn opened_setting(&self, view: &Arc<View>, path: &str) -> Result<Option<Kept>, Rejection> {
+        let home = EnvironmentName::parse(HOME)?;
+        let found = view.state.environment(&home).ok().and_then(|home| home.secrets.get(path));
+        let Some((kept, version)) = found.and_then(|kept| Some((kept, kept.live()?))) else { return Ok(None) };
+        let (_, opened) = self.opened(view, &home, kept.id, version).await?;
+        let fields =
+            v1::Fields::decode(opened.expose()).map_err(|_| Rejection::NodeFault(format!("{path} holds no settings")))?;
+        let text = |(name, json): (String, String)| Some((name, serde_json::from_str(&json).ok()?));
+        Ok(Some((kept.about.custom.clone(), fields.json.into_iter().filter_map(text).collect())))
+    }
+
+    /// All that was said of the mount or role that is kept at a path. `None` where nothing was.
+    pub async fn opened_words(&self, view: &Arc<View>, path: &str) -> Result<Option<Map<String, Value>>, Rejection> {
+        let kept = self.opened_setting(view, path).await?;
+        Ok(kept.and_then(|(_, fields)| serde_json::from_str(fields.get("text")?).ok()))
+    }
+}

@@ -1,0 +1,202 @@
+//! The service of machines.
+
+use super::{check_ttl, grants, identity, last_uses_of, show_grants};
+use crate::api::door::{Call, Done, Reply};
+use crate::api::{Door, convert, served};
+use node_core::engine::sealing::{SECRET_ID_PREFIX, new_text};
+use node_core::status::Refused;
+use node_domain::Rejection;
+use node_domain::identity::{IdentityCommand, IdentityState, Machine, SecretId, SecretIdTerms, SecretIdWish, machine_principal};
+use node_domain::ids::{Accessor, IdentityName, TokenHash};
+use node_domain::limits;
+use node_domain::operation::Operation;
+use proto::v1;
+use std::sync::Arc;
+use storage_crypto::entropy::{Entropy, random};
+use storage_crypto::hex;
+use zeroize::Zeroizing;
+
+/// The service of machines, behind the door.
+pub(crate) struct MachinesService(pub(crate) Arc<Door>);
+
+impl MachinesService {
+    /// The hash of a secret id of the machine with this name. Of one that does not exist none is asked for.
+    fn hash_of(&self, machine: &str, text: &str) -> TokenHash {
+        let view = self.0.view();
+        let machine = IdentityName::parse(machine).ok().and_then(|name| view.state.identity().machine(&name));
+        self.0.sealing.secret_id_hash(&machine.map(|machine| machine.role_id).unwrap_or_default(), text)
+    }
+}
+
+fn show(machine: &Machine) -> v1::Machine {
+    v1::Machine {
+        name: machine.name.to_string(),
+        role_id: hex::encode(&machine.role_id),
+        grants: Some(show_grants(&machine.grants)),
+        secret_id_ttl_ms: machine.secret_ttl_ms,
+        secret_id_uses: machine.secret_uses,
+        created_at_ms: machine.created.as_ms(),
+        created_by: machine.created_by.to_string(),
+        last_used_at_ms: 0,
+    }
+}
+
+fn shown(done: &Done, name: &str) -> Reply<v1::Machine> {
+    let name = IdentityName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+    let machine = done.view.state.identity().machine(&name);
+    machine.map(show).ok_or_else(|| Refused::not_found("the machine was deleted meanwhile"))
+}
+
+fn show_secret(state: &IdentityState, secret: &SecretId) -> v1::SecretId {
+    let terms = state.secret_id_terms(&secret.hash);
+    v1::SecretId {
+        accessor: secret.accessor.to_string(),
+        expires_at_ms: convert::show_end(secret.expires),
+        uses_left: secret.uses_left.unwrap_or(0),
+        created_at_ms: secret.created.as_ms(),
+        created_by: secret.created_by.to_string(),
+        networks: terms.iter().flat_map(|terms| &terms.networks).map(ToString::to_string).collect(),
+        metadata: terms.map(|terms| terms.metadata.clone()).unwrap_or_default(),
+    }
+}
+
+/// The text of a new secret id: random, or the caller's own with at least `shortest` characters.
+fn text_of(message: &v1::IssueSecretIdRequest, entropy: &dyn Entropy, shortest: usize) -> Result<Zeroizing<String>, Rejection> {
+    let own = message.secret_id.as_str();
+    if own.is_empty() {
+        return Ok(new_text(SECRET_ID_PREFIX, entropy));
+    }
+    if own.chars().count() < shortest || own.len() > limits::TEXT_BYTES_MAX || own.trim() != own {
+        return Err(Rejection::invalid(format!(
+            "a secret id of one's own has {shortest} characters or more, at most {} bytes, and no space around it",
+            limits::TEXT_BYTES_MAX
+        )));
+    }
+    if own.starts_with(SECRET_ID_PREFIX) {
+        return Err(Rejection::invalid(format!("only random secret ids begin with {SECRET_ID_PREFIX}")));
+    }
+    Ok(Zeroizing::new(own.to_owned()))
+}
+
+served! {
+    machines_server::Machines for MachinesService {
+        create(v1::CreateMachineRequest) -> v1::Machine;
+        set_grants(v1::SetGrantsRequest) -> v1::Machine;
+        list(v1::ListMachinesRequest) -> v1::ListMachinesResponse;
+        delete(v1::MachineRequest) -> v1::MachineResponse;
+        issue_secret_id(v1::IssueSecretIdRequest) -> v1::IssueSecretIdResponse;
+        list_secret_ids(v1::MachineRequest) -> v1::ListSecretIdsResponse;
+        revoke_secret_id(v1::RevokeSecretIdRequest) -> v1::MachineResponse;
+    }
+}
+
+impl MachinesService {
+    async fn create(&self, call: Call<v1::CreateMachineRequest>) -> Reply<v1::Machine> {
+        let (caller, message) = self.0.receive_change(call, Operation::MachineCreate);
+        let role_id = random(self.0.sealing.entropy());
+        let parse = || {
+            Ok::<_, Rejection>(identity(IdentityCommand::CreateMachine {
+                name: IdentityName::parse(&message.name)?,
+                role_id,
+                grants: grants(message.grants.as_ref())?,
+                secret_ttl_ms: message.secret_id_ttl_ms,
+                secret_uses: message.secret_id_uses,
+            }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        shown(&done, &message.name)
+    }
+
+    async fn set_grants(&self, call: Call<v1::SetGrantsRequest>) -> Reply<v1::Machine> {
+        let (caller, message) = self.0.receive_change(call, Operation::MachineGrant);
+        let parse = || {
+            let (name, grants) = (IdentityName::parse(&message.name)?, grants(message.grants.as_ref())?);
+            Ok::<_, Rejection>(identity(IdentityCommand::SetMachineGrants { name, grants }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        shown(&done, &message.name)
+    }
+
+    async fn list(&self, call: Call<v1::ListMachinesRequest>) -> Reply<v1::ListMachinesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::MachineList);
+        let command = Ok(identity(IdentityCommand::ListMachines));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let known = || done.view.state.identity().machines();
+        let mut machines: Vec<v1::Machine> = known().map(show).collect();
+        let principals: Vec<String> = known().map(|machine| machine_principal(&machine.name).to_string()).collect();
+        let created_ms = machines.iter().map(|machine| machine.created_at_ms).min();
+        let uses = last_uses_of(&self.0, principals, created_ms).await;
+        machines.iter_mut().zip(uses).for_each(|(machine, last)| machine.last_used_at_ms = last);
+        Ok(v1::ListMachinesResponse { machines })
+    }
+
+    async fn delete(&self, call: Call<v1::MachineRequest>) -> Reply<v1::MachineResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::MachineDelete);
+        let parsed = IdentityName::parse(&message.name).map(|name| identity(IdentityCommand::DeleteMachine { name }));
+        let done = self.0.submit(&caller, &message, parsed.map_err(Rejection::from)).await?;
+        Ok(v1::MachineResponse { index: done.index })
+    }
+
+    async fn issue_secret_id(&self, call: Call<v1::IssueSecretIdRequest>) -> Reply<v1::IssueSecretIdResponse> {
+        let without = |message: &mut v1::IssueSecretIdRequest| message.secret_id.clear();
+        let (caller, message) = self.0.receive_secretive(call, Operation::MachineSecretId, without);
+        let text = text_of(&message, self.0.sealing.entropy(), self.0.authn.passwords.characters_min());
+        let hash = text.as_ref().map(|text| self.hash_of(&message.name, text)).unwrap_or_default();
+        let parse = || {
+            if message.wrap_ttl_ms > 0 {
+                check_ttl(message.wrap_ttl_ms)?;
+            }
+            let machine = IdentityName::parse(&message.name)?;
+            let (ttl_ms, uses) = (message.ttl_ms, message.uses);
+            let terms =
+                SecretIdTerms { hash, networks: convert::networks(&message.networks)?, metadata: message.metadata.clone() };
+            if terms.is_empty() {
+                return Ok::<_, Rejection>(identity(IdentityCommand::IssueSecretId { machine, hash, ttl_ms, uses }));
+            }
+            Ok(identity(IdentityCommand::IssueSecretIdWith(Box::new(SecretIdWish { machine, ttl_ms, uses, terms }))))
+        };
+        let command = text.as_ref().map_err(Clone::clone).and_then(|_| parse());
+        let done = self.0.submit(&caller, &message, command).await?;
+        let text = text.unwrap_or_default();
+        // A repeated request finds no secret id with this hash: the text was in the answer to its first asking.
+        let secret = done.view.state.identity().secret_id(&hash).ok_or_else(|| {
+            Refused::failed_precondition(
+                "this request made its secret id before; the text was in the first answer only: make another",
+            )
+        })?;
+        let machine = done.view.state.identity().machine(&secret.machine);
+        let role_id = machine.map_or_else(String::new, |machine| hex::encode(&machine.role_id));
+        let details = Some(show_secret(done.view.state.identity(), secret));
+        let secret_id = text.to_string();
+        let made = v1::IssueSecretIdResponse { secret_id, details: details.clone(), role_id: role_id.clone(), wrapped: None };
+        if message.wrap_ttl_ms == 0 {
+            return Ok(made);
+        }
+        let about = format!("secret id of machine {}", message.name);
+        let contents = v1::unwrap_response::Contents::SecretId(made);
+        let wrapped =
+            Some(self.0.wrap(&caller.again().doing(Operation::Wrap), about, contents, (message.wrap_ttl_ms, None)).await?);
+        Ok(v1::IssueSecretIdResponse { secret_id: String::new(), details, role_id, wrapped })
+    }
+
+    async fn list_secret_ids(&self, call: Call<v1::MachineRequest>) -> Reply<v1::ListSecretIdsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::MachineSecretIds);
+        let name = IdentityName::parse(&message.name);
+        let parsed = name.clone().map(|machine| identity(IdentityCommand::ListSecretIds { machine }));
+        let done = self.0.submit(&caller, &message, parsed.map_err(Rejection::from)).await?;
+        let name = name.map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+        let identity = done.view.state.identity();
+        let secret_ids = identity.secret_ids_of(&name).map(|secret| show_secret(identity, secret)).collect();
+        Ok(v1::ListSecretIdsResponse { secret_ids })
+    }
+
+    async fn revoke_secret_id(&self, call: Call<v1::RevokeSecretIdRequest>) -> Reply<v1::MachineResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::MachineRevokeSecretId);
+        let parse = || {
+            let (machine, accessor) = (IdentityName::parse(&message.name)?, Accessor::parse(&message.accessor)?);
+            Ok::<_, Rejection>(identity(IdentityCommand::RevokeSecretId { machine, accessor }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::MachineResponse { index: done.index })
+    }
+}

@@ -1,0 +1,197 @@
+//! The services of certificate roles and issuers: who from elsewhere may log in.
+
+use super::{grants, identity, show_grants};
+use crate::api::door::{Call, Reply};
+use crate::api::{Door, convert, served};
+use crate::authn::key_sets;
+use node_core::status::Refused;
+use node_domain::Rejection;
+use node_domain::identity::{CertRole, IdentityCommand, Issuer, IssuerKeys, NameGlob, OWN_KEYS};
+use node_domain::ids::{IdentityName, Stamp};
+use node_domain::limits;
+use node_domain::operation::Operation;
+use proto::v1;
+use std::sync::Arc;
+
+/// The service of certificate roles, behind the door.
+pub(crate) struct CertRolesService(pub(crate) Arc<Door>);
+
+/// The service of issuers, behind the door.
+pub(crate) struct IssuersService(pub(crate) Arc<Door>);
+
+fn show_role(role: &CertRole) -> v1::CertRole {
+    v1::CertRole {
+        name: role.name.to_string(),
+        san_globs: role.names().map(ToString::to_string).collect(),
+        common_names: role.common_names.clone(),
+        grants: Some(show_grants(&role.grants)),
+        updated_at_ms: role.updated.as_ms(),
+        warnings: role.warnings(),
+    }
+}
+
+fn show_issuer(issuer: &Issuer) -> v1::Issuer {
+    let keys = match &issuer.keys {
+        IssuerKeys::Inline(json) => v1::issuer::Keys::Jwks(json.clone()),
+        IssuerKeys::Url(url) => v1::issuer::Keys::JwksUrl(url.clone()),
+    };
+    v1::Issuer {
+        name: issuer.name.to_string(),
+        url: issuer.url.clone(),
+        audience: issuer.audience.clone(),
+        keys: Some(keys),
+        bound_claims: issuer.bound_claims.clone(),
+        grants: Some(show_grants(&issuer.grants)),
+        updated_at_ms: issuer.updated.as_ms(),
+        any_subject: issuer.lets_everybody_in(),
+        warnings: issuer.warnings(),
+    }
+}
+
+fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
+    let unusable = |cause: String| Rejection::invalid(format!("the key set of the issuer: {cause}"));
+    let keys = match message.keys.as_ref().ok_or_else(|| unusable("it is missing".into()))? {
+        v1::issuer::Keys::Jwks(json) => {
+            check_size(json, limits::KEY_SET_BYTES_MAX)?;
+            key_sets::parse(json.as_bytes()).map_err(unusable)?;
+            IssuerKeys::Inline(json.clone())
+        }
+        v1::issuer::Keys::JwksUrl(url) => {
+            check_size(url, limits::TEXT_BYTES_MAX)?;
+            if url != OWN_KEYS {
+                key_sets::check_address(url).map_err(unusable)?;
+            }
+            IssuerKeys::Url(url.clone())
+        }
+    };
+    let issuer = Issuer {
+        name: IdentityName::parse(&message.name)?,
+        url: message.url.clone(),
+        audience: message.audience.clone(),
+        keys,
+        bound_claims: message.bound_claims.clone(),
+        grants: grants(message.grants.as_ref())?,
+        version: 0,
+        updated: Stamp(0),
+    };
+    // Here and not where it is decided: nodes of the first release hand on what they have let through.
+    if issuer.lets_everybody_in() && !message.any_subject {
+        return Err(Rejection::invalid(
+            "no bound claim says who may log in, so everybody may for whom the issuer signs a token: bind one (--bound-claim \
+             repository=org/app, or sub=…), or say that everybody may (--any-subject)",
+        ));
+    }
+    Ok(issuer)
+}
+
+/// Before anything is made of it.
+fn check_size(keys: &str, most: usize) -> Result<(), Rejection> {
+    if keys.len() > most {
+        return Err(Rejection::invalid(format!("a key set, or its address, has 1 to {most} bytes")));
+    }
+    Ok(())
+}
+
+served! {
+    cert_roles_server::CertRoles for CertRolesService {
+        put(v1::CertRole) -> v1::CertRole;
+        list(v1::ListCertRolesRequest) -> v1::ListCertRolesResponse;
+        delete(v1::CertRoleRequest) -> v1::CertRoleResponse;
+    }
+}
+
+impl CertRolesService {
+    async fn put(&self, call: Call<v1::CertRole>) -> Reply<v1::CertRole> {
+        let (caller, message) = self.0.receive_change(call, Operation::CertRolePut);
+        let parse = || {
+            let count = message.san_globs.len() + message.common_names.len();
+            convert::check_count("names", count, limits::CERTIFICATE_NAMES_MAX)?;
+            Ok::<_, Rejection>(identity(IdentityCommand::PutCertRole {
+                name: IdentityName::parse(&message.name)?,
+                names: NameGlob::parse_all(&message.san_globs)?,
+                common_names: message.common_names.clone(),
+                grants: grants(message.grants.as_ref())?,
+            }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        let name = IdentityName::parse(&message.name).ok();
+        let role = name.and_then(|name| done.view.state.identity().cert_role(&name).map(show_role));
+        role.ok_or_else(|| Refused::not_found("the certificate role was deleted meanwhile"))
+    }
+
+    async fn list(&self, call: Call<v1::ListCertRolesRequest>) -> Reply<v1::ListCertRolesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::CertRoleList);
+        let command = Ok(identity(IdentityCommand::ListCertRoles));
+        let done = self.0.submit(&caller, &message, command).await?;
+        Ok(v1::ListCertRolesResponse { roles: done.view.state.identity().cert_roles().map(show_role).collect() })
+    }
+
+    async fn delete(&self, call: Call<v1::CertRoleRequest>) -> Reply<v1::CertRoleResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::CertRoleDelete);
+        let parsed = IdentityName::parse(&message.name).map(|name| identity(IdentityCommand::DeleteCertRole { name }));
+        let done = self.0.submit(&caller, &message, parsed.map_err(Rejection::from)).await?;
+        Ok(v1::CertRoleResponse { index: done.index })
+    }
+}
+
+served! {
+    issuers_server::Issuers for IssuersService {
+        put(v1::Issuer) -> v1::Issuer;
+        list(v1::ListIssuersRequest) -> v1::ListIssuersResponse;
+        delete(v1::IssuerRequest) -> v1::IssuerResponse;
+    }
+}
+
+impl IssuersService {
+    async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {
+        let (caller, message) = self.0.receive_change(call, Operation::IssuerPut);
+        let parsed = parse_issuer(&message).map(|issuer| identity(IdentityCommand::PutIssuer(Box::new(issuer))));
+        let done = self.0.submit(&caller, &message, parsed).await?;
+        let name = IdentityName::parse(&message.name).ok();
+        let issuer = name.and_then(|name| done.view.state.identity().issuer(&name).map(show_issuer));
+        issuer.ok_or_else(|| Refused::not_found("the issuer was deleted meanwhile"))
+    }
+
+    async fn list(&self, call: Call<v1::ListIssuersRequest>) -> Reply<v1::ListIssuersResponse> {
+        let (caller, message) = self.0.receive(call, Operation::IssuerList);
+        let command = Ok(identity(IdentityCommand::ListIssuers));
+        let done = self.0.submit(&caller, &message, command).await?;
+        Ok(v1::ListIssuersResponse { issuers: done.view.state.identity().issuers().map(show_issuer).collect() })
+    }
+
+    async fn delete(&self, call: Call<v1::IssuerRequest>) -> Reply<v1::IssuerResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::IssuerDelete);
+        let parsed = IdentityName::parse(&message.name).map(|name| identity(IdentityCommand::DeleteIssuer { name }));
+        let done = self.0.submit(&caller, &message, parsed.map_err(Rejection::from)).await?;
+        Ok(v1::IssuerResponse { index: done.index })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_issuer_that_binds_nobody_is_refused_unless_everybody_may_come_in() {
+        let asked = |any_subject, claims: &[&str]| {
+            let key = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
+            let bound_claims = claims.iter().map(|claim| ((*claim).to_owned(), "holdfast".to_owned())).collect();
+            parse_issuer(&v1::Issuer {
+                name: "github".into(),
+                url: "https://issuer".into(),
+                audience: "holdfast".into(),
+                keys: Some(v1::issuer::Keys::Jwks(key.into())),
+                bound_claims,
+                grants: Some(v1::Grants { policies: vec!["reader".into()], ttl_ms: 1000, ..Default::default() }),
+                any_subject,
+                ..Default::default()
+            })
+        };
+        for nobody in [&[][..], &["aud"]] {
+            let refused = asked(false, nobody).unwrap_err().to_string();
+            assert!(refused.contains("--bound-claim") && refused.contains("--any-subject"), "{refused}");
+            assert!(show_issuer(&asked(true, nobody).unwrap()).any_subject);
+        }
+        assert!(!show_issuer(&asked(false, &["repository"]).unwrap()).any_subject);
+    }
+}

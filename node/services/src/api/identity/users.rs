@@ -1,0 +1,226 @@
+//! The service of users.
+
+use super::{grants, identity, last_uses_of, show_grants};
+use crate::api::door::{Call, Caller, Done, Reply};
+use crate::api::{Door, convert, served};
+use crate::authn::codes;
+use node_core::status::Refused;
+use node_domain::Rejection;
+use node_domain::identity::{IdentityCommand, PasswordChange, TotpWish, User, UserWish};
+use node_domain::ids::IdentityName;
+use node_domain::operation::Operation;
+use proto::v1;
+use std::sync::Arc;
+
+/// How often a code or a password is checked again because the user was changed meanwhile, or is news to this node.
+const TRIES: usize = 3;
+
+/// The service of users, behind the door.
+pub(crate) struct UsersService(pub(crate) Arc<Door>);
+
+impl UsersService {
+    async fn add_last_uses(&self, users: &mut [v1::User]) {
+        let names = users.iter().map(|user| user.name.clone()).collect();
+        let created_ms = users.iter().map(|user| user.created_at_ms).min();
+        let uses = last_uses_of(&self.0, names, created_ms).await;
+        users.iter_mut().zip(uses).for_each(|(user, last)| user.last_used_at_ms = last);
+    }
+
+    async fn change(
+        &self,
+        call: Call<v1::UserRequest>,
+        operation: Operation,
+        command: impl FnOnce(IdentityName) -> IdentityCommand,
+    ) -> Reply<v1::UserResponse> {
+        let (caller, message) = self.0.receive_change(call, operation);
+        let parsed = IdentityName::parse(&message.name).map(|name| identity(command(name))).map_err(Rejection::from);
+        let done = self.0.submit(&caller, &message, parsed).await?;
+        Ok(v1::UserResponse { index: done.index })
+    }
+
+    async fn password_change(&self, caller: &Caller, message: &v1::SetPasswordRequest) -> Result<IdentityCommand, Rejection> {
+        let name = IdentityName::parse(&message.name)?;
+        let (passwords, from) = (&self.0.authn.passwords, caller.ask.address);
+        let password = passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
+        let view = self.0.view();
+        let user = view.state.identity().user(&name);
+        let mut proven = None;
+        if !message.current.is_empty() {
+            let fits = passwords.fits(&message.current, user.and_then(|user| user.password.as_ref()), from).await?;
+            proven = user.map(|user| user.credential).filter(|_| fits);
+        }
+        Ok(IdentityCommand::SetPassword(PasswordChange { name, password, proven }))
+    }
+
+    fn confirmation(&self, message: &v1::ConfirmTotpRequest) -> Result<IdentityCommand, Rejection> {
+        let name = IdentityName::parse(&message.name)?;
+        let view = self.0.view();
+        let pending = view.state.identity().user(&name).and_then(|user| user.totp_pending.as_ref());
+        let (digest, steps) = match pending {
+            Some(pending) => {
+                let now = self.0.authn.clock.now();
+                let steps = codes::fitting_steps(&self.0.sealing, &name, &pending.sealed, &message.code, now);
+                let fault = |error| Rejection::NodeFault(Refused::fault("open a second factor", &error).to_string());
+                (pending.digest, steps.map_err(fault)?)
+            }
+            None => ([0; 32], Vec::new()),
+        };
+        Ok(IdentityCommand::ConfirmTotp { name, digest, steps })
+    }
+}
+
+fn user<'a>(done: &'a Done, name: &str) -> Result<&'a User, Refused> {
+    let name = IdentityName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+    let user = done.view.state.identity().user(&name);
+    user.ok_or_else(|| Refused::not_found(format!("user {name} was deleted meanwhile")))
+}
+
+fn show(user: &User) -> v1::User {
+    v1::User {
+        name: user.name.to_string(),
+        grants: Some(show_grants(&user.grants)),
+        disabled: user.disabled,
+        requires_totp: user.requires_totp,
+        has_totp: user.totp.is_some(),
+        recovery_codes_left: user.totp.as_ref().map_or(0, |totp| u32::try_from(totp.recovery.len()).unwrap_or(u32::MAX)),
+        locked_until_ms: convert::show_end(user.failures.locked_until),
+        failures: u32::try_from(user.failures.recent.len()).unwrap_or(u32::MAX),
+        created_at_ms: user.created.as_ms(),
+        created_by: user.created_by.to_string(),
+        last_used_at_ms: 0,
+    }
+}
+
+served! {
+    users_server::Users for UsersService {
+        create(v1::CreateUserRequest) -> v1::User;
+        list(v1::ListUsersRequest) -> v1::ListUsersResponse;
+        get(v1::UserRequest) -> v1::User;
+        disable(v1::UserRequest) -> v1::UserResponse;
+        enable(v1::UserRequest) -> v1::UserResponse;
+        delete(v1::UserRequest) -> v1::UserResponse;
+        unlock(v1::UserRequest) -> v1::UserResponse;
+        set_grants(v1::SetGrantsRequest) -> v1::User;
+        set_password(v1::SetPasswordRequest) -> v1::UserResponse;
+        enrol_totp(v1::UserRequest) -> v1::EnrolTotpResponse;
+        confirm_totp(v1::ConfirmTotpRequest) -> v1::UserResponse;
+        remove_totp(v1::UserRequest) -> v1::UserResponse;
+    }
+}
+
+impl UsersService {
+    async fn create(&self, call: Call<v1::CreateUserRequest>) -> Reply<v1::User> {
+        let (caller, message) = self.0.receive_secretive(call, Operation::UserCreate, |message: &mut v1::CreateUserRequest| {
+            zeroize::Zeroize::zeroize(&mut message.password);
+        });
+        let parse = async || {
+            // Whoever is nobody has no passwords hashed.
+            self.0.check_known(&caller).await?;
+            let name = IdentityName::parse(&message.name)?;
+            let (grants, from) = (grants(message.grants.as_ref())?, caller.ask.address);
+            let password = self.0.authn.passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
+            let wish = UserWish { name, password, grants, requires_totp: message.requires_totp };
+            Ok(identity(IdentityCommand::CreateUser(wish)))
+        };
+        let command = parse().await;
+        let done = self.0.submit(&caller, &message, command).await?;
+        Ok(show(user(&done, &message.name)?))
+    }
+
+    async fn list(&self, call: Call<v1::ListUsersRequest>) -> Reply<v1::ListUsersResponse> {
+        let (caller, message) = self.0.receive(call, Operation::UserList);
+        let done = self.0.submit(&caller, &message, Ok(identity(IdentityCommand::ListUsers))).await?;
+        let mut users: Vec<v1::User> = done.view.state.identity().users().map(show).collect();
+        self.add_last_uses(&mut users).await;
+        Ok(v1::ListUsersResponse { users })
+    }
+
+    async fn get(&self, call: Call<v1::UserRequest>) -> Reply<v1::User> {
+        let (caller, message) = self.0.receive(call, Operation::UserRead);
+        let parsed = IdentityName::parse(&message.name).map(|name| identity(IdentityCommand::ReadUser { name }));
+        let done = self.0.submit(&caller, &message, parsed.map_err(Rejection::from)).await?;
+        let mut shown = show(user(&done, &message.name)?);
+        self.add_last_uses(std::slice::from_mut(&mut shown)).await;
+        Ok(shown)
+    }
+
+    async fn disable(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
+        self.change(call, Operation::UserDisable, |name| IdentityCommand::DisableUser { name }).await
+    }
+
+    async fn enable(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
+        self.change(call, Operation::UserEnable, |name| IdentityCommand::EnableUser { name }).await
+    }
+
+    async fn delete(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
+        self.change(call, Operation::UserDelete, |name| IdentityCommand::DeleteUser { name }).await
+    }
+
+    async fn unlock(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
+        self.change(call, Operation::UserUnlock, |name| IdentityCommand::UnlockUser { name }).await
+    }
+
+    async fn set_grants(&self, call: Call<v1::SetGrantsRequest>) -> Reply<v1::User> {
+        let (caller, message) = self.0.receive_change(call, Operation::UserGrant);
+        let parse = || {
+            let (name, grants) = (IdentityName::parse(&message.name)?, grants(message.grants.as_ref())?);
+            Ok::<_, Rejection>(identity(IdentityCommand::SetUserGrants { name, grants }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(show(user(&done, &message.name)?))
+    }
+
+    async fn set_password(&self, call: Call<v1::SetPasswordRequest>) -> Reply<v1::UserResponse> {
+        let (caller, message) =
+            self.0.receive_secretive(call, Operation::UserPassword, |message: &mut v1::SetPasswordRequest| {
+                zeroize::Zeroize::zeroize(&mut message.password);
+                zeroize::Zeroize::zeroize(&mut message.current);
+            });
+        let command = match self.0.check_known(&caller).await {
+            Ok(()) => self.password_change(&caller, &message).await.map(identity),
+            Err(rejection) => Err(rejection),
+        };
+        let done = self.0.submit(&caller, &message, command).await?;
+        Ok(v1::UserResponse { index: done.index })
+    }
+
+    async fn enrol_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::EnrolTotpResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::UserTotpEnrol);
+        let drawn = IdentityName::parse(&message.name).map_err(Rejection::from).and_then(|name| {
+            let drawn = codes::draw(&self.0.sealing, &name);
+            Ok((name, drawn.map_err(|cause| Rejection::NodeFault(format!("draw a second factor: {cause}")))?))
+        });
+        let command = drawn.as_ref().map_err(Clone::clone).map(|(name, new)| {
+            let recovery = new.recovery.iter().map(|code| codes::recovery_hash(&self.0.sealing, code)).collect();
+            identity(IdentityCommand::EnrolTotp(TotpWish { name: name.clone(), sealed: new.sealed.clone(), recovery }))
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (_, new) = drawn?;
+        // A repeated request finds the secret that its first asking made; its text is gone with that answer.
+        let pending = user(&done, &message.name)?.totp_pending.as_ref();
+        if pending.is_none_or(|pending| pending.sealed != new.sealed) {
+            return Err(Refused::failed_precondition("the secret was in the first answer to this request only: enrol anew"));
+        }
+        let recovery_codes = new.recovery.iter().map(|code| code.to_string()).collect();
+        Ok(v1::EnrolTotpResponse { uri: new.uri.to_string(), recovery_codes })
+    }
+
+    async fn confirm_totp(&self, call: Call<v1::ConfirmTotpRequest>) -> Reply<v1::UserResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::UserTotpConfirm);
+        let mut tries = TRIES;
+        loop {
+            tries -= 1;
+            let known = self.0.check_known(&caller).await;
+            let command = known.and_then(|()| self.confirmation(&message)).map(identity);
+            match self.0.decided(&caller, &message, command).await? {
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) => return Err(rejection.into()),
+                Ok(done) => return Ok(v1::UserResponse { index: done.index }),
+            }
+        }
+    }
+
+    async fn remove_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
+        self.change(call, Operation::UserTotpRemove, |name| IdentityCommand::RemoveTotp { name }).await
+    }
+}

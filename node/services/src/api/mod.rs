@@ -1,0 +1,111 @@
+//! The services: each call is parsed, brought to its outcome by the door, and answered from the view that holds it.
+//!
+//! Handlers know no protocol. They take a [`Call`](call::Call), and give a [`Reply`](call::Reply); `grpc` stands in front of them.
+
+pub mod access;
+pub mod alerts;
+pub(crate) mod audit;
+pub(crate) mod call;
+pub(crate) mod caller;
+pub(crate) mod cluster;
+pub mod convert;
+pub mod door;
+pub(crate) mod environments;
+pub(crate) mod grpc;
+pub mod identity;
+pub(crate) mod keys;
+pub mod leases;
+pub(crate) mod listing;
+pub mod pki;
+pub mod policies;
+pub mod policy_rules;
+pub(crate) mod promotions;
+pub(crate) mod reading;
+pub mod refusals;
+pub(crate) mod restoring;
+pub mod rotation;
+pub mod seal;
+pub mod secrets;
+pub(crate) mod simulation;
+pub mod snapshots;
+pub mod ssh;
+pub mod streams;
+pub mod throttle;
+pub mod transit;
+pub mod value_rules;
+pub mod watch;
+pub(crate) mod writing;
+
+pub use door::Door;
+pub(crate) use grpc::{gated, served, sized};
+
+use crate::health::Health;
+use grpc::Routes;
+use node_core::backups::Saving;
+use node_core::members::silence::Silence;
+use node_core::seal::Rotation;
+use proto::v1;
+use raft::Replica;
+use std::sync::Arc;
+
+/// What clients are served with.
+pub struct Services {
+    pub door: Arc<Door>,
+    pub replica: Replica,
+    pub seal: seal::SealService,
+    pub rotation: Arc<Rotation>,
+    pub health: Arc<Health>,
+    pub silence: Arc<Silence>,
+    pub saving: Arc<Saving>,
+}
+
+impl Services {
+    /// All of them, each behind the gate where it has to be.
+    pub fn routes(self) -> Routes {
+        let Services { door, replica, seal, rotation, saving, health, silence } = self;
+        let snapshots = snapshots::SnapshotsService { door: door.clone(), saving };
+        let keys = keys::KeysService { door: door.clone(), rotation, seal: seal.clone() };
+        let cluster = cluster::ClusterService { door: door.clone(), replica, health, silence };
+        of_areas(&door)
+            .add_service(gated!(door.gate, v1::snapshots_server::SnapshotsServer::new(snapshots)))
+            .add_service(sized!(v1::cluster_server::ClusterServer::new(cluster)))
+            .add_service(gated!(door.gate, v1::keys_server::KeysServer::new(keys)))
+            .add_service(v1::seal_server::SealServer::new(seal))
+    }
+}
+
+/// Services that need nothing but the door, each with the server that the contract has for it.
+macro_rules! services {
+    ($door:ident; $($module:ident::$server:ident: $service:path,)*) => {
+        Routes::default()$(.add_service(gated!($door.gate, v1::$module::$server::new($service($door.clone())))))*
+    };
+}
+
+/// The services of all areas.
+fn of_areas(door: &Arc<Door>) -> Routes {
+    services! { door;
+        secrets_server::SecretsServer: secrets::SecretsService,
+        environments_server::EnvironmentsServer: environments::EnvironmentsService,
+        tokens_server::TokensServer: access::TokensService,
+        policies_server::PoliciesServer: policies::PoliciesService,
+        roles_server::RolesServer: policies::RolesService,
+        login_server::LoginServer: identity::LoginService,
+        users_server::UsersServer: identity::UsersService,
+        machines_server::MachinesServer: identity::MachinesService,
+        wrapping_server::WrappingServer: identity::WrappingService,
+        cert_roles_server::CertRolesServer: identity::CertRolesService,
+        issuers_server::IssuersServer: identity::IssuersService,
+        audit_server::AuditServer: audit::AuditService,
+        alerts_server::AlertsServer: alerts::AlertsService,
+        promotions_server::PromotionsServer: promotions::PromotionsService,
+        value_rules_server::ValueRulesServer: value_rules::ValueRulesService,
+        connections_server::ConnectionsServer: rotation::ConnectionsService,
+        schedules_server::SchedulesServer: rotation::SchedulesService,
+        credentials_server::CredentialsServer: leases::CredentialsService,
+        leases_server::LeasesServer: leases::LeasesService,
+        rotations_server::RotationsServer: rotation::RotationsService,
+        transit_server::TransitServer: transit::TransitService,
+        ssh_server::SshServer: ssh::SshService,
+        pki_server::PkiServer: pki::PkiService,
+    }
+}

@@ -1,0 +1,195 @@
+//! The services of policies and roles.
+
+use crate::api::door::{Call, Reply};
+use crate::api::{Door, convert, policy_rules, served, simulation};
+use node_core::status::Refused;
+use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::policy::{Capability, Question, Whom};
+use node_domain::replay::Replay;
+use node_domain::{Command, Rejection, State};
+use proto::v1;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The service of policies, behind the door.
+pub(crate) struct PoliciesService(pub(crate) Arc<Door>);
+
+/// The service of roles, behind the door.
+pub(crate) struct RolesService(pub(crate) Arc<Door>);
+
+served! {
+    policies_server::Policies for PoliciesService {
+        put(v1::PutPolicyRequest) -> v1::Policy;
+        get(v1::GetPolicyRequest) -> v1::Policy;
+        list(v1::ListPoliciesRequest) -> v1::ListPoliciesResponse;
+        delete(v1::DeletePolicyRequest) -> v1::DeletePolicyResponse;
+        test(v1::TestPolicyRequest) -> v1::TestPolicyResponse;
+        simulate(v1::SimulatePolicyRequest) -> v1::SimulatePolicyResponse;
+    }
+}
+
+impl PoliciesService {
+    async fn put(&self, call: Call<v1::PutPolicyRequest>) -> Reply<v1::Policy> {
+        let (caller, message) = self.0.receive_change(call, Operation::PolicyPut);
+        let policy = message.policy.clone().unwrap_or_default();
+        let parse = || {
+            let rules = policy_rules::parse(&policy.rules)?;
+            Ok::<_, Rejection>(Command::PutPolicy { name: PolicyName::parse(&policy.name)?, rules })
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        show_policy(&done.view.state, &policy.name)
+    }
+
+    async fn get(&self, call: Call<v1::GetPolicyRequest>) -> Reply<v1::Policy> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyRead);
+        let parse = || Ok::<_, Rejection>(Command::ReadPolicy { name: PolicyName::parse(&message.name)? });
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        show_policy(&done.view.state, &message.name)
+    }
+
+    async fn list(&self, call: Call<v1::ListPoliciesRequest>) -> Reply<v1::ListPoliciesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyList);
+        let done = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?;
+        Ok(v1::ListPoliciesResponse { policies: done.view.state.policies().map(policy_rules::show_policy).collect() })
+    }
+
+    async fn delete(&self, call: Call<v1::DeletePolicyRequest>) -> Reply<v1::DeletePolicyResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::PolicyDelete);
+        let parse = || Ok::<_, Rejection>(Command::DeletePolicy { name: PolicyName::parse(&message.name)? });
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::DeletePolicyResponse { index: done.index })
+    }
+
+    async fn test(&self, call: Call<v1::TestPolicyRequest>) -> Reply<v1::TestPolicyResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyTest);
+        let parsed = parse_question(&message).map(|mut question| {
+            // A question about oneself comes from where one is.
+            if question.whom == Whom::Oneself && message.address.is_empty() {
+                question.address = caller.ask.address;
+            }
+            question
+        });
+        let command = parsed.clone().map(|question| Command::TestPolicy(Box::new(question)));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let question = parsed?;
+        let own = caller.token(&done.view)?.clone();
+        let view = done.view.clone();
+        // Looking for the tokens of a principal looks at all of them.
+        let answered = tokio::task::spawn_blocking(move || question.answer(&view.state, &own)).await;
+        let answers = answered.map_err(|error| Refused::fault("test a policy", &error))??;
+        let policies = done.view.state.policies_changed().0;
+        let judgements = answers.iter().map(|(token, explanation)| policy_rules::show_judgement(token, explanation)).collect();
+        Ok(v1::TestPolicyResponse { judgements, policies })
+    }
+
+    async fn simulate(&self, call: Call<v1::SimulatePolicyRequest>) -> Reply<v1::SimulatePolicyResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicySimulate);
+        let proposed = message.policy.clone().unwrap_or_default();
+        let parse = || Ok::<_, Rejection>((PolicyName::parse(&proposed.name)?, policy_rules::parse(&proposed.rules)?));
+        let parsed = parse();
+        let command = parsed.clone().map(|(name, rules)| Command::SimulatePolicy { name, rules });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (name, rules) = parsed?;
+        let replay = Replay::new(&done.view.state, name, rules);
+        // What was asked until now, without this very question.
+        simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
+    }
+}
+
+fn show_policy(state: &State, name: &str) -> Reply<v1::Policy> {
+    let name = PolicyName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+    let policy = state.policy(&name).ok_or_else(|| Refused::not_found(format!("policy {name} was deleted meanwhile")))?;
+    Ok(policy_rules::show_policy(policy))
+}
+
+fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {
+    let holder = !message.policies.is_empty() || !message.roles.is_empty();
+    let whom = match (message.principal.as_str(), message.accessor.as_str(), holder) {
+        ("", "", false) => Whom::Oneself,
+        (principal, "", false) => Whom::Principal(PrincipalName::parse(principal)?),
+        ("", accessor, false) => Whom::Token(Accessor::parse(accessor)?),
+        ("", "", true) => {
+            Whom::Holder { policies: convert::policies(&message.policies)?, roles: convert::roles(&message.roles)? }
+        }
+        _ => return Err(Rejection::invalid("ask about a principal, a token, or policies and roles: one of them, not more")),
+    };
+    let environment = (!message.environment.is_empty()).then(|| EnvironmentName::parse(&message.environment)).transpose()?;
+    Ok(Question {
+        whom,
+        capability: Capability::parse(&message.capability)?,
+        environment,
+        subject: message.path.clone(),
+        address: parse_address(&message.address)?,
+        at: (message.at_ms > 0).then(|| Stamp(0).plus_ms(message.at_ms)),
+        mfa: message.mfa,
+        token_age_ms: message.token_age_ms,
+    })
+}
+
+/// An address without the IPv6 form of IPv4 addresses, such as `::ffff:10.0.0.5`. No caller's address has that form.
+fn parse_address(text: &str) -> Result<Option<IpAddr>, Rejection> {
+    let wrong = |_| Rejection::invalid("an address is one such as 10.1.2.3 or fd00::1");
+    (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(wrong)).transpose()
+}
+
+served! {
+    roles_server::Roles for RolesService {
+        put(v1::PutRoleRequest) -> v1::Role;
+        get(v1::GetRoleRequest) -> v1::Role;
+        list(v1::ListRolesRequest) -> v1::ListRolesResponse;
+        delete(v1::DeleteRoleRequest) -> v1::DeleteRoleResponse;
+    }
+}
+
+impl RolesService {
+    async fn put(&self, call: Call<v1::PutRoleRequest>) -> Reply<v1::Role> {
+        let (caller, message) = self.0.receive_change(call, Operation::RolePut);
+        let parse = || {
+            let (name, policies) = (RoleName::parse(&message.name)?, convert::policies(&message.policies)?);
+            Ok::<_, Rejection>(Command::PutRole { name, description: message.description.clone(), policies })
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        show_role(&done.view.state, &message.name)
+    }
+
+    async fn get(&self, call: Call<v1::GetRoleRequest>) -> Reply<v1::Role> {
+        let (caller, message) = self.0.receive(call, Operation::RoleRead);
+        let parse = || Ok::<_, Rejection>(Command::ReadRole { name: RoleName::parse(&message.name)? });
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        show_role(&done.view.state, &message.name)
+    }
+
+    async fn list(&self, call: Call<v1::ListRolesRequest>) -> Reply<v1::ListRolesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::RoleList);
+        let done = self.0.submit(&caller, &message, Ok(Command::ListRoles)).await?;
+        Ok(v1::ListRolesResponse { roles: done.view.state.roles().map(policy_rules::show_role).collect() })
+    }
+
+    async fn delete(&self, call: Call<v1::DeleteRoleRequest>) -> Reply<v1::DeleteRoleResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::RoleDelete);
+        let parse = || Ok::<_, Rejection>(Command::DeleteRole { name: RoleName::parse(&message.name)? });
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::DeleteRoleResponse { index: done.index })
+    }
+}
+
+fn show_role(state: &State, name: &str) -> Reply<v1::Role> {
+    let name = RoleName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+    let role = state.role(&name).ok_or_else(|| Refused::not_found(format!("role {name} was deleted meanwhile")))?;
+    Ok(policy_rules::show_role(role))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_question_names_an_address_as_callers_have_it() {
+        for (text, address) in [("::ffff:10.0.0.5", "10.0.0.5"), ("10.0.0.5", "10.0.0.5"), ("fd00::1", "fd00::1")] {
+            let parsed = parse_address(text).unwrap().map(|address| address.to_string());
+            assert_eq!(parsed.as_deref(), Some(address), "{text}");
+        }
+        assert!(parse_address("").unwrap().is_none() && parse_address("10.0.0").is_err());
+    }
+}

@@ -1,0 +1,337 @@
+//! The service of promotions: values are compared and carried over inside this node; what leaves it are names and sizes.
+
+mod compare;
+mod show;
+
+use crate::api::door::{Asked, Call, Caller, Done, Reply};
+use crate::api::writing::{Holding, TRIES};
+use crate::api::{Door, convert, served};
+use compare::difference;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::folder::Folder;
+use node_domain::guard::{Difference, GuardCommand, Promotion, PromotionItem};
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::Operation;
+use node_domain::policy::Capability;
+use node_domain::secret::Version;
+use node_domain::state::Environment;
+use node_domain::{Answer, Command, Rejection, limits};
+use proto::v1;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// The service, behind the door.
+pub(crate) struct PromotionsService(pub(crate) Arc<Door>);
+
+/// What a promotion takes where its values come from: it reads them.
+const AT_SOURCE: [Capability; 2] = [Capability::Promote, Capability::Read];
+
+fn guard(command: GuardCommand) -> Command {
+    Command::Guard(Box::new(command))
+}
+
+served! {
+    promotions_server::Promotions for PromotionsService {
+        plan(v1::PlanPromotionRequest) -> v1::Promotion;
+        get(v1::PromotionRequest) -> v1::Promotion;
+        list(v1::ListPromotionsRequest) -> v1::ListPromotionsResponse;
+        approve(v1::PromotionRequest) -> v1::Promotion;
+        reject(v1::PromotionRequest) -> v1::Promotion;
+        cancel(v1::PromotionRequest) -> v1::Promotion;
+        apply(v1::PromotionRequest) -> v1::Promotion;
+    }
+}
+
+impl PromotionsService {
+    async fn plan(&self, call: Call<v1::PlanPromotionRequest>) -> Reply<v1::Promotion> {
+        let (caller, message) = self.0.receive_change(call, Operation::PromotionPlan);
+        let mut tries = TRIES;
+        let done = loop {
+            tries -= 1;
+            let command = self.0.parse_plan(&caller, &message).await;
+            match self.0.decided(&caller, &message, command).await? {
+                // This node was behind: it compared other versions than the leader knows.
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(rejection) => return Err(rejection.into()),
+                Ok(done) => break done,
+            }
+        };
+        let Answer::Versions(ids) = &done.answer else {
+            return Err(Refused::failed_precondition("this request id was used for another request"));
+        };
+        show(&caller, &done, ids.first().copied().unwrap_or(0))
+    }
+
+    async fn get(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
+        let (caller, message) = self.0.receive(call, Operation::PromotionRead);
+        let command = guard(GuardCommand::ReadPromotion { id: message.id });
+        show(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
+    }
+
+    async fn list(&self, call: Call<v1::ListPromotionsRequest>) -> Reply<v1::ListPromotionsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PromotionRead);
+        let command = guard(GuardCommand::ListPromotions);
+        let done = self.0.submit(&caller, &message, Ok(command)).await?;
+        let token = caller.token(&done.view)?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, token));
+        let plans = state.guard().promotions.plans();
+        let seen = plans.filter(|plan| state.may_see_promotion(&asking, plan));
+        let wanted = seen.filter(|plan| !message.open_only || plan.is_open(state.stamp()));
+        let promotions = wanted.map(|plan| show::promotion((state, Some(&asking)), plan, done.index)).collect();
+        Ok(v1::ListPromotionsResponse { promotions, index: done.index })
+    }
+
+    async fn approve(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
+        self.change(call, Operation::PromotionApprove, |message| GuardCommand::ApprovePromotion { id: message.id }).await
+    }
+
+    async fn reject(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
+        let command =
+            |message: &v1::PromotionRequest| GuardCommand::RejectPromotion { id: message.id, reason: message.reason.clone() };
+        self.change(call, Operation::PromotionReject, command).await
+    }
+
+    async fn cancel(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
+        self.change(call, Operation::PromotionCancel, |message| GuardCommand::CancelPromotion { id: message.id }).await
+    }
+
+    async fn apply(&self, call: Call<v1::PromotionRequest>) -> Reply<v1::Promotion> {
+        let (caller, message) = self.0.receive_change(call, Operation::PromotionApply);
+        let parse = || self.0.parse_apply(&caller, message.id);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        show(&caller, &done, message.id)
+    }
+}
+
+impl PromotionsService {
+    async fn change(
+        &self,
+        call: Call<v1::PromotionRequest>,
+        operation: Operation,
+        command: impl FnOnce(&v1::PromotionRequest) -> GuardCommand,
+    ) -> Reply<v1::Promotion> {
+        let (caller, message) = self.0.receive_change(call, operation);
+        let command = guard(command(&message));
+        show(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
+    }
+}
+
+fn show(caller: &Caller, done: &Done, id: u64) -> Reply<v1::Promotion> {
+    let state = &done.view.state;
+    let plan = state.guard().promotions.plan(id).ok_or_else(|| Rejection::not_found("promotion", id))?;
+    // It is done, whatever has become of the token since.
+    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
+    Ok(show::promotion((state, asking.as_ref()), plan, done.index))
+}
+
+impl Door {
+    async fn parse_plan(&self, caller: &Caller, message: &v1::PlanPromotionRequest) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let (from, _) = self.environment(caller, &message.from).await?;
+        let (to, _) = self.environment(caller, &message.to).await?;
+        let view = self.view();
+        let (seen, asker, ends, asked) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
+        // It looks at everything that stands under the prefixes: off the threads that serve.
+        let looked = tokio::task::spawn_blocking(move || mapping(&seen, &asker, &ends.0, &ends.1, &asked)).await;
+        let mapping =
+            looked.map_err(|_| Rejection::NodeFault("what stands under the prefixes could not be looked up".into()))??;
+        let mut items = Vec::with_capacity(mapping.len());
+        for (target, source) in mapping {
+            items.push(self.compare(&view, (&from, source), (&to, target)).await?);
+        }
+        Ok(guard(GuardCommand::PlanPromotion { from, to, items }))
+    }
+
+    /// Opens both values in memory and says how they differ.
+    async fn compare(
+        &self,
+        view: &View,
+        (from, source): (&EnvironmentName, SecretPath),
+        (to, target): (&EnvironmentName, SecretPath),
+    ) -> Result<PromotionItem, Rejection> {
+        let (secret, version) = newest(view.state.environment(from)?, &source)?;
+        let (_, value) = self.opened(view, from, secret, &version).await?;
+        let there = view.state.environment(to)?;
+        let standing = there.secrets.get(&target);
+        let difference = match standing.and_then(|standing| standing.live().map(|version| (standing.id, version.clone()))) {
+            None => Difference { from_bytes: version.seal.size_bytes, ..Difference::default() },
+            Some((secret, old)) => {
+                let (_, old_value) = self.opened(view, to, secret, &old).await?;
+                difference((&version.seal, &value), (&old.seal, &old_value))
+            }
+        };
+        let to_version = standing.map_or(0, |standing| standing.newest);
+        Ok(PromotionItem { from: source, from_version: version.number, to: target, to_version, difference })
+    }
+
+    /// Opens what was planned and seals it for where it goes; the plaintext lives in between, in this node's memory.
+    async fn parse_apply(&self, caller: &Caller, id: u64) -> Result<Command, Rejection> {
+        self.check_known(caller).await?;
+        let view = self.catch_up(caller).await;
+        let token = caller.token(&view)?;
+        let asking = caller.asking(&view, token);
+        let found = view.state.guard().promotions.plan(id);
+        let plan = found.filter(|plan| view.state.may_see_promotion(&asking, plan));
+        let plan = plan.ok_or_else(|| Rejection::not_found("promotion", id))?;
+        let now = view.state.stamp();
+        let ready = plan.is_open(now)
+            && view.state.approvals(plan, now).counting.len() >= view.state.approvals_needed(plan) as usize
+            && plan.items.iter().all(|item| may_promote(&view, caller, (&plan.from, &item.from), (&plan.to, &item.to)).is_ok());
+        // What cannot be applied is not opened; the leader says why.
+        let sealed = if ready { self.reseal(&view, plan).await? } else { Vec::new() };
+        Ok(guard(GuardCommand::ApplyPromotion { id, sealed }))
+    }
+
+    async fn reseal(&self, view: &View, plan: &Promotion) -> Result<Vec<node_domain::sealed::Sealed>, Rejection> {
+        let target = view.state.environment(&plan.to)?;
+        let mut sealed = Vec::new();
+        for item in plan.writing() {
+            let home = view.state.environment(&plan.from)?;
+            let source = home.secret(&item.from)?;
+            let version = source.readable(Some(item.from_version))?.clone();
+            let (_, value): (_, SecretBytes) = self.opened(view, &plan.from, source.id, &version).await?;
+            let kind = target.secrets.get(&item.to).map_or(source.about.kind, |standing| standing.about.kind);
+            let holding = Holding { environment: &plan.to, path: &item.to, kind, structured: version.seal.structured };
+            sealed.push(self.seal_checked(view, &target.about, &holding, value.expose())?);
+        }
+        Ok(sealed)
+    }
+}
+
+fn newest(home: &Environment, path: &SecretPath) -> Result<(node_domain::ids::SecretId, Version), Rejection> {
+    let secret = home.secret(path)?;
+    Ok((secret.id, secret.readable(None)?.clone()))
+}
+
+/// Nothing is opened for whoever may not promote it and read it where it comes from, nor looked for.
+fn may_promote(
+    view: &View,
+    caller: &Caller,
+    (from, source): (&EnvironmentName, &SecretPath),
+    (to, target): (&EnvironmentName, &SecretPath),
+) -> Result<(), Rejection> {
+    let token = caller.token(view)?;
+    let asking = caller.asking(view, token);
+    for capability in AT_SOURCE {
+        view.state.authorize(&asking, capability, Some(from), source.as_str())?;
+    }
+    view.state.authorize(&asking, Capability::Promote, Some(to), target.as_str())?;
+    Ok(())
+}
+
+/// Whether there could be anything to promote below a folder; what is there makes no difference.
+fn may_promote_under(
+    view: &View,
+    caller: &Caller,
+    (from, to): (&EnvironmentName, &EnvironmentName),
+    folder: &Folder,
+) -> Result<(), Rejection> {
+    let token = caller.token(view)?;
+    let asking = caller.asking(view, token);
+    for capability in AT_SOURCE {
+        view.state.authorize_under(&asking, capability, from, folder.clone().into())?;
+    }
+    view.state.authorize_under(&asking, Capability::Promote, to, folder.clone().into())?;
+    Ok(())
+}
+
+/// After the rules: whoever may do nothing there is not told that it is sealed.
+fn check_both_open(view: &View, from: &EnvironmentName, to: &EnvironmentName) -> Result<(), Rejection> {
+    view.state.keys().check_open(from)?;
+    view.state.keys().check_open(to)
+}
+
+/// Targets with their sources: those that are named, and every live secret below a folder that the caller may promote.
+fn mapping(
+    view: &View,
+    caller: &Caller,
+    from: &EnvironmentName,
+    to: &EnvironmentName,
+    message: &v1::PlanPromotionRequest,
+) -> Result<BTreeMap<SecretPath, SecretPath>, Rejection> {
+    let most = limits::PROMOTION_ITEMS_MAX;
+    let too_many = || Rejection::invalid(format!("a promotion maps 1 to {most} secrets"));
+    if message.items.len() > most {
+        return Err(too_many());
+    }
+    let mut mapping = BTreeMap::new();
+    for item in &message.items {
+        let (source, target) = (convert::path(&item.from)?, convert::path(&item.to)?);
+        may_promote(view, caller, (from, &source), (to, &target))?;
+        check_both_open(view, from, to)?;
+        if mapping.insert(target, source).is_some() {
+            return Err(Rejection::invalid(format!("{} stands twice among the targets", item.to)));
+        }
+    }
+    let home = view.state.environment(from)?;
+    for folder in outermost(&message.prefixes)? {
+        may_promote_under(view, caller, (from, to), &folder)?;
+        check_both_open(view, from, to)?;
+        for secret in home.under(&folder, "").filter(|secret| secret.live().is_some()) {
+            // One that the caller may not promote is not there for him, as in a listing.
+            if may_promote(view, caller, (from, &secret.path), (to, &secret.path)).is_err() {
+                continue;
+            }
+            mapping.entry(secret.path.clone()).or_insert_with(|| secret.path.clone());
+            if mapping.len() > most {
+                return Err(too_many());
+            }
+        }
+    }
+    if mapping.is_empty() {
+        return Err(Rejection::invalid("nothing is mapped: name secrets, or a folder that holds some"));
+    }
+    Ok(mapping)
+}
+
+/// The folders that are in no other of them, so that nothing is looked at twice.
+fn outermost(prefixes: &[String]) -> Result<Vec<Folder>, Rejection> {
+    let most = limits::PROMOTION_PREFIXES_MAX;
+    if prefixes.len() > most {
+        return Err(Rejection::invalid(format!("a promotion is planned from at most {most} prefixes")));
+    }
+    let mut sorted = prefixes.iter().map(|prefix| Folder::parse(prefix)).collect::<Result<Vec<_>, _>>()?;
+    sorted.sort_unstable();
+    let mut outer: Vec<Folder> = Vec::new();
+    for folder in sorted {
+        if outer.last().is_none_or(|last| !last.holds(folder.as_str())) {
+            outer.push(folder);
+        }
+    }
+    Ok(outer)
+}
+
+impl Asked for v1::PlanPromotionRequest {
+    fn environment(&self) -> &str {
+        &self.to
+    }
+
+    fn subject(&self) -> &str {
+        self.items.first().map_or("", |item| &item.to)
+    }
+
+    fn weight(&self) -> usize {
+        self.items.len().max(1)
+    }
+}
+
+convert::asked_of_system! { v1::PromotionRequest, v1::ListPromotionsRequest }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_looked_at_twice_and_prefixes_are_counted() {
+        let outer = |texts: &[&str]| {
+            let texts: Vec<String> = texts.iter().map(|text| (*text).to_owned()).collect();
+            outermost(&texts).unwrap().into_iter().map(String::from).collect::<Vec<_>>()
+        };
+        assert_eq!(outer(&["db/", "app", "db/main/", "db", "d", "db-old"]), ["app/", "d/", "db-old/", "db/"]);
+        assert_eq!(outer(&["a", "", "b"]), [""]);
+        let many = vec![String::new(); limits::PROMOTION_PREFIXES_MAX + 1];
+        assert!(outermost(&many).unwrap_err().to_string().contains("at most 64 prefixes"));
+    }
+}

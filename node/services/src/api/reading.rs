@@ -1,0 +1,225 @@
+//! Opening values after the record of who asked has committed, one by one, many at once, and over a stream.
+
+use crate::api::convert;
+use crate::api::door::{Caller, Door, Reply};
+use crate::api::writing::sealing;
+use node_core::engine::View;
+use node_core::engine::values::ValueKey;
+use node_core::status::{Code, Refused};
+use node_domain::decide::Readable;
+use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
+use node_domain::limits;
+use node_domain::operation::Operation;
+use node_domain::sealed::Payload;
+use node_domain::secret::Version;
+use node_domain::{Answer, Command, Rejection};
+use proto::v1;
+use std::sync::Arc;
+use storage::materialized::MaterializedError;
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// Plaintext that one answer may hold.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
+
+impl Door {
+    pub async fn get(&self, caller: &Caller, message: &v1::GetRequest) -> Reply<v1::GetResponse> {
+        self.read_from(caller, message).await.map(|(answer, _)| answer)
+    }
+
+    /// As `get`, with which version of which secret it is.
+    pub(crate) async fn read_from(
+        &self,
+        caller: &Caller,
+        message: &v1::GetRequest,
+    ) -> Result<(v1::GetResponse, (EnvironmentName, SecretId, u64)), Refused> {
+        let command = parse_get(message);
+        let done = self.submit(caller, message, command).await?;
+        let environment = EnvironmentName::parse(&message.environment)?;
+        let mut readables = readables(done.answer)?;
+        let readable = readables.pop().ok_or_else(|| Refused::internal("a read was answered without its version"))??;
+        let (secret, version) = (readable.secret, readable.version.number);
+        let answer = self.open(&done.view, &environment, readable).await?;
+        Ok((answer, (environment, secret, version)))
+    }
+
+    /// Has it on the journal that the caller read these, before what they hold reaches him another way. The refusal of the first that he
+    /// may not read.
+    pub(crate) async fn account_for(
+        &self,
+        caller: &Caller,
+        environment: &EnvironmentName,
+        paths: &[SecretPath],
+    ) -> Result<Result<(), Rejection>, Refused> {
+        for some in paths.chunks(limits::READ_MANY_MAX) {
+            let (environment, items) = (environment.clone(), some.iter().map(|path| (path.clone(), None)).collect());
+            let asked = v1::GetManyRequest { environment: environment.to_string(), ..Default::default() };
+            let command = Command::ReadMany { environment, items };
+            let done = match self.decided(&caller.again().doing(Operation::SecretRead), &asked, Ok(command)).await? {
+                Ok(done) => done,
+                Err(refused) => return Ok(Err(refused)),
+            };
+            // What is deleted there is not read there; whether the caller might is asked all the same.
+            let refused = readables(done.answer)?.into_iter().filter_map(Result::err);
+            if let Some(denied) = refused.into_iter().find(|refused| !matches!(refused, Rejection::NotReadable { .. })) {
+                return Ok(Err(denied));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    pub(crate) async fn get_many(&self, caller: &Caller, message: &v1::GetManyRequest) -> Reply<v1::GetManyResponse> {
+        let command = parse_get_many(message);
+        let done = self.submit(caller, message, command).await?;
+        let environment = EnvironmentName::parse(&message.environment)?;
+        let readables = readables(done.answer)?;
+        let sizes = readables.iter().flatten().map(|readable| readable.version.seal.size_bytes as usize);
+        if sizes.sum::<usize>() > ANSWER_BYTES_MAX {
+            return Err(Refused::resource_exhausted(format!(
+                "the values asked for are more than {ANSWER_BYTES_MAX} bytes together: ask for fewer at once"
+            )));
+        }
+        let mut results = Vec::with_capacity(message.items.len());
+        for readable in readables {
+            let opened = match readable {
+                Ok(readable) => self.open(&done.view, &environment, readable).await,
+                Err(rejection) => Err(rejection.into()),
+            };
+            results.push(result(opened));
+        }
+        Ok(v1::GetManyResponse { results, index: done.index })
+    }
+
+    /// Opens a version whose record has committed.
+    async fn open(&self, view: &Arc<View>, environment: &EnvironmentName, readable: Readable) -> Reply<v1::GetResponse> {
+        let Readable { secret, version, index } = readable;
+        let opened = match self.open_here(view, environment, secret, &version).await {
+            Ok(opened) => opened,
+            Err(Unopened::Damaged(why)) => {
+                let fetched = self.mending.fetch(environment, (secret, version.number), &version.seal, why).await;
+                let payload = fetched.map_err(|error| Refused::fault("read a value", &error))?;
+                let view = self.view();
+                let home = view.state.environment(environment)?;
+                let opened = self.sealing.open(&home.about, &version.seal, &payload);
+                opened.map_err(sealing)?
+            }
+            Err(Unopened::Refused(refused)) => return Err(refused),
+        };
+        let value = convert::value(&opened, version.seal.structured).map_err(|error| Refused::fault("open a value", &error))?;
+        let home = view.state.environment(environment)?;
+        let version = home.secret_by_id(secret).map(|secret| convert::show_version(secret, &version));
+        Ok(v1::GetResponse { value: Some(value), version, index: index.0 })
+    }
+}
+
+/// Why a value was not opened from what lies here.
+enum Unopened {
+    /// This copy of it is damaged or lost: another member has another.
+    Damaged(String),
+    Refused(Refused),
+}
+
+impl From<Refused> for Unopened {
+    fn from(refused: Refused) -> Unopened {
+        Unopened::Refused(refused)
+    }
+}
+
+impl From<Rejection> for Unopened {
+    fn from(rejection: Rejection) -> Unopened {
+        Unopened::Refused(rejection.into())
+    }
+}
+
+impl Door {
+    async fn open_here(
+        &self,
+        view: &Arc<View>,
+        environment: &EnvironmentName,
+        secret: SecretId,
+        version: &Version,
+    ) -> Result<SecretBytes, Unopened> {
+        let key = (secret, version.number);
+        let payload = self.payload(environment, key).await?;
+        let home = view.state.environment(environment)?;
+        if let Ok(opened) = self.sealing.open(&home.about, &version.seal, &payload) {
+            return Ok(opened);
+        }
+        // It may have been rewrapped since, by a key that came after the view: once more, with everything as new as it gets.
+        self.values.forget(key);
+        let payload = self.payload(environment, key).await?;
+        let view = self.view();
+        let home = view.state.environment(environment)?;
+        self.sealing.open(&home.about, &version.seal, &payload).map_err(|error| {
+            if error.is_damage() {
+                return Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", secret.0, key.1));
+            }
+            // The environment may have been sealed since the read was decided.
+            sealing(error).into()
+        })
+    }
+
+    /// The sealed bytes of a version, off the threads that serve where the disk has to be read.
+    async fn payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Arc<Payload>, Unopened> {
+        if let Some(payload) = self.values.find_in_memory(key) {
+            return Ok(payload);
+        }
+        let (values, home) = (self.values.clone(), environment.clone());
+        let found = raft::offload(move || values.find(&home, key)).await;
+        match found.map_err(|error| Refused::fault("read a value", &error))? {
+            Ok(Some(payload)) => Ok(payload),
+            Ok(None) => Err(self.missing(environment, key.0, key.1)),
+            Err(error @ (MaterializedError::Damaged { .. } | MaterializedError::Unusable { .. })) => {
+                Err(Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", key.0.0, key.1)))
+            }
+            Err(error) => Err(Refused::fault("read a value", &error).into()),
+        }
+    }
+
+    /// A value without bytes was destroyed, or dropped as too old, after the read was decided; otherwise this copy is damaged.
+    fn missing(&self, environment: &EnvironmentName, secret: SecretId, version: u64) -> Unopened {
+        if self.view().state.holds_value(environment, secret, version) {
+            return Unopened::Damaged(format!("secret {} v{version} of {environment} is missing from the database", secret.0));
+        }
+        Refused::not_found(format!("v{version} was destroyed meanwhile")).into()
+    }
+}
+
+fn parse_get(message: &v1::GetRequest) -> Result<Command, Rejection> {
+    Ok(Command::Read {
+        environment: EnvironmentName::parse(&message.environment)?,
+        path: convert::path(&message.path)?,
+        version: convert::version_number(message.version),
+    })
+}
+
+fn parse_get_many(message: &v1::GetManyRequest) -> Result<Command, Rejection> {
+    if message.items.len() > limits::READ_MANY_MAX {
+        return Err(Rejection::invalid(format!("read 1 to {} secrets at once", limits::READ_MANY_MAX)));
+    }
+    let items = message.items.iter().map(|item| Ok((convert::path(&item.path)?, convert::version_number(item.version))));
+    Ok(Command::ReadMany {
+        environment: EnvironmentName::parse(&message.environment)?,
+        items: items.collect::<Result<_, Rejection>>()?,
+    })
+}
+
+fn readables(answer: Answer) -> Result<Vec<Result<Readable, Rejection>>, Refused> {
+    match answer {
+        Answer::Readable(readables) => Ok(readables),
+        // The request id was used before, for something that changed the state.
+        _ => Err(Refused::failed_precondition("this request id was used for another request")),
+    }
+}
+
+/// One result among many.
+pub(crate) fn result(opened: Reply<v1::GetResponse>) -> v1::GetManyResult {
+    let result = match opened {
+        Ok(found) => v1::get_many_result::Result::Found(found),
+        Err(refused) => refusal(refused.code(), refused.to_string()),
+    };
+    v1::GetManyResult { result: Some(result) }
+}
+
+fn refusal(code: Code, message: String) -> v1::get_many_result::Result {
+    v1::get_many_result::Result::Refused(v1::Refusal { code: code as i32, message })
+}

@@ -1,0 +1,235 @@
+//! The service of connections.
+
+use super::rotation;
+use crate::api::door::{Asked, Call, Caller, Reply};
+use crate::api::{Door, convert, served};
+use crate::rotation::outside::{administrator, connect};
+use node_adapters::Fault;
+use node_core::status::Refused;
+use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::rotation::{Connection, Home, RotationCommand, SystemKind, SystemTls};
+use node_domain::{Answer, Command, Rejection};
+use proto::v1;
+use std::sync::Arc;
+
+/// The service, behind the door.
+pub struct ConnectionsService(pub Arc<Door>);
+
+/// Who stands in a connection before the cluster has put the name of its caller there.
+const NOBODY: &str = "nobody";
+
+impl ConnectionsService {
+    /// Logs in as the administrator, once the journal says who has it done: what is missing there, or why nobody can say.
+    async fn missing(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        (environment, connection): (&EnvironmentName, &Connection),
+    ) -> Result<Result<Vec<String>, Rejection>, Refused> {
+        let (name, admin) = (connection.name.clone(), connection.admin.clone());
+        let command = RotationCommand::CheckConnection { environment: environment.clone(), name, admin };
+        let done = self.0.submit(&caller.again().doing(Operation::ConnectionCheck), asked, Ok(rotation(command))).await?;
+        let readable = match done.answer {
+            Answer::Readable(readables) => readables.into_iter().flatten().next(),
+            _ => None,
+        };
+        let value = match &readable {
+            Some(found) => match self.0.opened(&done.view, environment, found.secret, &found.version).await {
+                Ok((_, opened)) => Some((opened, found.version.seal.structured)),
+                Err(rejection) => return Ok(Err(rejection)),
+            },
+            None => None,
+        };
+        let name = &connection.name;
+        let outside = administrator(value).and_then(|login| connect(connection, login, &self.0.outgoing, &self.0.authn.clock));
+        let outside = match outside {
+            Ok(outside) => outside,
+            Err(why) => return Ok(Err(Rejection::invalid(format!("connection {name}: {why}")))),
+        };
+        let users = users(done.view.state.rotation().of(environment), name);
+        let users: Vec<&str> = users.iter().map(String::as_str).collect();
+        Ok(outside.check(&users).await.map_err(|fault| match fault {
+            Fault::Refused(why) => Rejection::invalid(format!("{name} lets nobody in: {why}")),
+            Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
+        }))
+    }
+
+    /// The command that keeps the connection, and the rights that its administrator lacks for rotations. Where the message wants no check,
+    /// nobody logs in, and none are found.
+    async fn checked(
+        &self,
+        caller: &Caller,
+        message: &v1::Connection,
+    ) -> Result<Result<(Command, Vec<String>), Rejection>, Refused> {
+        let (environment, mut connection) = match parse(message) {
+            Ok(parsed) => parsed,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        let mut lacking = Vec::new();
+        if !message.unchecked {
+            match self.missing(caller, message, (&environment, &connection)).await? {
+                Ok(missing) => lacking = missing,
+                Err(rejection) => return Ok(Err(rejection)),
+            }
+        }
+        // A paused connection is used again only when its administrator has all rights.
+        connection.is_paused |= !lacking.is_empty();
+        let command = RotationCommand::PutConnection { environment, connection: Box::new(connection) };
+        Ok(Ok((rotation(command), lacking)))
+    }
+
+    /// Keeps a connection as `put` does, and also takes an administrator who can log in and lacks rights. The answer is these rights, each with
+    /// the command that grants it.
+    pub async fn put_lacking(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
+        let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
+        let (command, lacking) = match self.checked(&caller, &message).await? {
+            Ok((command, lacking)) => (Ok(command), lacking),
+            Err(rejection) => (Err(rejection), Vec::new()),
+        };
+        self.0.submit(&caller, &message, command).await?;
+        Ok(lacking)
+    }
+
+    async fn known(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
+        let (environment, _) = self.0.environment(caller, &message.environment).await?;
+        let name = ConnectionName::parse(&message.name)?;
+        // Before anything is said that differs for a connection that is there.
+        self.0.check_governs(caller, &environment, &name).await?;
+        let of = |view: &node_core::engine::View| view.state.rotation().of(&environment).connections.get(&name).cloned();
+        let found = match of(&self.0.view()) {
+            Some(found) => Some(found),
+            None => of(&*self.0.catch_up(caller).await),
+        };
+        let found = found.ok_or_else(|| Rejection::not_found("connection", &name))?;
+        Ok((environment, Connection::clone(&found)))
+    }
+}
+
+served! {
+    connections_server::Connections for ConnectionsService {
+        put(v1::Connection) -> v1::Connection;
+        check(v1::ConnectionRequest) -> v1::CheckConnectionResponse;
+        list(v1::ListConnectionsRequest) -> v1::ListConnectionsResponse;
+        delete(v1::ConnectionRequest) -> v1::DeleteConnectionResponse;
+    }
+}
+
+impl ConnectionsService {
+    async fn put(&self, call: Call<v1::Connection>) -> Reply<v1::Connection> {
+        let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
+        let command = self.checked(&caller, &message).await?.and_then(|(command, lacking)| match lacking.as_slice() {
+            [] => Ok(command),
+            lacking => Err(Rejection::invalid(format!("connection {} lacks rights: {}", message.name, lacking.join("; ")))),
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (environment, put) = parse(&message)?;
+        let found = done.view.state.rotation().of(&environment).connections.get(&put.name);
+        let found = found.ok_or_else(|| Refused::not_found(format!("connection {} was deleted meanwhile", put.name)))?;
+        Ok(show(&environment, found))
+    }
+
+    async fn check(&self, call: Call<v1::ConnectionRequest>) -> Reply<v1::CheckConnectionResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ConnectionCheck);
+        let checked = match self.known(&caller, &message).await {
+            Ok((environment, connection)) => {
+                let missing = self.missing(&caller, &message, (&environment, &connection)).await?;
+                missing.map(|missing| (environment, connection, missing))
+            }
+            Err(rejection) => Err(rejection),
+        };
+        let (environment, connection, missing) = match checked {
+            Ok(checked) => checked,
+            Err(rejection) => {
+                self.0.submit(&caller, &message, Err(rejection)).await?;
+                return Err(Refused::internal("what cannot be asked was answered"));
+            }
+        };
+        let mut index = self.0.view().state.revision().0;
+        if connection.is_paused && missing.is_empty() {
+            let command = RotationCommand::ResumeConnection { environment, name: connection.name };
+            index = self.0.submit(&caller.again(), &message, Ok(rotation(command))).await?.index;
+        }
+        Ok(v1::CheckConnectionResponse { missing, index })
+    }
+
+    async fn list(&self, call: Call<v1::ListConnectionsRequest>) -> Reply<v1::ListConnectionsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ConnectionList);
+        let environment = convert::environment(&message.environment);
+        let command = environment.clone().map(|environment| rotation(RotationCommand::ListConnections { environment }));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let environment = environment?;
+        let token = caller.token_of_answer(&done.view)?;
+        let asking = caller.asking(&done.view, token);
+        let governs = |name: &ConnectionName| done.view.state.judge_connection(&asking, &environment, name.as_str()).is_allowed();
+        let known = done.view.state.rotation().of(&environment).connections.values();
+        let connections = known.filter(|known| governs(&known.name)).map(|known| show(&environment, known)).collect();
+        Ok(v1::ListConnectionsResponse { connections, index: done.index })
+    }
+
+    async fn delete(&self, call: Call<v1::ConnectionRequest>) -> Reply<v1::DeleteConnectionResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::ConnectionDelete);
+        let parse = || {
+            let (environment, name) = (EnvironmentName::parse(&message.environment)?, ConnectionName::parse(&message.name)?);
+            Ok::<_, Rejection>(rotation(RotationCommand::DeleteConnection { environment, name }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::DeleteConnectionResponse { index: done.index })
+    }
+}
+
+/// Users whose passwords change there, as far as schedules name them.
+fn users(home: &Home, name: &ConnectionName) -> Vec<String> {
+    let outsides = home.schedules.values().filter_map(|schedule| schedule.outside.as_ref());
+    let named = outsides.filter(|outside| outside.connection == *name).map(|outside| outside.user.clone());
+    named.filter(|user| !user.is_empty()).collect()
+}
+
+fn parse(message: &v1::Connection) -> Result<(EnvironmentName, Connection), Rejection> {
+    let tls = if message.tls_off { SystemTls::Off } else { SystemTls::Verified { authorities: message.ca_pem.clone() } };
+    let connection = Connection {
+        name: ConnectionName::parse(&message.name)?,
+        kind: SystemKind::parse(&message.kind)?,
+        address: message.address.clone(),
+        database: message.database.clone(),
+        tls,
+        admin: convert::optional(&message.admin, convert::path)?,
+        version: 0,
+        updated: Stamp(0),
+        updated_by: PrincipalName::parse(NOBODY)?,
+        // Whoever has not looked leaves it as it is.
+        is_paused: message.unchecked,
+    };
+    connection.check()?;
+    Ok((EnvironmentName::parse(&message.environment)?, connection))
+}
+
+fn show(environment: &EnvironmentName, connection: &Connection) -> v1::Connection {
+    let (tls_off, ca_pem) = match &connection.tls {
+        SystemTls::Off => (true, String::new()),
+        SystemTls::Verified { authorities } => (false, authorities.clone()),
+    };
+    v1::Connection {
+        environment: environment.to_string(),
+        name: connection.name.to_string(),
+        kind: connection.kind.word().to_owned(),
+        address: connection.address.clone(),
+        database: connection.database.clone(),
+        tls_off,
+        ca_pem,
+        admin: connection.admin.as_ref().map(ToString::to_string).unwrap_or_default(),
+        version: connection.version,
+        updated_at_ms: connection.updated.as_ms(),
+        updated_by: connection.updated_by.to_string(),
+        is_paused: connection.is_paused,
+        unchecked: false,
+    }
+}
+
+impl Asked for v1::ListConnectionsRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+convert::asked! { v1::Connection: name, v1::ConnectionRequest: name }

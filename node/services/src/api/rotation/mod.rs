@@ -1,0 +1,288 @@
+//! The services of secrets that change by themselves.
+
+mod connections;
+mod emergencies;
+mod schedules;
+mod statuses;
+
+pub use connections::ConnectionsService;
+pub(crate) use schedules::SchedulesService;
+
+use crate::api::door::{Call, Caller, Done, Reply};
+use crate::api::{Door, convert, served};
+use crate::rotation::waits_for;
+use node_core::journal_index;
+use node_core::status::Refused;
+use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
+use node_domain::operation::Operation;
+use node_domain::policy::{Asking, Capability};
+use node_domain::rotation::{Phase, RotationCommand};
+use node_domain::secret::SecretType;
+use node_domain::{Answer, Command, Rejection, State, limits};
+use proto::v1;
+use statuses::{Wanted, page, show};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The service, behind the door.
+pub(crate) struct RotationsService(pub(crate) Arc<Door>);
+
+/// Rotations of one page whose readers are looked up: each is a question to the journal.
+const READERS_TOLD_MAX: usize = 16;
+
+fn rotation(command: RotationCommand) -> Command {
+    Command::Rotation(Box::new(command))
+}
+
+impl RotationsService {
+    /// Which secrets somebody wants changed, as far as this node knows them.
+    async fn wanted(&self, caller: &Caller, message: &v1::RotateNowRequest) -> Result<Result<Command, Rejection>, Refused> {
+        let parse = async || {
+            self.0.check_known(caller).await?;
+            let (environment, _) = self.0.environment(caller, &message.environment).await?;
+            convert::check_count("paths", message.paths.len(), limits::ROTATE_NOW_MAX)?;
+            let paths = message.paths.iter().map(|path| convert::path(path)).collect::<Result<BTreeSet<_>, _>>()?;
+            let kind = convert::optional(&message.r#type, SecretType::parse)?;
+            let reader = convert::optional(&message.seen_by, PrincipalName::parse)?;
+            Ok::<_, Rejection>((environment, paths, kind, reader))
+        };
+        let (environment, mut paths, kind, reader) = match parse().await {
+            Ok(parsed) => parsed,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        if !message.folder.is_empty() || kind.is_some() {
+            match self.below(caller, &environment, &message.folder, kind) {
+                Ok(found) => paths.extend(found),
+                Err(rejection) => return Ok(Err(rejection)),
+            }
+        }
+        if let Some(reader) = reader {
+            paths.extend(self.seen_by(caller, message, &environment, &reader).await?);
+        }
+        if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
+            let (found, most) = (paths.len(), limits::ROTATE_NOW_MAX);
+            return Ok(Err(Rejection::invalid(format!("{found} secrets are named, and 1 to {most} are changed at once"))));
+        }
+        let (paths, reason, is_emergency) = (paths.into_iter().collect(), message.reason.clone(), message.emergency);
+        Ok(Ok(rotation(RotationCommand::Now { environment, paths, reason, is_emergency })))
+    }
+
+    /// What stands below a folder and is of a type, as far as the caller may change it.
+    fn below(
+        &self,
+        caller: &Caller,
+        environment: &EnvironmentName,
+        folder: &str,
+        kind: Option<SecretType>,
+    ) -> Result<Vec<SecretPath>, Rejection> {
+        let (view, folder) = (self.0.view(), node_domain::folder::Folder::parse(folder)?);
+        let asking = caller.asking(&view, caller.token(&view)?);
+        let secrets = view.state.environment(environment)?.under(&folder, "");
+        let fitting = secrets.filter(|secret| secret.live().is_some() && kind.is_none_or(|kind| kind == secret.about.kind));
+        let may = |path: &SecretPath| view.state.authorize(&asking, Capability::Update, Some(environment), path.as_str()).is_ok();
+        // One more than can be asked for says enough.
+        let paths = fitting.map(|secret| secret.path.clone()).filter(may).take(limits::ROTATE_NOW_MAX + 1);
+        Ok(paths.collect())
+    }
+
+    /// What a principal has read. That is a question to the journal, and stands there as one.
+    async fn seen_by(
+        &self,
+        caller: &Caller,
+        message: &v1::RotateNowRequest,
+        environment: &EnvironmentName,
+        reader: &PrincipalName,
+    ) -> Result<Vec<SecretPath>, Refused> {
+        let caller = caller.again().doing(Operation::AuditQuery);
+        let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
+        let asked = self.0.submit(&caller, message, Ok(command)).await?;
+        let since = Stamp(message.from_ms.saturating_mul(1000));
+        let seen = journal_index::seen_by(&self.0.engine, reader, since).await;
+        let seen = seen.map_err(|why| Refused::unavailable(why.to_string()))?;
+        let home = asked.view.state.environment(environment)?;
+        let here = seen.into_iter().filter(|seen| seen.environment == *environment);
+        Ok(here.filter_map(|seen| home.secret_by_id(seen.secret)).map(|secret| secret.path.clone()).collect())
+    }
+
+    /// The rotation of one secret after somebody did something about it.
+    async fn changed(
+        &self,
+        call: Call<v1::RotationRequest>,
+        operation: Operation,
+        command: impl FnOnce(EnvironmentName, SecretPath) -> RotationCommand,
+    ) -> Reply<v1::Rotation> {
+        let (caller, message) = self.0.receive_change(call, operation);
+        let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?));
+        let parsed = parse();
+        let asked = parsed.clone().map(|(environment, path)| rotation(command(environment, path)));
+        let done = self.0.submit(&caller, &message, asked).await?;
+        let (environment, path) = parsed?;
+        let home = done.view.state.environment(&environment)?;
+        let secret = home.secret(&path)?;
+        let mut shown = show(&done.view, home, secret, &mut Default::default());
+        let token = caller.token_of_answer(&done.view)?;
+        hide_user(&done.view.state, &caller.asking(&done.view, token), &environment, &mut shown);
+        Ok(v1::Rotation { index: done.index, ..shown })
+    }
+}
+
+served! {
+    rotations_server::Rotations for RotationsService {
+        now(v1::RotateNowRequest) -> v1::RotateNowResponse;
+        status(v1::RotationStatusRequest) -> v1::RotationStatusResponse;
+        resume(v1::RotationRequest) -> v1::Rotation;
+        cancel(v1::RotationRequest) -> v1::Rotation;
+        approve(v1::EmergencyRequest) -> v1::RotateNowResponse;
+        reject(v1::EmergencyRequest) -> v1::RejectEmergencyResponse;
+    }
+}
+
+impl RotationsService {
+    async fn now(&self, call: Call<v1::RotateNowRequest>) -> Reply<v1::RotateNowResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::RotationNow);
+        let command = self.wanted(&caller, &message).await?;
+        let paths = match &command {
+            Ok(Command::Rotation(command)) => match &**command {
+                RotationCommand::Now { paths, .. } => paths.clone(),
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        };
+        let done = self.0.submit(&caller, &message, command).await?;
+        let environment = convert::environment(&message.environment)?;
+        let answer = answered(&caller, &done, (&environment, Capability::Update, message.emergency), paths);
+        Ok(emergencies::waiting(&caller, &done, &environment, answer))
+    }
+
+    async fn status(&self, call: Call<v1::RotationStatusRequest>) -> Reply<v1::RotationStatusResponse> {
+        let (caller, message) = self.0.receive(call, Operation::RotationStatus);
+        let parse = || {
+            let environment = EnvironmentName::parse(&message.environment)?;
+            Ok::<_, Rejection>((environment, Wanted::parse(&message)?))
+        };
+        let parsed = parse();
+        let command = parsed.as_ref().map_err(Clone::clone).map(|(environment, wanted)| {
+            let (environment, prefix) = (environment.clone(), wanted.folder.as_str().to_owned());
+            rotation(RotationCommand::Status { environment, prefix })
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (environment, wanted) = parsed?;
+        let home = done.view.state.environment(&environment)?;
+        let token = caller.token_of_answer(&done.view)?;
+        let asking = caller.asking(&done.view, token);
+        let sight = done.view.state.sight(&asking, &environment);
+        let look = || page(&done.view, home, &wanted, &sight);
+        // It may look at everything that stands there: other calls go on beside it, where there are other threads.
+        let (mut rotations, next_cursor) =
+            if storage::workers::are_simulated() { look() } else { tokio::task::block_in_place(look) };
+        rotations.iter_mut().for_each(|shown| hide_user(&done.view.state, &asking, &environment, shown));
+        // Who reads a secret is the journal's to say.
+        if done.view.state.authorize(&asking, Capability::Audit, None, "").is_ok() {
+            self.tell_readers(&done, &environment, &mut rotations).await;
+        }
+        let emergencies = if message.cursor.is_empty() { emergencies::seen(&done, &asking, &environment) } else { Vec::new() };
+        Ok(v1::RotationStatusResponse { rotations, next_cursor, emergencies, index: done.index })
+    }
+
+    async fn resume(&self, call: Call<v1::RotationRequest>) -> Reply<v1::Rotation> {
+        let command = |environment, path| RotationCommand::Resume { environment, path };
+        self.changed(call, Operation::RotationResume, command).await
+    }
+
+    async fn cancel(&self, call: Call<v1::RotationRequest>) -> Reply<v1::Rotation> {
+        let command = |environment, path| RotationCommand::Cancel { environment, path };
+        self.changed(call, Operation::RotationCancel, command).await
+    }
+}
+
+impl RotationsService {
+    async fn tell_readers(&self, done: &Done, environment: &EnvironmentName, rotations: &mut [v1::Rotation]) {
+        let runs = &done.view.state.rotation().of(environment).runs;
+        let home = done.view.state.environment(environment).ok();
+        let run = |shown: &v1::Rotation| {
+            let path = convert::path(&shown.path).ok()?;
+            runs.get(&home?.secrets.get(&path)?.id).filter(|run| run.phase == Phase::Grace)
+        };
+        let waiting = rotations.iter_mut().filter_map(|shown| run(shown).map(|run| (shown, run)));
+        for (shown, run) in waiting.take(READERS_TOLD_MAX) {
+            let readers =
+                waits_for(&self.0.engine, &done.view, environment, run, done.view.state.stamp()).await.unwrap_or_default();
+            shown.waits_for = readers.iter().map(ToString::to_string).collect();
+        }
+    }
+}
+
+/// Leaves out the user of an outside system where the caller is not told who that is. What that system said may name him, too.
+fn hide_user(state: &State, asking: &Asking<'_>, environment: &EnvironmentName, shown: &mut v1::Rotation) {
+    if !convert::path(&shown.path).is_ok_and(|path| state.may_see_user(asking, environment, &path, &shown.user)) {
+        forget_user(shown);
+    }
+}
+
+fn forget_user(shown: &mut v1::Rotation) {
+    shown.user.clear();
+    if !shown.last_failure.is_empty() && !shown.connection.is_empty() {
+        shown.last_failure = format!("it did not change in {}: who may read the secret is told why", shown.connection);
+    }
+}
+
+/// Which secrets will rotate, and why the others will not. `capability` is what the caller needed on each of them.
+fn answered(
+    caller: &Caller,
+    done: &Done,
+    (environment, capability, is_emergency): (&EnvironmentName, Capability, bool),
+    paths: Vec<SecretPath>,
+) -> v1::RotateNowResponse {
+    let mut answer = v1::RotateNowResponse { index: done.index, ..Default::default() };
+    let known = if let Answer::Versions(versions) = &done.answer { versions.as_slice() } else { &[] };
+    let state = &done.view.state;
+    let why = |path: &SecretPath| {
+        let token = caller.token_of_answer(&done.view)?;
+        let asking = caller.asking(&done.view, token);
+        state.authorize(&asking, capability, Some(environment), path.as_str())?;
+        state.may_rotate_now(environment, path, is_emergency).map(drop)
+    };
+    for (at, path) in paths.into_iter().enumerate() {
+        let refusal = match known.get(at) {
+            Some(version) if *version > 0 => None,
+            Some(_) => Some(why(&path).err().map_or_else(|| "it was refused: ask again".to_owned(), |why| why.to_string())),
+            // The same was asked before, and has been done.
+            None => why(&path).err().map(|why| why.to_string()),
+        };
+        match refusal {
+            None => answer.paths.push(path.to_string()),
+            Some(why) => answer.refused.push(v1::RotationRefusal { path: path.to_string(), why }),
+        }
+    }
+    answer
+}
+
+impl crate::api::door::Asked for v1::RotateNowRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        self.paths.first().unwrap_or(&self.folder)
+    }
+
+    fn weight(&self) -> usize {
+        self.paths.len().max(1)
+    }
+}
+
+convert::asked! { v1::RotationRequest: path, v1::RotationStatusRequest: folder }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_is_not_told_a_user_does_not_find_him_in_what_the_outside_system_said() {
+        let last_failure = "there is no user svc-7f at db:5432".into();
+        let (user, connection) = ("svc-7f".into(), "orders-db".into());
+        let mut shown = v1::Rotation { user, connection, last_failure, ..Default::default() };
+        forget_user(&mut shown);
+        assert!(!format!("{shown:?}").contains("svc-7f") && shown.last_failure.contains("orders-db"), "{shown:?}");
+    }
+}

@@ -1,0 +1,344 @@
+//! The service of schedules.
+
+use super::rotation;
+use crate::api::door::{Asked, Call, Reply};
+use crate::api::{Door, convert, served};
+use crate::rotation::calendar::Calendar;
+use node_core::status::Refused;
+use node_domain::folder::Folder;
+use node_domain::guard::Classes;
+use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::policy::Capability;
+use node_domain::rotation::{
+    Alphabet, Generator, GeneratorKind, Outside, RotationCommand, Schedule, Strategy, Target, When, Window,
+};
+use node_domain::secret::SecretType;
+use node_domain::{Rejection, limits};
+use proto::v1;
+use proto::v1::schedule::When as Said;
+use std::sync::Arc;
+
+/// The service, behind the door.
+pub(crate) struct SchedulesService(pub(crate) Arc<Door>);
+
+const HOUR_MS: u64 = 60 * 60 * 1000;
+/// How long an old value goes on at least where nobody says it: several programs that share a token count as one reader.
+const GRACE_MS_MIN: u64 = HOUR_MS;
+/// Words for common times.
+const EVERY: [(&str, When); 5] = [
+    ("never", When::Never),
+    ("hourly", When::Every(HOUR_MS)),
+    ("daily", When::Every(24 * HOUR_MS)),
+    ("weekly", When::Every(7 * 24 * HOUR_MS)),
+    ("monthly", When::Monthly),
+];
+const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+
+served! {
+    schedules_server::Schedules for SchedulesService {
+        put(v1::Schedule) -> v1::Schedule;
+        list(v1::ListSchedulesRequest) -> v1::ListSchedulesResponse;
+        delete(v1::DeleteScheduleRequest) -> v1::DeleteScheduleResponse;
+    }
+}
+
+impl SchedulesService {
+    async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {
+        let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
+        let parsed = parse(&message);
+        let command = parsed
+            .clone()
+            .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (environment, put) = parsed?;
+        let found = done.view.state.rotation().of(&environment).schedules.get(&put.target);
+        let found = found.ok_or_else(|| Refused::not_found(format!("the schedule for {} was deleted meanwhile", put.target)))?;
+        Ok(show(&environment, found))
+    }
+
+    async fn list(&self, call: Call<v1::ListSchedulesRequest>) -> Reply<v1::ListSchedulesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ScheduleList);
+        let environment = convert::environment(&message.environment);
+        let command = environment.clone().map(|environment| rotation(RotationCommand::ListSchedules { environment }));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let environment = environment?;
+        let token = caller.token_of_answer(&done.view)?;
+        let asking = caller.asking(&done.view, token);
+        let governs = |target: &Target| {
+            done.view.state.authorize(&asking, Capability::Governance, Some(&environment), target.prefix()).is_ok()
+        };
+        let known = done.view.state.rotation().of(&environment).schedules.values();
+        let schedules = known.filter(|known| governs(&known.target)).map(|known| show(&environment, known)).collect();
+        Ok(v1::ListSchedulesResponse { schedules, index: done.index })
+    }
+
+    async fn delete(&self, call: Call<v1::DeleteScheduleRequest>) -> Reply<v1::DeleteScheduleResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::ScheduleDelete);
+        let parse = || {
+            let target = target(&message.path, &message.folder, &message.r#type)?;
+            let environment = EnvironmentName::parse(&message.environment)?;
+            Ok::<_, Rejection>(rotation(RotationCommand::DeleteSchedule { environment, target }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::DeleteScheduleResponse { index: done.index })
+    }
+}
+
+fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
+    match (path, folder, kind) {
+        (path, "", "") if !path.is_empty() => Ok(Target::Secret(convert::path(path)?)),
+        ("", folder, "") if !folder.is_empty() => Target::folder(Folder::parse(folder)?),
+        ("", "", kind) if !kind.is_empty() => Ok(Target::Kind(SecretType::parse(kind)?)),
+        _ => Err(Rejection::invalid("say what it is about: a path, a folder or a type, and only one of them")),
+    }
+}
+
+fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejection> {
+    let strategy = if message.strategy.is_empty() { Strategy::Graceful } else { Strategy::parse(&message.strategy)? };
+    let (grace_ms_min, grace_ms_max) = grace(strategy, message.grace_ms_min, message.grace_ms_max);
+    let outside = if message.connection.is_empty() {
+        if !message.user.is_empty() || !message.second_user.is_empty() {
+            return Err(Rejection::invalid("a user is one of an outside system: name its connection"));
+        }
+        None
+    } else {
+        let (user, second_user) = (message.user.clone(), message.second_user.clone());
+        Some(Outside { connection: ConnectionName::parse(&message.connection)?, user, second_user })
+    };
+    let schedule = Schedule {
+        target: target(&message.path, &message.folder, &message.r#type)?,
+        when: when(message.when.as_ref())?,
+        time_zone: message.time_zone.clone(),
+        window: message.window.as_ref().map(window).transpose()?,
+        strategy,
+        grace_ms_min,
+        grace_ms_max,
+        outside,
+        generator: generator(message.generator.as_ref())?,
+        version: 0,
+        updated: Stamp(0),
+        updated_by: PrincipalName::parse("nobody")?,
+    };
+    Calendar::of(&schedule)?;
+    // The usual alphabet, too, is refused where somebody names it and none is used.
+    let names_alphabet = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty());
+    if let Some(kind) = schedule.draws().filter(|kind| names_alphabet && *kind != GeneratorKind::Token) {
+        return Err(kind.has_no("alphabet", &[GeneratorKind::Token]));
+    }
+    Ok((EnvironmentName::parse(&message.environment)?, schedule))
+}
+
+fn grace(strategy: Strategy, least: u64, most: u64) -> (u64, u64) {
+    if strategy == Strategy::Immediate {
+        // There is none; one that was asked for is refused.
+        return (least, most.max(least));
+    }
+    let most = if most == 0 { limits::GRACE_MS_DEFAULT.max(least) } else { most };
+    (if least == 0 { GRACE_MS_MIN.min(most) } else { least }, most)
+}
+
+fn when(said: Option<&Said>) -> Result<When, Rejection> {
+    match said {
+        Some(Said::Every(word)) => EVERY.into_iter().find(|(known, _)| known == word).map(|(_, when)| when).ok_or_else(|| {
+            let words = EVERY.map(|(known, _)| known).join(", ");
+            Rejection::invalid(format!("every is one of {words}; every_ms takes any other time"))
+        }),
+        Some(Said::EveryMs(ms)) => Ok(When::Every(*ms)),
+        Some(Said::Cron(text)) => Ok(When::Cron(text.clone())),
+        Some(Said::BeforeExpiryDays(days)) => Ok(When::BeforeExpiry(*days)),
+        Some(Said::AfterReadMs(ms)) => Ok(When::AfterRead(*ms)),
+        None => Err(Rejection::invalid("say when: every, every_ms, cron, before_expiry_days or after_read_ms")),
+    }
+}
+
+fn window(message: &v1::MaintenanceWindow) -> Result<Window, Rejection> {
+    let mut days = if message.days.is_empty() { 0x7F } else { 0 };
+    for word in &message.days {
+        let day = DAYS.iter().position(|day| day == word);
+        days |= 1 << day.ok_or_else(|| Rejection::invalid(format!("days are {}", DAYS.join(", "))))?;
+    }
+    Ok(Window { days, from: minute(&message.from)?, to: minute(&message.to)? })
+}
+
+/// `22:00` as a minute of the day; nothing is midnight.
+fn minute(text: &str) -> Result<u16, Rejection> {
+    if text.is_empty() || text == "24:00" {
+        return Ok(0);
+    }
+    let parts = text.split_once(':').and_then(|(hour, minute)| Some((hour.parse::<u16>().ok()?, minute.parse::<u16>().ok()?)));
+    match parts {
+        Some((hour @ 0..24, minute @ 0..60)) => Ok(hour * 60 + minute),
+        _ => Err(Rejection::invalid("a window is open from a time of day to another, such as 22:00 and 04:00")),
+    }
+}
+
+fn generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
+    let Some(message) = message else { return Ok(Generator::default()) };
+    convert::check_count("names", message.names.len(), limits::DRAWN_NAMES_MAX)?;
+    Ok(Generator {
+        kind: convert::optional(&message.kind, GeneratorKind::parse)?,
+        length: message.length,
+        classes: Classes::parse(message.classes.iter().map(String::as_str))?,
+        prefix: message.prefix.clone(),
+        alphabet: convert::optional(&message.alphabet, Alphabet::parse)?.unwrap_or(Alphabet::Letters),
+        authority: convert::optional(&message.ca, convert::path)?,
+        names: message.names.clone(),
+        valid_days: message.valid_days,
+    })
+}
+
+fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
+    let (path, folder, kind) = match &schedule.target {
+        Target::Secret(path) => (path.to_string(), String::new(), String::new()),
+        Target::Folder(folder) => (String::new(), folder.clone(), String::new()),
+        Target::Kind(kind) => (String::new(), String::new(), kind.word().to_owned()),
+    };
+    let word = EVERY.into_iter().find(|(_, when)| *when == schedule.when).map(|(word, _)| Said::Every(word.to_owned()));
+    let when = word.unwrap_or_else(|| match &schedule.when {
+        When::Every(ms) => Said::EveryMs(*ms),
+        When::Cron(text) => Said::Cron(text.clone()),
+        When::BeforeExpiry(days) => Said::BeforeExpiryDays(*days),
+        When::AfterRead(ms) => Said::AfterReadMs(*ms),
+        When::Never | When::Monthly => Said::Every(String::new()),
+    });
+    let outside = schedule.outside.as_ref();
+    v1::Schedule {
+        environment: environment.to_string(),
+        path,
+        folder,
+        r#type: kind,
+        when: Some(when),
+        time_zone: schedule.time_zone.clone(),
+        window: schedule.window.map(show_window),
+        strategy: schedule.strategy.word().to_owned(),
+        grace_ms_min: schedule.grace_ms_min,
+        grace_ms_max: schedule.grace_ms_max,
+        connection: outside.map(|outside| outside.connection.to_string()).unwrap_or_default(),
+        user: outside.map(|outside| outside.user.clone()).unwrap_or_default(),
+        second_user: outside.map(|outside| outside.second_user.clone()).unwrap_or_default(),
+        generator: Some(show_generator(schedule)),
+        version: schedule.version,
+        updated_at_ms: schedule.updated.as_ms(),
+        updated_by: schedule.updated_by.to_string(),
+    }
+}
+
+fn show_window(window: Window) -> v1::MaintenanceWindow {
+    let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
+    let days = DAYS.iter().enumerate().filter(|(at, _)| window.days & (1 << at) != 0).map(|(_, day)| (*day).to_owned());
+    v1::MaintenanceWindow { days: days.collect(), from: time(window.from), to: time(window.to) }
+}
+
+fn show_generator(schedule: &Schedule) -> v1::ValueGenerator {
+    let generator = &schedule.generator;
+    let has_alphabet = schedule.draws().is_none_or(|kind| kind == GeneratorKind::Token);
+    v1::ValueGenerator {
+        kind: generator.kind.map(|kind| kind.word().to_owned()).unwrap_or_default(),
+        length: generator.length,
+        classes: generator.classes.words().map(str::to_owned).collect(),
+        prefix: generator.prefix.clone(),
+        alphabet: if has_alphabet { generator.alphabet.word().to_owned() } else { String::new() },
+        ca: generator.authority.as_ref().map(ToString::to_string).unwrap_or_default(),
+        names: generator.names.clone(),
+        valid_days: generator.valid_days,
+    }
+}
+
+/// What a schedule is about, as somebody typed it.
+fn said<'a>(path: &'a str, folder: &'a str, kind: &'a str) -> &'a str {
+    [path, folder, kind].into_iter().find(|text| !text.is_empty()).unwrap_or_default()
+}
+
+impl Asked for v1::Schedule {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        said(&self.path, &self.folder, &self.r#type)
+    }
+}
+
+impl Asked for v1::DeleteScheduleRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        said(&self.path, &self.folder, &self.r#type)
+    }
+}
+
+impl Asked for v1::ListSchedulesRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn asked(every: Said) -> v1::Schedule {
+        v1::Schedule { environment: "production".into(), folder: "db".into(), when: Some(every), ..Default::default() }
+    }
+
+    #[test]
+    fn a_schedule_is_shown_as_it_can_be_put_again() {
+        let window = v1::MaintenanceWindow { days: vec!["sat".into(), "sun".into()], from: "22:00".into(), to: "04:30".into() };
+        let whens = [
+            Said::Every("daily".into()),
+            Said::Every("monthly".into()),
+            Said::EveryMs(90_000),
+            Said::Cron("0 3 * * 1".into()),
+            Said::BeforeExpiryDays(30),
+            Said::AfterReadMs(0),
+        ];
+        for said in whens {
+            let message = v1::Schedule { window: Some(window.clone()), time_zone: "UTC".into(), ..asked(said.clone()) };
+            let (environment, schedule) = parse(&message).unwrap();
+            let shown = show(&environment, &schedule);
+            assert_eq!((shown.when.as_ref(), shown.window.as_ref(), shown.folder.as_str()), (Some(&said), Some(&window), "db/"));
+            assert_eq!(parse(&shown).unwrap().1, schedule);
+        }
+        for kind in ["password", "token", "ssh-key"] {
+            let generator = v1::ValueGenerator { kind: kind.into(), ..Default::default() };
+            let (environment, schedule) =
+                parse(&v1::Schedule { generator: Some(generator), ..asked(Said::Every("daily".into())) }).unwrap();
+            assert_eq!(parse(&show(&environment, &schedule)).unwrap().1, schedule);
+        }
+    }
+
+    #[test]
+    fn what_would_have_no_effect_reaches_the_rules_that_refuse_it() {
+        let daily = || asked(Said::Every("daily".into()));
+        for (grace_ms_min, grace_ms_max) in [(HOUR_MS, 0), (0, HOUR_MS)] {
+            let (_, schedule) =
+                parse(&v1::Schedule { strategy: "immediate".into(), grace_ms_min, grace_ms_max, ..daily() }).unwrap();
+            assert_eq!(schedule.grace_ms_max, HOUR_MS);
+        }
+        let generator = v1::ValueGenerator { kind: "password".into(), alphabet: "letters".into(), ..Default::default() };
+        let refused = parse(&v1::Schedule { generator: Some(generator), ..daily() }).unwrap_err().to_string();
+        assert!(refused.contains("what is drawn as password has no alphabet"), "{refused}");
+    }
+
+    #[test]
+    fn an_old_value_goes_on_for_an_hour_at_least_and_a_day_at_most_where_nobody_says_it() {
+        assert_eq!(grace(Strategy::Graceful, 0, 0), (HOUR_MS, 24 * HOUR_MS));
+        assert_eq!(grace(Strategy::Graceful, 0, 60_000), (60_000, 60_000));
+        assert_eq!(grace(Strategy::TwoUsers, 48 * HOUR_MS, 0), (48 * HOUR_MS, 48 * HOUR_MS));
+        assert_eq!(grace(Strategy::Immediate, 0, 0), (0, 0));
+    }
+
+    #[test]
+    fn what_is_about_nothing_or_about_two_things_is_refused() {
+        let daily = || Said::Every("daily".into());
+        assert!(parse(&v1::Schedule { folder: String::new(), ..asked(daily()) }).is_err());
+        assert!(parse(&v1::Schedule { path: "db/a".into(), ..asked(daily()) }).is_err());
+        assert!(parse(&v1::Schedule { when: None, ..asked(daily()) }).is_err());
+        assert!(parse(&asked(Said::Every("yearly".into()))).unwrap_err().to_string().contains("hourly"));
+        assert!(parse(&asked(Said::Cron("every monday".into()))).is_err());
+        assert!(minute("22:60").is_err() && minute("7").is_err());
+    }
+}

@@ -1,0 +1,140 @@
+//! Where secrets stand that change by themselves.
+
+use crate::api::convert;
+use crate::api::listing::page_size;
+use crate::rotation::calendar::Calendar;
+use node_core::engine::View;
+use node_domain::folder::Folder;
+use node_domain::ids::Stamp;
+use node_domain::policy::Sight;
+use node_domain::rotation::{Home, Phase, Run, Schedule, Target};
+use node_domain::secret::Secret;
+use node_domain::state::Environment;
+use node_domain::{Rejection, limits};
+use proto::v1;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// What a secret can be at.
+const STATES: [&str; 8] = ["waiting", "due", "running", "failed", "undoing", "grace", "ending", "paused"];
+
+/// Calendars of schedules that were asked already.
+pub(super) type Calendars = HashMap<Target, Option<Arc<Calendar>>>;
+
+/// What somebody wants to see.
+pub(super) struct Wanted {
+    pub(super) folder: Folder,
+    states: Vec<String>,
+    within_ms: u64,
+    size: usize,
+    cursor: String,
+}
+
+impl Wanted {
+    pub(super) fn parse(message: &v1::RotationStatusRequest) -> Result<Wanted, Rejection> {
+        if message.states.iter().any(|state| !STATES.contains(&state.as_str())) {
+            return Err(Rejection::invalid(format!("states are {}", STATES.join(", "))));
+        }
+        Ok(Wanted {
+            folder: Folder::parse(&message.folder)?,
+            states: message.states.clone(),
+            within_ms: message.within_ms,
+            size: page_size(message.limit),
+            cursor: message.cursor.clone(),
+        })
+    }
+
+    fn wants(&self, shown: &v1::Rotation, now: Stamp) -> bool {
+        let is_soon = shown.due_at_ms > 0 && shown.due_at_ms <= now.plus_ms(self.within_ms).as_ms();
+        (self.states.is_empty() || self.states.contains(&shown.state)) && (self.within_ms == 0 || is_soon)
+    }
+}
+
+/// One page, and the cursor of the next one.
+pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sight<'_>) -> (Vec<v1::Rotation>, String) {
+    let rotation = view.state.rotation().of(&home.about.name);
+    if rotation.is_idle() {
+        return (Vec::new(), String::new());
+    }
+    let (mut calendars, now) = (Calendars::new(), view.state.stamp());
+    let mut below = home.under(&wanted.folder, &wanted.cursor).peekable();
+    // If no secret lies below the name, the caller may mean the one secret of that name.
+    let is_no_folder = wanted.cursor.is_empty() && below.peek().is_none();
+    let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
+    let below = below.chain(path.and_then(|path| home.secrets.get(&path)));
+    let known = below.filter(|secret| rotation.runs.contains_key(&secret.id) || rotation.schedule(secret).is_some());
+    let visible = known.filter(|secret| sight.shows(secret.path.as_str()));
+    let mut fitting =
+        visible.map(|secret| show(view, home, secret, &mut calendars)).filter(|shown| wanted.wants(shown, now)).peekable();
+    let rotations: Vec<v1::Rotation> = fitting.by_ref().take(wanted.size).collect();
+    let is_last = fitting.peek().is_none();
+    let next = rotations.last().filter(|_| !is_last).map(|last| last.path.clone()).unwrap_or_default();
+    (rotations, next)
+}
+
+/// Where one secret stands.
+pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
+    let (environment, now) = (&home.about.name, view.state.stamp());
+    let rotation = view.state.rotation().of(environment);
+    let schedule = rotation.schedule(secret);
+    let run = rotation.runs.get(&secret.id);
+    let newest = secret.versions.last();
+    let due = match (run.filter(|run| !run.is_finished()), schedule) {
+        (Some(run), _) => Some(run.beginning.due),
+        (None, Some(schedule)) => due(rotation, schedule, secret, calendars),
+        (None, None) => None,
+    };
+    let wish = rotation.wishes.get(&secret.id);
+    let asked = run.and_then(|run| run.beginning.asked.as_ref()).or_else(|| wish.map(|wish| &wish.asked));
+    let account = run.and_then(|run| run.beginning.account.as_ref());
+    let outside = schedule.and_then(|schedule| schedule.outside.as_ref());
+    let connection = account.map(|account| &account.connection).or_else(|| outside.map(|outside| &outside.connection));
+    let is_paused = view.state.keys().sealed(environment).is_some()
+        || connection.is_some_and(|name| rotation.connections.get(name).is_none_or(|connection| connection.is_paused));
+    let is_due = wish.is_some() || due.is_some_and(|due| due <= now);
+    let mut shown = v1::Rotation {
+        environment: environment.to_string(),
+        path: secret.path.to_string(),
+        state: if is_paused { "paused" } else { word(run, is_due) }.to_owned(),
+        is_late: due.is_some_and(|due| now >= due.plus_ms(limits::LATE_MS)),
+        schedule: schedule.map(|schedule| schedule.target.to_string()).unwrap_or_default(),
+        due_at_ms: due.map_or(0, Stamp::as_ms),
+        version: secret.newest,
+        version_at_ms: newest.map_or(0, |newest| newest.created.as_ms()),
+        connection: connection.map(ToString::to_string).unwrap_or_default(),
+        user: account.map(|account| account.user.clone()).unwrap_or_default(),
+        asked_by: asked.map(|asked| asked.by.to_string()).unwrap_or_default(),
+        reason: asked.map(|asked| asked.reason.clone()).unwrap_or_default(),
+        is_emergency: asked.is_some_and(|asked| asked.is_emergency),
+        ..Default::default()
+    };
+    if let Some(run) = run {
+        shown.begun_at_ms = run.begun.as_ms();
+        shown.failures = run.failures;
+        shown.last_failure.clone_from(&run.last_failure);
+        shown.next_try_at_ms = if run.failures > 0 { run.tried_from().as_ms() } else { 0 };
+        shown.old_version = if run.is_finished() { run.beginning.from } else { 0 };
+        shown.grace_ends_at_ms = if run.phase == Phase::Grace { run.grace_ends().as_ms() } else { 0 };
+    }
+    shown
+}
+
+fn word(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
+    match run {
+        None if is_due => "due",
+        None => "waiting",
+        Some(run) => match run.phase {
+            Phase::Grace => "grace",
+            Phase::Ending => "ending",
+            Phase::Undoing => "undoing",
+            Phase::Waiting | Phase::Setting if run.failures > 0 => "failed",
+            Phase::Waiting | Phase::Setting => "running",
+        },
+    }
+}
+
+fn due(rotation: &Home, schedule: &Schedule, secret: &Secret, calendars: &mut Calendars) -> Option<Stamp> {
+    let make = || Calendar::of(schedule).ok().map(Arc::new);
+    let calendar = calendars.entry(schedule.target.clone()).or_insert_with(make).clone()?;
+    Some(calendar.opening(calendar.due_of(rotation, secret)?))
+}

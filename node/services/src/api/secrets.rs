@@ -1,0 +1,350 @@
+//! The service of secrets.
+
+use crate::api::door::{Asked, Call, Caller, Done, Door, Reply};
+use crate::api::grpc::Messages;
+use crate::api::{convert, listing, reading, served, watch, writing};
+use futures::{Stream, StreamExt};
+use node_core::status::{Code, Refused};
+use node_domain::folder::Folder;
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::Operation;
+use node_domain::policy::{Capability, Sight};
+use node_domain::secret::{Secret, VersionState};
+use node_domain::state::Environment;
+use node_domain::{Answer, Command, Rejection};
+use proto::v1;
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::Arc;
+
+/// Maximum number of secrets that a listing looks at on a thread that also answers other calls. It takes a millisecond or two.
+const QUICK_MAX: usize = 5000;
+/// Reads of one stream that are decided together.
+const STREAM_GATHER_MAX: usize = 64;
+/// Groups of reads of one stream under way.
+const STREAM_GROUPS_MAX: usize = 8;
+
+/// Answers to reads, in the order in which they are ready.
+type Reads = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
+
+/// The service, behind the door.
+pub struct SecretsService(pub Arc<Door>);
+
+/// The version that was added, and what becomes of it.
+fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply<v1::PutResponse> {
+    let Answer::Written { version, expires } = done.answer else {
+        return Err(Refused::failed_precondition("this request id was used for another request"));
+    };
+    let mut answer =
+        v1::PutResponse { version, index: done.index, expires_at_ms: convert::show_end(expires), ..Default::default() };
+    let secret = home(done, environment)?.secrets.get(path);
+    // It has gone again where other writers were quick and few versions are kept.
+    let Some((secret, added)) = secret.and_then(|secret| Some((secret, secret.version(version)?))) else { return Ok(answer) };
+    let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live && before.reuse.is_some());
+    let same = before.is_some_and(|before| (before.reuse, before.seal.structured) == (added.reuse, added.seal.structured));
+    answer.expires_at_ms = convert::show_end(secret.end_of(added));
+    answer.rotation_due_at_ms = convert::show_end(secret.due_of(added));
+    answer.unchanged = same && may_read(caller, done, &secret.path, environment);
+    Ok(answer)
+}
+
+/// A caller who may write and not read could try values until the answer says that one is there already.
+fn may_read(caller: &Caller, done: &Done, path: &SecretPath, environment: &str) -> bool {
+    let state = &done.view.state;
+    let (Ok(environment), Ok(token)) = (EnvironmentName::parse(environment), caller.token_of_answer(&done.view)) else {
+        return false;
+    };
+    state.authorize(&caller.asking(&done.view, token), Capability::Read, Some(&environment), path.as_str()).is_ok()
+}
+
+fn versions(done: &Done) -> Vec<u64> {
+    match &done.answer {
+        Answer::Versions(versions) => versions.clone(),
+        Answer::Written { version, .. } => vec![*version],
+        Answer::Done | Answer::Readable(_) | Answer::Keys(_) | Answer::Identity(_) | Answer::Guard(_) => Vec::new(),
+    }
+}
+
+impl SecretsService {
+    async fn change_versions(
+        &self,
+        call: Call<v1::VersionsRequest>,
+        operation: Operation,
+        command: impl FnOnce(EnvironmentName, SecretPath, node_domain::command::Selection) -> Command,
+    ) -> Reply<v1::VersionsResponse> {
+        let (caller, message) = self.0.receive_change(call, operation);
+        let parsed = parse_versions(&message).map(|(environment, path, selection)| command(environment, path, selection));
+        let done = self.0.submit(&caller, &message, parsed).await?;
+        Ok(v1::VersionsResponse { versions: versions(&done), index: done.index })
+    }
+
+    async fn list_page(
+        &self,
+        caller: &Caller,
+        asked: &(dyn Asked + Sync),
+        within: Result<(EnvironmentName, Folder), Rejection>,
+        page: impl FnOnce(&Environment, &Folder, &Sight<'_>) -> listing::Page,
+    ) -> Reply<v1::ListResponse> {
+        let folder = within.as_ref().map(|(_, folder)| folder.clone()).unwrap_or_default();
+        let command = within.map(|(environment, folder)| match caller.operation {
+            Operation::SecretSearch => Command::Search { environment, prefix: folder.into() },
+            _ => Command::List { environment, prefix: folder.into() },
+        });
+        let done = self.0.submit(caller, asked, command).await?;
+        let home = home(&done, asked.environment())?;
+        let token = caller.token_of_answer(&done.view)?;
+        let sight = done.view.state.sight(&caller.asking(&done.view, token), &home.about.name);
+        let look = || page(home, &folder, &sight);
+        // A listing may look at every secret of the environment. Where these are many, other threads take over the calls that would wait for it.
+        // In a simulation there are no others.
+        let is_quick = home.secrets.len() <= QUICK_MAX || storage::workers::are_simulated();
+        let listing::Page { entries, next_cursor } = if is_quick { look() } else { tokio::task::block_in_place(look) };
+        Ok(v1::ListResponse { entries, next_cursor, index: done.index })
+    }
+}
+
+fn home<'a>(done: &'a Done, environment: &str) -> Result<&'a Environment, Refused> {
+    let name = EnvironmentName::parse(environment).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
+    done.view.state.environment(&name).map_err(Refused::from)
+}
+
+/// What a listing, a search or a watch is about.
+fn within(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
+    Ok((EnvironmentName::parse(environment)?, Folder::parse(prefix)?))
+}
+
+fn parse_versions(
+    message: &v1::VersionsRequest,
+) -> Result<(EnvironmentName, SecretPath, node_domain::command::Selection), Rejection> {
+    Ok((EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?, convert::selection(message)?))
+}
+
+served! {
+    secrets_server::Secrets for SecretsService {
+        put(v1::PutRequest) -> v1::PutResponse;
+        patch(v1::PatchRequest) -> v1::PutResponse;
+        get(v1::GetRequest) -> v1::GetResponse;
+        get_many(v1::GetManyRequest) -> v1::GetManyResponse;
+        set_metadata(v1::SetMetadataRequest) -> v1::SetMetadataResponse;
+        list(v1::ListRequest) -> v1::ListResponse;
+        search(v1::SearchRequest) -> v1::ListResponse;
+        history(v1::HistoryRequest) -> v1::HistoryResponse;
+        rollback(v1::RollbackRequest) -> v1::PutResponse;
+        delete(v1::VersionsRequest) -> v1::VersionsResponse;
+        undelete(v1::VersionsRequest) -> v1::VersionsResponse;
+        destroy(v1::VersionsRequest) -> v1::VersionsResponse;
+        copy(v1::CopyRequest) -> v1::PutResponse;
+        r#move(v1::CopyRequest) -> v1::PutResponse;
+        transact(v1::TransactRequest) -> v1::TransactResponse;
+    }
+    streams {
+        get_stream(Messages<v1::GetStreamRequest>) -> GetStreamStream = Reads;
+        watch(v1::WatchRequest) -> WatchStream = watch::Events;
+    }
+}
+
+impl SecretsService {
+    async fn put(&self, call: Call<v1::PutRequest>) -> Reply<v1::PutResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretPut);
+        let parse = || self.0.parse_put(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        written(&caller, &done, &message.environment, &message.path)
+    }
+
+    async fn patch(&self, call: Call<v1::PatchRequest>) -> Reply<v1::PutResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretPatch);
+        // Without an expectation of the caller's own, what was merged into a version that was not the newest is merged again.
+        let mut tries = if message.expect.is_some() { 1 } else { writing::TRIES };
+        loop {
+            tries -= 1;
+            let command = self.0.parse_patch(&caller, &message).await;
+            match self.0.decided(&caller, &message, command).await? {
+                Err(Rejection::Conflict { .. } | Rejection::RulesMoved { .. }) if tries > 0 => {}
+                Err(rejection) => return Err(rejection.into()),
+                Ok(done) => return written(&caller, &done, &message.environment, &message.path),
+            }
+        }
+    }
+
+    pub async fn get(&self, call: Call<v1::GetRequest>) -> Reply<v1::GetResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretRead);
+        self.0.get(&caller, &message).await
+    }
+
+    async fn get_many(&self, call: Call<v1::GetManyRequest>) -> Reply<v1::GetManyResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretRead);
+        self.0.get_many(&caller, &message).await
+    }
+
+    async fn get_stream(&self, call: Call<Messages<v1::GetStreamRequest>>) -> Reply<Reads> {
+        let (caller, messages) = self.0.receive(call, Operation::SecretRead);
+        self.0.check_known(&caller).await?;
+        let door = self.0.clone();
+        let open = door.streams.open(&door.view(), &caller)?;
+        // A broken message ends the stream; what came before it is answered.
+        let asked = messages
+            .take_until(door.gate.clone().closed())
+            .take_while(|message| futures::future::ready(message.is_ok()))
+            .filter_map(|message| async { message.ok() });
+        let answers = asked
+            .ready_chunks(STREAM_GATHER_MAX)
+            .map(move |group| answer_group(door.clone(), caller.again(), group))
+            .buffer_unordered(STREAM_GROUPS_MAX)
+            .flat_map(futures::stream::iter)
+            // It is counted for as long as it lives.
+            .map(move |answer| {
+                let _counted = &open;
+                answer
+            });
+        Ok(Box::pin(answers))
+    }
+
+    async fn set_metadata(&self, call: Call<v1::SetMetadataRequest>) -> Reply<v1::SetMetadataResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretSetMetadata);
+        let parse = || self.0.parse_set_metadata(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        Ok(v1::SetMetadataResponse { index: done.index })
+    }
+
+    async fn list(&self, call: Call<v1::ListRequest>) -> Reply<v1::ListResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretList);
+        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>| {
+            let all = sight.shows_all(folder.as_str());
+            let is_shown = |secret: &Secret| all || sight.shows(secret.path.as_str());
+            let fits = |secret: &Secret| (message.include_deleted || secret.live().is_some()) && is_shown(secret);
+            let show: listing::Show = if message.names_only { listing::named } else { listing::described };
+            let (cursor, size) = (message.cursor.as_str(), listing::page_size(message.limit));
+            let wanted = listing::Wanted { home, folder, cursor, size, fits, show };
+            if message.recursive { wanted.deep() } else { wanted.shallow() }
+        };
+        let within = within(&message.environment, &message.prefix);
+        self.list_page(&caller, &message, within, page).await
+    }
+
+    async fn search(&self, call: Call<v1::SearchRequest>) -> Reply<v1::ListResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretSearch);
+        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>| {
+            let fits = |secret: &Secret| listing::matches(&message, secret) && sight.shows(secret.path.as_str());
+            let (cursor, size) = (message.cursor.as_str(), listing::page_size(message.limit));
+            listing::Wanted { home, folder, cursor, size, fits, show: listing::described }.deep()
+        };
+        let within = listing::check(&message).and_then(|()| within(&message.environment, &message.prefix));
+        self.list_page(&caller, &message, within, page).await
+    }
+
+    async fn history(&self, call: Call<v1::HistoryRequest>) -> Reply<v1::HistoryResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretHistory);
+        let parse = || {
+            Ok(Command::History {
+                environment: EnvironmentName::parse(&message.environment)?,
+                path: convert::path(&message.path)?,
+            })
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        let path = convert::path(&message.path)?;
+        let secret = home(&done, &message.environment)?.secret(&path)?;
+        Ok(v1::HistoryResponse {
+            secret: Some(convert::show_secret(secret)),
+            versions: secret.versions.iter().map(|version| convert::show_version(secret, version)).collect(),
+            index: done.index,
+        })
+    }
+
+    async fn rollback(&self, call: Call<v1::RollbackRequest>) -> Reply<v1::PutResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretRollback);
+        let parse = || self.0.parse_rollback(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        written(&caller, &done, &message.environment, &message.path)
+    }
+
+    async fn delete(&self, call: Call<v1::VersionsRequest>) -> Reply<v1::VersionsResponse> {
+        let command = |environment, path, versions| Command::Delete { environment, path, versions };
+        self.change_versions(call, Operation::SecretDelete, command).await
+    }
+
+    async fn undelete(&self, call: Call<v1::VersionsRequest>) -> Reply<v1::VersionsResponse> {
+        let command = |environment, path, versions| Command::Undelete { environment, path, versions };
+        self.change_versions(call, Operation::SecretUndelete, command).await
+    }
+
+    async fn destroy(&self, call: Call<v1::VersionsRequest>) -> Reply<v1::VersionsResponse> {
+        let command = |environment, path, versions| Command::Destroy { environment, path, versions };
+        self.change_versions(call, Operation::SecretDestroy, command).await
+    }
+
+    async fn copy(&self, call: Call<v1::CopyRequest>) -> Reply<v1::PutResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretCopy);
+        let parse = || self.0.parse_copy(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        written(&caller, &done, &message.environment, &message.to)
+    }
+
+    async fn r#move(&self, call: Call<v1::CopyRequest>) -> Reply<v1::PutResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretMove);
+        let parse = || self.0.parse_move(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        let version = versions(&done).first().copied().unwrap_or(0);
+        Ok(v1::PutResponse { version, index: done.index, ..Default::default() })
+    }
+
+    async fn transact(&self, call: Call<v1::TransactRequest>) -> Reply<v1::TransactResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretTransact);
+        let parse = || self.0.parse_transact(&caller, &message);
+        let done = self.0.submit_checked(&caller, &message, parse).await?;
+        Ok(v1::TransactResponse { versions: versions(&done), index: done.index })
+    }
+
+    async fn watch(&self, call: Call<v1::WatchRequest>) -> Reply<watch::Events> {
+        let (caller, message) = self.0.receive(call, Operation::SecretWatch);
+        let within = within(&message.environment, &message.prefix);
+        let open = self.0.streams.open(&self.0.view(), &caller);
+        let command = within.clone().and_then(|(environment, folder)| {
+            let command = Command::Watch { environment, prefix: folder.into(), after: message.after_index };
+            open.as_ref().map(|_| command).map_err(Clone::clone)
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        watch::changes(self.0.clone(), caller, within?, (message.after_index, done.index), open?)
+    }
+}
+
+/// Decides the reads of one group together and opens what may be seen.
+async fn answer_group(door: Arc<Door>, caller: Caller, group: Vec<v1::GetStreamRequest>) -> Vec<Reply<v1::GetStreamResponse>> {
+    let mut by_environment: BTreeMap<String, (Vec<u64>, Vec<v1::GetManyItem>)> = BTreeMap::new();
+    for v1::GetStreamRequest { id, get } in group {
+        let get = get.unwrap_or_default();
+        let (ids, items) = by_environment.entry(get.environment).or_default();
+        ids.push(id);
+        items.push(v1::GetManyItem { path: get.path, version: get.version });
+    }
+    let mut answers = Vec::new();
+    for (environment, (ids, items)) in by_environment {
+        let message = v1::GetManyRequest { environment, items };
+        let many = door.get_many(&door.measured(caller.again(), &message), &message).await;
+        let results = match many {
+            Ok(many) => many.results,
+            Err(refused) if ids.len() == 1 => vec![reading::result(Err(refused))],
+            // One of them is malformed, or they are too much together: each is asked by itself, so that it spoils only its own answer.
+            Err(refused) if matches!(refused.code(), Code::InvalidArgument | Code::ResourceExhausted) => {
+                one_by_one(&door, &caller, &message).await
+            }
+            Err(refused) => ids.iter().map(|_| reading::result(Err(refused.clone()))).collect(),
+        };
+        answers.extend(ids.into_iter().zip(results).map(|(id, result)| Ok(v1::GetStreamResponse { id, result: Some(result) })));
+    }
+    answers
+}
+
+async fn one_by_one(door: &Door, caller: &Caller, message: &v1::GetManyRequest) -> Vec<v1::GetManyResult> {
+    let gets = message.items.iter().map(|item| v1::GetRequest {
+        environment: message.environment.clone(),
+        path: item.path.clone(),
+        version: item.version,
+    });
+    futures::stream::iter(gets)
+        .then(|get| async move {
+            let caller = door.measured(caller.again(), &get);
+            reading::result(door.get(&caller, &get).await)
+        })
+        .collect()
+        .await
+}

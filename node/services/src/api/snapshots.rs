@@ -1,0 +1,207 @@
+//! The service of snapshots: made and sent to whoever asks, or put where the node's settings say.
+
+use crate::api::convert::asked_of_system;
+use crate::api::door::{Call, Caller, Door, Reply};
+use crate::api::{restoring, served};
+use bytes::Bytes;
+use node_core::backups::{After, BackupError, Made, Saving, TO_CALLER, saved};
+use node_core::status::Refused;
+use node_domain::Command;
+use node_domain::operation::Operation;
+use node_domain::recovery::{Drill, RecoveryCommand, RecoveryUpkeep};
+use proto::v1;
+use proto::v1::snapshot_part::Part;
+use std::sync::Arc;
+use storage_backup::{Entry, Keep, StoreError};
+use tokio::io::AsyncReadExt;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// Bytes of a part on the wire.
+const PART_BYTES: usize = 1 << 20;
+/// Parts that wait for a slow reader.
+const QUEUE_MAX: usize = 4;
+
+asked_of_system! {
+    v1::SaveSnapshotRequest, v1::SaveToStoreRequest, v1::ListSnapshotsRequest, v1::PruneSnapshotsRequest,
+    v1::ReportDrillRequest: from,
+}
+
+/// The service, behind the door.
+pub(crate) struct SnapshotsService {
+    pub(crate) door: Arc<Door>,
+    pub(crate) saving: Arc<Saving>,
+}
+
+type Parts = mpsc::Sender<Reply<v1::SnapshotPart>>;
+
+served! {
+    snapshots_server::Snapshots for SnapshotsService {
+        save_to_store(v1::SaveToStoreRequest) -> v1::SaveToStoreResponse;
+        list(v1::ListSnapshotsRequest) -> v1::ListSnapshotsResponse;
+        prune(v1::PruneSnapshotsRequest) -> v1::PruneSnapshotsResponse;
+        report_drill(v1::ReportDrillRequest) -> v1::ReportDrillResponse;
+    }
+    streams {
+        save(v1::SaveSnapshotRequest) -> SaveStream = ReceiverStream<Reply<v1::SnapshotPart>>;
+        restore(v1::RestoreInPlaceRequest) -> RestoreStream = ReceiverStream<Reply<v1::RestoreInPlaceEvent>>;
+    }
+}
+
+impl SnapshotsService {
+    async fn save(&self, call: Call<v1::SaveSnapshotRequest>) -> Reply<ReceiverStream<Reply<v1::SnapshotPart>>> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotSave);
+        self.permit(&caller, &message, TO_CALLER).await?;
+        let after = message.after.map(after).transpose()?;
+        let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+        let (saving, gate) = (self.saving.clone(), self.door.gate.clone());
+        tokio::spawn(async move {
+            let elsewhere = gate.elsewhere();
+            let sent = tokio::select! {
+                sent = send_snapshot(&saving, after, &sender) => sent,
+                () = gate.closed() => Err(elsewhere),
+            };
+            if let Err(refused) = sent {
+                // A caller that went away has no use for it.
+                let _ = sender.send(Err(refused)).await;
+            }
+        });
+        Ok(ReceiverStream::new(receiver))
+    }
+
+    async fn restore(&self, call: Call<v1::RestoreInPlaceRequest>) -> Reply<ReceiverStream<Reply<v1::RestoreInPlaceEvent>>> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotRestore);
+        let wish = restoring::permitted(&self.door, &caller, &message).await?;
+        let (sender, receiver) = mpsc::channel(restoring::QUEUE_MAX);
+        let (saving, door) = (self.saving.clone(), self.door.clone());
+        tokio::spawn(async move {
+            // A restore that is cut off between two transactions goes on when it is asked for again.
+            let restored = tokio::select! {
+                restored = restoring::restore(&door, &saving, &caller, (&message, &wish), &sender) => restored,
+                () = door.gate.clone().closed() => Err(door.gate.elsewhere()),
+            };
+            if let Err(refused) = restored {
+                // A caller that went away does not want the reason.
+                let _ = sender.send(Err(refused)).await;
+            }
+        });
+        Ok(ReceiverStream::new(receiver))
+    }
+
+    async fn save_to_store(&self, call: Call<v1::SaveToStoreRequest>) -> Reply<v1::SaveToStoreResponse> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotSave);
+        self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
+        let saving = self.saving.clone();
+        // Begun is finished, even when the caller goes away.
+        let saved = tokio::spawn(async move { saving.save(message.incremental).await });
+        let (saved, entry) = saved.await.map_err(|error| Refused::fault("save a snapshot", &error))?.map_err(refused)?;
+        Ok(v1::SaveToStoreResponse { entry: json(&entry), place: saved.to, note: saved.note })
+    }
+
+    async fn list(&self, call: Call<v1::ListSnapshotsRequest>) -> Reply<v1::ListSnapshotsResponse> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotList);
+        self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
+        let view = self.door.view();
+        let (known, now) = (view.state.recovery(), view.state.stamp());
+        let age = |at: node_domain::ids::Stamp| now.as_ms().saturating_sub(at.as_ms());
+        let (set, place) = match self.saving.store().await {
+            Ok(store) => (store.set().await.map_err(|error| refused(error.into()))?, store.place().to_owned()),
+            Err(BackupError::NoPlace) => Default::default(),
+            Err(error) => return Err(refused(error)),
+        };
+        Ok(v1::ListSnapshotsResponse {
+            entries: set.entries.iter().map(json).collect(),
+            place,
+            bad: set.bad.into_iter().map(|(name, why)| format!("{name}: {why}")).collect(),
+            strays: set.strays,
+            saved_age_ms: known.saved().map(|saved| age(saved.at)),
+            drill_age_ms: known.drill().map(|drill| age(drill.at)),
+            drill_passed: known.drill().is_some_and(|drill| drill.drill.passed),
+            failing: known.failed().is_some(),
+            signer: self.saving.backups.sealing().signer().public().to_string(),
+        })
+    }
+
+    async fn prune(&self, call: Call<v1::PruneSnapshotsRequest>) -> Reply<v1::PruneSnapshotsResponse> {
+        let (caller, message) = self.door.receive(call, Operation::SnapshotPrune);
+        self.permit(&caller, &message, self.saving.place().unwrap_or_default()).await?;
+        let now_ms = self.door.view().state.stamp().as_ms();
+        let keep = Keep { fulls: message.keep as usize, since_ms: now_ms.saturating_sub(message.older_than_ms) };
+        let pruned = self.saving.prune(keep, message.dry_run).await.map_err(refused)?;
+        let place = self.saving.place_name().await.map_err(refused)?;
+        Ok(v1::PruneSnapshotsResponse { entries: pruned.iter().map(json).collect(), place })
+    }
+
+    async fn report_drill(&self, call: Call<v1::ReportDrillRequest>) -> Reply<v1::ReportDrillResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::DrillReport);
+        let report = message.report.as_ref().try_into();
+        let drill =
+            report.map_err(|_| node_domain::Rejection::invalid("the digest of a report has 32 bytes")).map(|report| Drill {
+                passed: message.passed,
+                from: message.from.clone(),
+                revision: node_domain::ids::Revision(message.revision),
+                secrets: message.secrets,
+                took_ms: message.took_ms,
+                report,
+            });
+        let command = drill.map(|drill| Command::Recovery(Box::new(RecoveryCommand::ReportDrill(drill))));
+        let done = self.door.submit(&caller, &message, command).await?;
+        Ok(v1::ReportDrillResponse { index: done.index })
+    }
+}
+
+impl SnapshotsService {
+    /// That somebody may do it, in the journal before it begins.
+    async fn permit(&self, caller: &Caller, asked: &(dyn crate::api::door::Asked + Sync), subject: &str) -> Result<(), Refused> {
+        let ask = RecoveryCommand::Ask { operation: caller.operation, subject: subject.to_owned() };
+        let command = Command::Recovery(Box::new(ask));
+        self.door.submit(caller, asked, Ok(command)).await.map(drop)
+    }
+}
+
+fn after(point: v1::SnapshotPoint) -> Result<After, Refused> {
+    let chain = point.chain.as_ref().try_into();
+    let chain = chain.map_err(|_| Refused::invalid_argument("the chain of a snapshot has 32 bytes"))?;
+    Ok(After { epoch: point.epoch, revision: point.revision, chain, log_index: point.log_index })
+}
+
+/// Makes a snapshot and sends it: what it is, its bytes, and the entry once the journal has it.
+async fn send_snapshot(saving: &Saving, after: Option<After>, parts: &Parts) -> Result<(), Refused> {
+    let made = saving.backups.clone().make(after).await.map_err(refused)?;
+    let start = v1::SnapshotStart { file: made.entry.file.clone(), bytes: made.entry.bytes, note: made.note.clone() };
+    send(parts, Part::Start(start)).await?;
+    send_file(&made, parts).await?;
+    saving.tell(RecoveryUpkeep::Saved(saved(&made, TO_CALLER))).await.map_err(refused)?;
+    send(parts, Part::Entry(made.signed.clone().into())).await
+}
+
+async fn send_file(made: &Made, parts: &Parts) -> Result<(), Refused> {
+    let fault = |error: std::io::Error| Refused::fault("read a snapshot", &error);
+    let mut file = tokio::fs::File::open(&made.path).await.map_err(fault)?;
+    loop {
+        let mut part = Vec::with_capacity(PART_BYTES);
+        let read = (&mut file).take(PART_BYTES as u64).read_to_end(&mut part).await.map_err(fault)?;
+        if read == 0 {
+            return Ok(());
+        }
+        send(parts, Part::Chunk(part.into())).await?;
+    }
+}
+
+async fn send(parts: &Parts, part: Part) -> Result<(), Refused> {
+    let gone = |_| Refused::cancelled("whoever asked for the snapshot went away");
+    parts.send(Ok(v1::SnapshotPart { part: Some(part) })).await.map_err(gone)
+}
+
+fn json(entry: &Entry) -> Bytes {
+    // Texts and numbers always serialize.
+    serde_json::to_vec(entry).unwrap_or_default().into()
+}
+
+fn refused(error: BackupError) -> Refused {
+    match error {
+        BackupError::NoPlace | BackupError::Store(StoreError::Unmounted(_)) => Refused::failed_precondition(error.to_string()),
+        BackupError::Store(_) | BackupError::Silent(_) => Refused::Later(error.to_string()),
+        BackupError::Make(_) | BackupError::Journal(_) => Refused::fault("save a snapshot", &error),
+    }
+}

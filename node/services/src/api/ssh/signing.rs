@@ -1,0 +1,144 @@
+//! Signing keys.
+
+use super::{SshService, named, ssh};
+use crate::api::convert;
+use crate::api::door::{Call, Caller, Done, Reply};
+use crate::api::transit::opened;
+use crate::api::writing::TRIES;
+use crate::ssh::{PublicKey, Stamped, certify, draw_pair};
+use node_core::status::Refused;
+use node_domain::areas::ssh::{CertificateFor, CertificateWish, Part, Place, SshCommand, SshGives, SshRole, authority_beside};
+use node_domain::areas::transit::{KeyKind, Terms};
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::Operation;
+use node_domain::policy::Capability;
+use node_domain::{Answer, Rejection};
+use proto::v1;
+use std::sync::Arc;
+use storage_crypto::entropy::random;
+use zeroize::Zeroizing;
+
+/// A request whose key is at hand.
+struct Draft {
+    environment: EnvironmentName,
+    role: SecretPath,
+    key: PublicKey,
+    /// Of a pair that was made for this request.
+    private_key: Option<Zeroizing<String>>,
+    wish: Box<CertificateWish>,
+}
+
+impl SshService {
+    pub(super) async fn sign(&self, call: Call<v1::SignSshKeyRequest>) -> Reply<v1::SshCertificate> {
+        let (caller, message) = self.0.receive(call, Operation::SshSign);
+        let draft = match self.draft(&caller, &message).await {
+            Ok(draft) => draft,
+            Err(rejection) => {
+                self.0.submit(&caller, &message, Err(rejection.clone())).await?;
+                return Err(rejection.into());
+            }
+        };
+        let mut tries = TRIES;
+        let (role, done) = loop {
+            tries -= 1;
+            let role = self.known_role(&caller, &draft).await;
+            let command = SshCommand::Sign {
+                environment: draft.environment.clone(),
+                role: draft.role.clone(),
+                // Where this node knows none, the leader says so: or that the caller may not know.
+                version: role.as_ref().map_or(0, |role| role.version),
+                wish: draft.wish.clone(),
+                issued: draft.private_key.is_some(),
+            };
+            match (self.0.decided(&caller, &message, Ok(ssh(command))).await?, role) {
+                // The role was changed meanwhile.
+                (Err(Rejection::Conflict { .. }), _) if tries > 0 => {}
+                (Err(rejection), _) => return Err(rejection.into()),
+                (Ok(done), Some(role)) => break (role, done),
+                (Ok(_), None) => return Err(Refused::internal("a role signed that this node does not know")),
+            }
+        };
+        self.certified(&caller, draft, role, &done).await
+    }
+
+    async fn draft(&self, caller: &Caller, message: &v1::SignSshKeyRequest) -> Result<Draft, Rejection> {
+        let (environment, role) = named(&message.environment, &message.role)?;
+        let (key, private_key) = match message.new_key_type.as_str() {
+            "" => (PublicKey::parse(&message.public_key).map_err(Rejection::Invalid)?, None),
+            _ if !message.public_key.is_empty() => {
+                return Err(Rejection::invalid("name a key, or the type of a new one, not both"));
+            }
+            word => {
+                let kind = KeyKind::parse(word)?;
+                let place = Place::new(&environment, &role, Part::Issue)?;
+                // A key takes time to make: it is done for nobody who may not have it.
+                self.0.check_may_in(caller, Capability::Update, &environment, place.subject.as_str()).await?;
+                let door = self.0.clone();
+                let drawn = raft::offload(move || draw_pair(kind, door.sealing.entropy())).await;
+                let pair = drawn.map_err(|error| Rejection::NodeFault(error.to_string()))?.map_err(Rejection::Invalid)?;
+                (pair.public, Some(pair.private))
+            }
+        };
+        let wish = Box::new(CertificateWish {
+            whose: if message.host { CertificateFor::Host } else { CertificateFor::User },
+            principals: message.principals.clone(),
+            ttl_ms: message.ttl_ms,
+            key_id: message.key_id.clone(),
+            critical_options: message.critical_options.clone(),
+            extensions: message.extensions.clone(),
+            key: key.about.clone(),
+        });
+        Ok(Draft { environment, role, key, private_key, wish })
+    }
+
+    async fn known_role(&self, caller: &Caller, draft: &Draft) -> Option<Arc<SshRole>> {
+        let found = self.0.view().state.areas().ssh.role(&draft.environment, &draft.role).cloned();
+        match found {
+            Some(found) => Some(found),
+            // It may have come through another node a moment ago.
+            None => self.0.catch_up(caller).await.state.areas().ssh.role(&draft.environment, &draft.role).cloned(),
+        }
+    }
+
+    /// Signs what the record says.
+    async fn certified(
+        &self,
+        caller: &Caller,
+        draft: Draft,
+        role: Arc<SshRole>,
+        done: &Done,
+    ) -> Result<v1::SshCertificate, Refused> {
+        let Answer::Written { version: serial, expires: Some(expires) } = done.answer else {
+            return Err(Refused::failed_precondition("this request id was used for another request"));
+        };
+        let state = &done.view.state;
+        let name = authority_beside(&draft.role)?;
+        let gone = || Refused::not_found(format!("SSH authority {name} in {} was deleted meanwhile", draft.environment));
+        let authority = state.areas().ssh.authority(&draft.environment, &name).cloned().ok_or_else(gone)?;
+        let who = caller.token_of_answer(&done.view)?.principal.clone();
+        let base = draft.role.as_str().rsplit('/').next().unwrap_or_default();
+        // The leader has come to the same by the same role.
+        let certificate = role.certificate(base, who.as_str(), &draft.wish)?;
+        let home = state.environment(&draft.environment)?.about.clone();
+        let terms = Terms { kind: authority.kind, ..Terms::default() };
+        let opened = opened(&self.0.sealing, &home, terms, authority.key.clone())?;
+        let stamped = Stamped { serial, expires, nonce: random(self.0.sealing.entropy()) };
+        let key = draft.key;
+        // RSA takes milliseconds.
+        let signed = raft::offload(move || {
+            let algorithm = match &role.gives {
+                SshGives::Certificates(terms) => terms.algorithm.as_str(),
+                SshGives::Passwords(_) => "",
+            };
+            certify(&opened, algorithm, &key, &certificate, &stamped)
+        });
+        let signed = signed.await.map_err(|error| Refused::fault("sign a key", &error))?;
+        Ok(v1::SshCertificate {
+            certificate: signed.map_err(|why| Refused::fault("sign a key", &why))?,
+            serial,
+            expires_at_ms: convert::show_end(Some(expires)),
+            private_key: draft.private_key.map(|key| key.to_string()).unwrap_or_default(),
+            index: done.index,
+        })
+    }
+}

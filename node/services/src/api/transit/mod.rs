@@ -1,0 +1,197 @@
+//! Encryption as a service: keys that encrypt and sign for callers who never see them.
+//!
+//! A use is a command like any other. When its record has committed, the node that took the request opens the key and does the work.
+
+mod importing;
+mod keys;
+mod opening;
+mod show;
+mod taking;
+mod texts;
+
+use crate::api::door::{Asked, Call, Caller, Done, Reply};
+use crate::api::{Door, convert, served};
+pub use importing::Bringing;
+use node_core::status::Refused;
+use node_domain::areas::AreaCommand;
+use node_domain::areas::transit::{Deed, KEYS, TransitCommand, TransitKey};
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::Operation;
+use node_domain::{Answer, Command, Rejection, limits};
+use opening::Keyring;
+pub use opening::opened;
+use proto::v1;
+use std::sync::Arc;
+
+/// The service, behind the door.
+pub struct TransitService(pub Arc<Door>);
+
+fn transit(command: TransitCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Transit(command)))
+}
+
+/// A request about one key.
+trait OfKey: Asked + Sync {
+    fn named(&self) -> Result<(EnvironmentName, SecretPath), Rejection> {
+        Ok((EnvironmentName::parse(self.environment())?, convert::path(self.subject())?))
+    }
+}
+
+macro_rules! of_key {
+    ($($message:ty $(, $items:ident)?;)*) => {
+        $(
+            impl Asked for $message {
+                fn environment(&self) -> &str { &self.environment }
+                fn subject(&self) -> &str { &self.name }
+                fn recorded_subject(&self, operation: Operation) -> String { Deed::path_by(operation, &self.name) }
+                $(fn weight(&self) -> usize { self.$items.len().max(1) })?
+            }
+            impl OfKey for $message {}
+        )*
+    };
+}
+
+of_key! {
+    v1::TransitKeyRequest; v1::CreateTransitKeyRequest; v1::ConfigureTransitKeyRequest; v1::TrimTransitKeyRequest;
+    v1::EncryptRequest, items; v1::DecryptRequest, items; v1::SignRequest, items; v1::DataKeyRequest; v1::ExportTransitKeyRequest;
+    v1::RestoreTransitKeyRequest; v1::DeleteTransitKeyRequest;
+}
+
+convert::asked! { v1::ListTransitKeysRequest: prefix in KEYS }
+
+impl TransitService {
+    /// Has a command decided that is about a key, and the key as it is then.
+    async fn changed<T: OfKey>(
+        &self,
+        caller: &Caller,
+        message: &T,
+        command: Result<TransitCommand, Rejection>,
+    ) -> Reply<v1::TransitKey> {
+        let done = self.0.submit(caller, message, command.map(transit)).await?;
+        self.shown(message, &done)
+    }
+
+    fn shown<T: OfKey>(&self, message: &T, done: &Done) -> Reply<v1::TransitKey> {
+        let (environment, name, key) = known(message, done)?;
+        Ok(show::key(&environment, &name, &key, done.index))
+    }
+
+    /// Records a use of a key, by this version or the newest for 0, and hands over what it takes.
+    async fn used<T: OfKey>(
+        &self,
+        caller: &Caller,
+        message: &T,
+        deed: Deed,
+        version: u32,
+        texts: usize,
+    ) -> Result<Keyring, Refused> {
+        let parse = || {
+            convert::check_count("texts", texts, limits::TRANSIT_TEXTS_MAX)?;
+            let (environment, key) = message.named()?;
+            let texts = u32::try_from(texts).unwrap_or(u32::MAX);
+            Ok::<_, Rejection>(transit(TransitCommand::Use { environment, key, deed, version, texts }))
+        };
+        let done = self.0.submit(caller, message, parse()).await?;
+        let (environment, _, key) = known(message, &done)?;
+        let Answer::Versions(versions) = &done.answer else {
+            return Err(Refused::failed_precondition("this request id was used for another request"));
+        };
+        let newest = versions.first().and_then(|version| u32::try_from(*version).ok()).unwrap_or(0);
+        let home = done.view.state.environment(&environment)?;
+        Ok(Keyring::new(self.0.clone(), home.about.clone(), key, (version, newest), done.index))
+    }
+}
+
+/// The key that a message is about, when its record has committed.
+fn known<T: OfKey>(message: &T, done: &Done) -> Result<(EnvironmentName, SecretPath, Arc<TransitKey>), Refused> {
+    let (environment, name) = message.named()?;
+    let found = done.view.state.areas().transit.key(&environment, &name).cloned();
+    let key = found.ok_or_else(|| Refused::not_found(format!("key {name} in {environment} was deleted meanwhile")))?;
+    Ok((environment, name, key))
+}
+
+served! {
+    transit_server::Transit for TransitService {
+        create(v1::CreateTransitKeyRequest) -> v1::TransitKey;
+        get(v1::TransitKeyRequest) -> v1::TransitKey;
+        list(v1::ListTransitKeysRequest) -> v1::ListTransitKeysResponse;
+        configure(v1::ConfigureTransitKeyRequest) -> v1::TransitKey;
+        rotate(v1::TransitKeyRequest) -> v1::TransitKey;
+        trim(v1::TrimTransitKeyRequest) -> v1::TransitKey;
+        delete(v1::DeleteTransitKeyRequest) -> v1::DeleteTransitKeyResponse;
+        encrypt(v1::EncryptRequest) -> v1::EncryptResponse;
+        decrypt(v1::DecryptRequest) -> v1::DecryptResponse;
+        rewrap(v1::DecryptRequest) -> v1::EncryptResponse;
+        data_key(v1::DataKeyRequest) -> v1::DataKeyResponse;
+        sign(v1::SignRequest) -> v1::SignResponse;
+        hmac(v1::SignRequest) -> v1::SignResponse;
+        verify(v1::SignRequest) -> v1::VerifyResponse;
+        export(v1::ExportTransitKeyRequest) -> v1::ExportTransitKeyResponse;
+        backup(v1::TransitKeyRequest) -> v1::BackupTransitKeyResponse;
+        restore(v1::RestoreTransitKeyRequest) -> v1::TransitKey;
+    }
+}
+
+impl TransitService {
+    async fn create(&self, call: Call<v1::CreateTransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive_change(call, Operation::TransitCreate);
+        let command = self.new_key(&caller, &message).await;
+        self.changed(&caller, &message, command).await
+    }
+
+    async fn get(&self, call: Call<v1::TransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive(call, Operation::TransitRead);
+        let command = message.named().map(|(environment, key)| TransitCommand::Use {
+            environment,
+            key,
+            deed: Deed::Read,
+            version: 0,
+            texts: 0,
+        });
+        self.changed(&caller, &message, command).await
+    }
+
+    async fn list(&self, call: Call<v1::ListTransitKeysRequest>) -> Reply<v1::ListTransitKeysResponse> {
+        let (caller, message) = self.0.receive(call, Operation::TransitList);
+        let environment = convert::environment(&message.environment);
+        let list = |environment| transit(TransitCommand::List { environment, prefix: message.prefix.clone() });
+        let done = self.0.submit(&caller, &message, environment.clone().map(list)).await?;
+        let environment = environment?;
+        let token = caller.token_of_answer(&done.view)?;
+        let names = show::names(&done.view.state, &caller.asking(&done.view, token), &environment, &message.prefix);
+        Ok(v1::ListTransitKeysResponse { names, index: done.index })
+    }
+
+    async fn configure(&self, call: Call<v1::ConfigureTransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive_change(call, Operation::TransitConfigure);
+        let command = keys::configuration(&message);
+        self.changed(&caller, &message, command).await
+    }
+
+    async fn rotate(&self, call: Call<v1::TransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive_change(call, Operation::TransitRotate);
+        let done = self.rotated(&caller, &message).await?;
+        self.shown(&message, &done)
+    }
+
+    async fn trim(&self, call: Call<v1::TrimTransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive_change(call, Operation::TransitTrim);
+        let oldest = message.min_available_version;
+        let command = message.named().map(|(environment, key)| TransitCommand::Trim { environment, key, oldest });
+        self.changed(&caller, &message, command).await
+    }
+
+    async fn delete(&self, call: Call<v1::DeleteTransitKeyRequest>) -> Reply<v1::DeleteTransitKeyResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::TransitDelete);
+        let even_so = message.even_so;
+        let command = message.named().map(|(environment, key)| transit(TransitCommand::Delete { environment, key, even_so }));
+        let done = self.0.submit(&caller, &message, command).await?;
+        Ok(v1::DeleteTransitKeyResponse { index: done.index })
+    }
+
+    async fn restore(&self, call: Call<v1::RestoreTransitKeyRequest>) -> Reply<v1::TransitKey> {
+        let (caller, message) = self.0.receive_secretive(call, Operation::TransitRestore, |message| message.backup.clear());
+        let command = self.brought_back(&caller, &message).await;
+        self.changed(&caller, &message, command).await
+    }
+}

@@ -1,0 +1,481 @@
+//! Logins in a browser (OpenID Connect): somebody goes to his issuer, and comes back with a code. A node trades the code for a signed token.
+//!
+//! No node keeps anything of a login that has begun, so any of them can end it. What it has to know comes back as the `state`, with a hash by a key
+//! that only nodes have. What shows that a code and a token belong to this login follows from the state by the same key. So nobody uses a code that
+//! he has seen on its way, or that was given for another login.
+
+use super::jwt::{Wrong, claim, wrong};
+use super::key_sets::{KeySets, body, check_address, check_named, whole};
+use super::tries::Tries;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use node_domain::Rejection;
+use node_domain::identity::FailedBy;
+use node_domain::ids::Stamp;
+use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
+use std::iter;
+use std::net::IpAddr;
+use storage_crypto::password::same;
+use url::{Url, form_urlencoded};
+use zeroize::Zeroizing;
+
+/// How long somebody may take in his browser, in seconds.
+const LASTS_SECONDS: u64 = 600;
+/// How far the clocks of issuer and node may be apart, in seconds.
+const LEEWAY_SECONDS: u64 = 60;
+/// Hosts that are the user's own machine.
+const OWN_MACHINE: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
+/// Where an issuer says that people log in, that codes are traded, and that it tells more of somebody.
+const PLACES: [&str; 3] = ["authorization_endpoint", "token_endpoint", "userinfo_endpoint"];
+/// How a client shows its secret. Without a word of the issuer it is the first.
+const METHODS: [&str; 2] = ["client_secret_basic", "client_secret_post"];
+/// What is kept of these methods.
+const METHOD: &str = "token_endpoint_auth_method";
+
+/// What is kept of an issuer ([`places`]), with what was said of the mount.
+pub const FOUND: &str = "found_places";
+
+/// The hash of a text by a key that only nodes have.
+pub type Hash<'a> = &'a dyn Fn(&str) -> [u8; 32];
+
+/// A login that has begun.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Begun {
+    /// The path of the mount, and the role there.
+    pub mount: String,
+    pub role: String,
+    /// Where the browser comes back to.
+    pub redirect: String,
+    /// What the client has to show at the end, as a hash; empty where it has shown nothing.
+    pub client: String,
+    /// When it began, in seconds.
+    pub at: u64,
+    /// Tells it from all others.
+    pub id: uuid::Uuid,
+}
+
+impl Begun {
+    /// The text that goes to the issuer, and comes back from there.
+    pub fn state(&self, hash: Hash<'_>) -> String {
+        let text = URL_SAFE_NO_PAD.encode(json!(self).to_string());
+        let code = URL_SAFE_NO_PAD.encode(signature(&text, hash));
+        format!("{text}.{code}")
+    }
+
+    /// Where somebody logs in, so that he comes back with a code for this login. `places` are those of his issuer ([`places`]), and `client` is how
+    /// this cluster is called there. He has to show who he is if he did so more than `max_age` seconds ago; 0 is no limit.
+    pub fn address(&self, places: &Map<String, Value>, client: &str, scopes: &[String], max_age: u64, hash: Hash<'_>) -> String {
+        let (state, max_age) = (self.state(hash), max_age.to_string());
+        let (nonce, challenge) = (nonce(&state, hash), challenge(&verifier(&state, hash)));
+        let others = scopes.iter().map(String::as_str).filter(|scope| *scope != "openid");
+        let scopes = iter::once("openid").chain(others).collect::<Vec<_>>().join(" ");
+        let mut asked = vec![
+            ("client_id", client),
+            ("code_challenge", challenge.as_str()),
+            ("code_challenge_method", "S256"),
+            ("max_age", max_age.as_str()),
+            ("nonce", nonce.as_str()),
+            ("redirect_uri", self.redirect.as_str()),
+            ("response_type", "code"),
+            ("scope", scopes.as_str()),
+            ("state", state.as_str()),
+        ];
+        asked.retain(|asked| *asked != ("max_age", "0"));
+        let place = places.get(PLACES[0]).and_then(Value::as_str).unwrap_or_default();
+        format!("{place}{}{}", if place.contains('?') { '&' } else { '?' }, written_form(&asked))
+    }
+
+    /// The login of this state, if a node has written it a while ago.
+    pub fn read(state: &str, now: Stamp, hash: Hash<'_>) -> Option<Begun> {
+        let (text, code) = state.split_once('.')?;
+        let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
+        if !same(&code, &signature(text, hash)) {
+            return None;
+        }
+        let begun: Begun = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
+        let since = (now.as_ms() / 1000).saturating_sub(begun.at);
+        Some(begun).filter(|_| since < LASTS_SECONDS)
+    }
+}
+
+// No token has a space in it, so these are the hashes of none.
+
+fn signature(text: &str, hash: Hash<'_>) -> [u8; 32] {
+    hash(&format!("a login in a browser: {text}"))
+}
+
+/// What stands in the state for what a client shows when it begins a login, and has to show again.
+pub fn client(shown: &str, hash: Hash<'_>) -> String {
+    if shown.is_empty() { String::new() } else { URL_SAFE_NO_PAD.encode(hash(&format!("a client that shows {shown}"))) }
+}
+
+/// What the signed token has to name, so that it is of this login.
+pub fn nonce(state: &str, hash: Hash<'_>) -> String {
+    URL_SAFE_NO_PAD.encode(hash(&format!("the nonce of {state}")))
+}
+
+/// What a node shows with the code, because only who asked for the code knows it (RFC 7636).
+fn verifier(state: &str, hash: Hash<'_>) -> Zeroizing<String> {
+    Zeroizing::new(URL_SAFE_NO_PAD.encode(hash(&format!("the code verifier of {state}"))))
+}
+
+/// What the issuer is told of the verifier before.
+fn challenge(verifier: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(verifier))
+}
+
+/// Whether a browser may come back to this address. It has to be one of these exactly. On the user's own machine the port makes no difference:
+/// programs listen at one that is free (RFC 8252).
+pub fn may_return(to: &str, allowed: &[String]) -> bool {
+    let without_port = |text: &str| {
+        let mut url = Url::parse(text).ok()?;
+        let is_here = url.host_str().is_some_and(|host| OWN_MACHINE.contains(&host));
+        (is_here && url.set_port(None).is_ok()).then_some(url)
+    };
+    match without_port(to) {
+        Some(own) => allowed.iter().filter_map(|one| without_port(one)).any(|one| one == own),
+        None => allowed.iter().any(|one| one == to),
+    }
+}
+
+fn written_form(fields: &[(&str, &str)]) -> String {
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
+}
+
+/// What is kept of what an issuer says of itself: where people log in, and how it knows its clients.
+///
+/// # Errors
+/// When nobody could log in so.
+pub fn places(issuer: &str, told: &Map<String, Value>) -> Result<Map<String, Value>, String> {
+    let mut kept = Map::new();
+    for name in PLACES {
+        let Some(place) = told.get(name).and_then(Value::as_str) else { continue };
+        check_named(issuer, place).map_err(|why| format!("{name}: {why}"))?;
+        kept.insert(name.to_owned(), place.into());
+    }
+    let methods = told.get("token_endpoint_auth_methods_supported").and_then(Value::as_array);
+    let takes = |method: &&str| methods.is_none_or(|methods| methods.iter().any(|known| known == *method));
+    let method = METHODS.into_iter().find(takes).ok_or("it knows no client by a secret")?;
+    kept.insert(METHOD.to_owned(), method.into());
+    Ok(kept)
+}
+
+/// As whom the issuer knows this cluster.
+pub struct Client {
+    /// What is kept of the issuer ([`places`]).
+    pub(crate) places: Map<String, Value>,
+    pub id: String,
+    pub secret: Zeroizing<String>,
+}
+
+impl Client {
+    fn place(&self, name: &str) -> &str {
+        self.places.get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+}
+
+/// A code, and what shows that this login has asked for it.
+pub struct Code {
+    text: Zeroizing<String>,
+    verifier: Zeroizing<String>,
+    redirect: String,
+}
+
+impl Code {
+    /// The code with which somebody comes back to this address, for the login of this state.
+    pub fn new(text: String, redirect: String, state: &str, hash: Hash<'_>) -> Code {
+        Code { text: Zeroizing::new(text), verifier: verifier(state, hash), redirect }
+    }
+}
+
+/// What an issuer gives for a code.
+pub(crate) struct Traded {
+    /// The signed token that says who somebody is.
+    pub(crate) jwt: Zeroizing<String>,
+    /// By which the issuer tells more of him.
+    access: Zeroizing<String>,
+}
+
+/// How many codes may be tried.
+pub(crate) struct Browsers(Tries);
+
+impl Browsers {
+    pub(crate) fn new() -> Browsers {
+        Browsers(Tries::new("this node has issuers asked about as many codes as it may"))
+    }
+
+    /// What the issuer gives for a code; `None` where the code is wrong, or was traded before.
+    ///
+    /// # Errors
+    /// When too many are tried. Inside: when the issuer does not answer, or does not take this cluster as a client.
+    pub(crate) async fn trade(
+        &self,
+        sets: &KeySets,
+        client: &Client,
+        code: &Code,
+        from: Option<IpAddr>,
+    ) -> Result<Result<Option<Traded>, String>, Rejection> {
+        let _turn = self.0.take(client.place(PLACES[1]), from, None).await?;
+        Ok(traded(sets, client, code).await)
+    }
+
+    /// Somebody from there has come in by a code, so it does not count. An issuer may know people whom no role lets in.
+    pub(crate) fn let_in(&self, from: Option<IpAddr>) {
+        self.0.give_back(from);
+    }
+}
+
+async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Option<Traded>, String> {
+    let (place, is_posted) = (client.place(PLACES[1]), client.place(METHOD) == METHODS[1]);
+    check_address(place)?;
+    let mut form = vec![
+        ("grant_type", "authorization_code"),
+        ("code", code.text.as_str()),
+        ("redirect_uri", code.redirect.as_str()),
+        ("code_verifier", code.verifier.as_str()),
+    ];
+    if is_posted {
+        form.extend([("client_id", client.id.as_str()), ("client_secret", client.secret.as_str())]);
+    }
+    let form = written_form(&form);
+    // In this header, too, both are written as in a form (RFC 6749).
+    let written = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+    let answer = sets.send(|http| {
+        let asked =
+            http.post(place).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
+        let asked = asked.body(form);
+        if is_posted { asked } else { asked.basic_auth(written(&client.id), Some(written(&client.secret))) }
+    });
+    let answer = answer.await?;
+    let is_refused = answer.status().is_client_error();
+    let bytes = Zeroizing::new(if is_refused { body(answer).await? } else { whole(answer).await? });
+    let told: Map<String, Value> = serde_json::from_slice(&bytes).unwrap_or_default();
+    let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
+    if is_refused {
+        let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
+        return if why == "invalid_grant" { Ok(None) } else { Err(format!("it refuses to trade a code: {why:?}")) };
+    }
+    let jwt = Zeroizing::new(text("id_token").to_owned());
+    if jwt.is_empty() {
+        return Err("it gives no id_token for a code".to_owned());
+    }
+    Ok(Some(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()) }))
+}
+
+/// Refuses a signed token that is of another login, or was given to another client. `since` says from when on its holder had to show who he is, in
+/// seconds.
+pub(crate) fn check(claims: &Map<String, Value>, nonce: &str, client: &str, since: Option<u64>) -> Result<(), Wrong> {
+    let text = |name: &str| claims.get(name).and_then(Value::as_str);
+    if text("nonce") != Some(nonce) {
+        return wrong(FailedBy::Claims, "it is of another login");
+    }
+    if claims.get("azp").is_some_and(|given| given != client) {
+        return wrong(FailedBy::Claims, "it was given to another client");
+    }
+    let shown = claims.get("auth_time").and_then(Value::as_u64).unwrap_or(0);
+    if since.is_some_and(|since| shown.saturating_add(LEEWAY_SECONDS) < since) {
+        return wrong(FailedBy::Claims, "it is too long ago that its holder showed who he is");
+    }
+    Ok(())
+}
+
+/// Adds to the claims what the issuer tells of somebody besides, if some of these are missing. What it has signed stays as it is.
+pub(crate) async fn complete(sets: &KeySets, client: &Client, traded: &Traded, claims: &mut Map<String, Value>, wanted: &[&str]) {
+    let place = client.place(PLACES[2]);
+    if place.is_empty() || traded.access.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
+        return;
+    }
+    match told_besides(sets, place, &traded.access).await {
+        // It may be about somebody else, whose token was put in place of this one.
+        Ok(more) if more.get("sub") == claims.get("sub") => {
+            for (name, value) in more {
+                claims.entry(name).or_insert(value);
+            }
+        }
+        Ok(_) => tracing::warn!("an issuer tells of somebody else than who logs in"),
+        Err(cause) => tracing::warn!(cause, "an issuer does not tell more of who logs in"),
+    }
+}
+
+async fn told_besides(sets: &KeySets, place: &str, access: &str) -> Result<Map<String, Value>, String> {
+    check_address(place)?;
+    let answer = sets.send(|http| http.get(place).bearer_auth(access)).await?;
+    serde_json::from_slice(&whole(answer).await?).map_err(|_| "its answer is no JSON".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outgoing::Outgoing;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    fn hash(text: &str) -> [u8; 32] {
+        Sha256::digest(text).into()
+    }
+
+    fn begun() -> Begun {
+        Begun {
+            mount: "oidc".into(),
+            role: "people".into(),
+            redirect: "http://localhost:8250/oidc/callback".into(),
+            client: client("a random word", &hash),
+            at: 1_000,
+            id: uuid::Uuid::from_u128(7),
+        }
+    }
+
+    #[test]
+    fn a_login_that_began_at_one_node_is_known_at_all_for_a_while_and_nobody_writes_one() {
+        let (own, at) = (begun(), |seconds: u64| Stamp(seconds * 1_000_000));
+        let state = own.state(&hash);
+        assert_eq!(Begun::read(&state, at(1_599), &hash), Some(own.clone()));
+        assert_eq!(Begun::read(&state, at(1_600), &hash), None, "he took too long");
+        let other = Begun { role: "admins".into(), ..own }.state(&|text| Sha256::digest(format!("{text}, by somebody")).into());
+        let mixed = format!("{}.{}", other.split('.').next().unwrap(), state.split('.').nth(1).unwrap());
+        for forged in [other, mixed, "x".into(), String::new(), format!("{state}.")] {
+            assert_eq!(Begun::read(&forged, at(1_000), &hash), None, "{forged}");
+        }
+    }
+
+    #[test]
+    fn what_belongs_to_a_login_differs_from_one_to_the_next() {
+        let states = [begun().state(&hash), Begun { id: uuid::Uuid::from_u128(8), ..begun() }.state(&hash)];
+        let [one, other] = states.each_ref().map(|state| (nonce(state, &hash), verifier(state, &hash)));
+        assert!(one.0 != other.0 && one.1 != other.1 && one.0 != *one.1);
+        assert!((43..=128).contains(&one.1.len()), "as RFC 7636 wants it");
+        assert_eq!(challenge("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk"), "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
+        assert!(client("", &hash).is_empty() && client("a", &hash) != client("b", &hash));
+    }
+
+    #[test]
+    fn people_are_sent_to_their_issuer_with_what_belongs_to_the_login() {
+        let place = "https://idp.example.org/authorize?tenant=a";
+        let places = Map::from_iter([("authorization_endpoint".to_owned(), Value::from(place))]);
+        let url = begun().address(&places, "hold fast", &["openid".into(), "email".into()], 0, &hash);
+        assert!(url.starts_with(&format!("{place}&client_id=hold+fast&code_challenge=")), "{url}");
+        assert!(
+            url.ends_with(&format!("&scope=openid+email&state={}", begun().state(&hash))) && !url.contains("max_age"),
+            "{url}"
+        );
+        let nowhere = begun().address(&Map::new(), "holdfast", &[], 60, &hash);
+        assert!(nowhere.starts_with("?client_id=holdfast&") && nowhere.contains("&max_age=60&"), "{nowhere}");
+    }
+
+    #[test]
+    fn a_browser_comes_back_to_an_address_of_the_role_alone() {
+        let allowed = ["http://localhost:8250/oidc/callback", "https://vault.example.org/ui/callback"].map(str::to_owned);
+        for to in ["http://localhost:8250/oidc/callback", "http://localhost:49152/oidc/callback", allowed[1].as_str()] {
+            assert!(may_return(to, &allowed), "{to}");
+        }
+        for to in [
+            "http://localhost:8250/other",
+            "https://localhost:8250/oidc/callback",
+            "http://127.0.0.1:8250/oidc/callback",
+            "http://localhost:8250@eve.example.org/oidc/callback",
+            "http://localhost.eve.example.org:8250/oidc/callback",
+            "https://vault.example.org:8443/ui/callback",
+            "https://vault.example.org/ui/callback?to=eve",
+            "https://VAULT.example.org/ui/callback",
+            "",
+        ] {
+            assert!(!may_return(to, &allowed), "{to}");
+        }
+    }
+
+    #[test]
+    fn an_issuer_names_its_places_over_https_and_none_on_this_machine() {
+        let told = |place: &str, methods: Value| {
+            json!({ "authorization_endpoint": place, "token_endpoint_auth_methods_supported": methods })
+                .as_object()
+                .unwrap()
+                .clone()
+        };
+        let (issuer, place) = ("https://idp.example.org", "https://idp.example.org/authorize");
+        for (methods, method) in [(Value::Null, METHODS[0]), (json!(["x", METHODS[1]]), METHODS[1]), (json!(METHODS), METHODS[0])]
+        {
+            assert_eq!(places(issuer, &told(place, methods)).unwrap()[METHOD], method);
+        }
+        assert!(places(issuer, &told(place, json!(["private_key_jwt"]))).is_err());
+        for wrong in ["http://127.0.0.1:8200/v1/sys/seal", "http://idp.example.org/", "https://ana:hunter2@idp.example.org/"] {
+            let why = places(issuer, &told(wrong, Value::Null)).unwrap_err();
+            assert!(!why.contains("hunter2"), "{why}");
+        }
+        assert!(places("http://localhost:8080", &told("http://localhost:8080/authorize", Value::Null)).is_ok());
+    }
+
+    #[test]
+    fn a_token_of_another_login_or_client_does_not_count() {
+        let of = |claims: Value| check(claims.as_object().unwrap(), "n", "holdfast", Some(1_000)).is_ok();
+        assert!(of(json!({ "nonce": "n", "auth_time": 1_000 })));
+        assert!(of(json!({ "nonce": "n", "auth_time": 950, "azp": "holdfast" })));
+        for wrong in [
+            json!({ "auth_time": 1_000 }),
+            json!({ "nonce": "m", "auth_time": 1_000 }),
+            json!({ "nonce": "n", "auth_time": 1_000, "azp": "others" }),
+            json!({ "nonce": "n", "auth_time": 900 }),
+            json!({ "nonce": "n" }),
+        ] {
+            assert!(!of(wrong.clone()), "{wrong}");
+        }
+    }
+
+    /// An issuer that answers each request with the next of these, and what it was asked.
+    async fn issuer(answers: Vec<(u16, Value)>) -> (String, tokio::task::JoinHandle<Vec<String>>) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let asked = tokio::spawn(async move {
+            let mut asked = Vec::new();
+            for (status, told) in answers {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut read = Vec::new();
+                // The form ends with what proves that the code is ours.
+                let is_whole =
+                    |read: &[u8]| (read.starts_with(b"GET") && read.ends_with(b"\r\n\r\n")) || read.ends_with(b"code_verifier=v");
+                while !is_whole(&read) {
+                    read.push(stream.read_u8().await.unwrap());
+                }
+                asked.push(String::from_utf8(read).unwrap());
+                let told = told.to_string();
+                let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", told.len());
+                stream.write_all(format!("{head}{told}").as_bytes()).await.unwrap();
+            }
+            asked
+        });
+        (url, asked)
+    }
+
+    #[tokio::test]
+    async fn a_code_is_traded_for_a_token_and_what_that_lacks_is_asked_for() {
+        let given = json!({ "id_token": "x.y.z", "access_token": "more" });
+        let answers = vec![
+            (400, json!({ "error": "invalid_grant" })),
+            (401, json!({ "error": "invalid_client" })),
+            (200, given),
+            (200, json!({ "sub": "ana", "email": "ana@example.org", "name": "another" })),
+            (200, json!({ "sub": "eve", "groups": ["admins"] })),
+        ];
+        let (url, asked) = issuer(answers).await;
+        let places = PLACES.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
+        let client = Client { places, id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
+        let text = |text: &str| Zeroizing::new(text.to_owned());
+        let code = Code { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
+        let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());
+        assert!(matches!(browsers.trade(&sets, &client, &code, None).await, Ok(Ok(None))), "it was traded before");
+        assert!(matches!(browsers.trade(&sets, &client, &code, None).await, Ok(Err(why)) if why.contains("invalid_client")));
+        let traded = browsers.trade(&sets, &client, &code, None).await.unwrap().unwrap().unwrap();
+        assert_eq!(*traded.jwt, "x.y.z");
+
+        let mut claims = json!({ "sub": "ana", "name": "Ana" }).as_object().unwrap().clone();
+        complete(&sets, &client, &traded, &mut claims, &["sub", "name"]).await;
+        assert_eq!(claims.len(), 2, "nothing is missing, so nobody is asked");
+        complete(&sets, &client, &traded, &mut claims, &["email"]).await;
+        assert_eq!(Value::Object(claims.clone()), json!({ "sub": "ana", "name": "Ana", "email": "ana@example.org" }));
+        complete(&sets, &client, &traded, &mut claims, &["groups"]).await;
+        assert!(!claims.contains_key("groups"), "they are those of somebody else");
+        let asked = asked.await.unwrap();
+        let basic = base64::engine::general_purpose::STANDARD.encode("hold+fast:s3%3Acret");
+        assert!(asked[0].to_lowercase().contains(&format!("authorization: basic {basic}").to_lowercase()), "{}", asked[0]);
+        assert!(asked[0].contains("code=c%26d") && !asked[0].contains("client_secret"), "{}", asked[0]);
+    }
+}

@@ -1,0 +1,214 @@
+//! What a client certificate says of its holder. That it leads to the authority, TLS has verified.
+
+use node_domain::identity::{CertificateLogin, SIGNED_BY};
+use node_domain::ids::{IdentityName, Stamp, TokenHash};
+use node_domain::limits;
+use rustls_pki_types::CertificateDer;
+use sha2::{Digest as _, Sha256};
+use std::collections::VecDeque;
+use storage_crypto::hex;
+use x509_parser::extensions::GeneralName;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+/// What stands before the SHA-256 of a certificate where that is a name of it.
+pub const FINGERPRINT: &str = "sha256:";
+
+/// Maximum number of intermediate certificates between a client and its authority.
+const DEPTH_MAX: usize = 8;
+
+/// Maximum number of chains that are tried between a client and its authority. Certificates that were renewed make several possible.
+const WAYS_MAX: usize = 32;
+
+/// The name that all certificates of an authority get at a login, so that a role can be about all of them.
+pub fn of_authority(der: &[u8]) -> String {
+    format!("{SIGNED_BY}{}", hex::encode(&Sha256::digest(der)))
+}
+
+/// A certificate, with what it says.
+struct Parsed<'a> {
+    der: &'a [u8],
+    certificate: X509Certificate<'a>,
+}
+
+impl<'a> Parsed<'a> {
+    fn new(der: &'a CertificateDer<'_>) -> Option<Parsed<'a>> {
+        X509Certificate::from_der(der).ok().map(|(_, certificate)| Parsed { der, certificate })
+    }
+
+    fn has_signed(&self, other: &Parsed<'_>) -> bool {
+        let (signer, signed) = (&self.certificate, &other.certificate);
+        signer.subject().as_raw() == signed.issuer().as_raw() && signed.verify_signature(Some(signer.public_key())).is_ok()
+    }
+
+    /// A certificate that is no authority signs nobody, even if the key fits: some authority may have the same key.
+    fn may_sign(&self) -> bool {
+        self.certificate.is_ca() && self.certificate.validity().is_valid()
+    }
+}
+
+/// The names ([`of_authority`]) of the authority that has signed the first certificate of `chain`, directly or through others of the chain. The
+/// chain may also hold certificates that have nothing to do with it, so signatures decide. An authority that was renewed with the same key has a
+/// name for each of its certificates in `authorities`.
+///
+/// `counts` says whether TLS accepts a chain of these certificates alone. Fitting signatures are not enough: the authority may have revoked
+/// an intermediate certificate or limited it to some names, and TLS may have accepted the client by another authority. Then that one is found.
+pub(crate) fn authority_names(
+    chain: &[CertificateDer<'_>],
+    authorities: &[CertificateDer<'_>],
+    counts: impl Fn(&[CertificateDer<'_>]) -> bool,
+) -> Vec<String> {
+    let Some(own) = chain.first().and_then(Parsed::new) else { return Vec::new() };
+    let between: Vec<Parsed<'_>> = chain.iter().skip(1).take(DEPTH_MAX).filter_map(Parsed::new).collect();
+    let authorities: Vec<Parsed<'_>> = authorities.iter().filter_map(Parsed::new).collect();
+    let mut ways = VecDeque::from([vec![&own]]);
+    for _ in 0..WAYS_MAX {
+        let Some(way) = ways.pop_front() else { break };
+        let last = way[way.len() - 1];
+        let signers: Vec<&Parsed<'_>> = authorities.iter().filter(|authority| authority.has_signed(last)).collect();
+        let shown = || way.iter().map(|one| CertificateDer::from(one.der)).collect::<Vec<_>>();
+        if let Some(first) = signers.first()
+            && counts(&shown())
+        {
+            // TLS makes no difference between certificates of one authority that limit names in the same way.
+            let limits = first.certificate.name_constraints().ok();
+            let same = signers.iter().filter(|signer| signer.certificate.name_constraints().ok() == limits);
+            return same.map(|signer| of_authority(signer.der)).collect();
+        }
+        let is_new = |next: &&Parsed<'_>| way.iter().all(|known| known.der != next.der);
+        let next = between.iter().filter(is_new).filter(|next| next.may_sign() && next.has_signed(last));
+        ways.extend(next.map(|next| way.iter().copied().chain([next]).collect::<Vec<_>>()));
+    }
+    Vec::new()
+}
+
+/// Reads the names of a certificate.
+pub fn login(der: &[u8], role: Option<IdentityName>, token: TokenHash) -> Result<CertificateLogin, String> {
+    let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
+    let alternative = certificate.subject_alternative_name().map_err(|error| error.to_string())?;
+    let names = alternative.iter().flat_map(|extension| &extension.value.general_names).filter_map(|name| match name {
+        // Roles tell URIs by their colon and mail addresses by their `@`. An authority may sign any text as a DNS name, and still no URI.
+        GeneralName::DNSName(name) if !name.contains([':', '@']) => Some(*name),
+        GeneralName::RFC822Name(name) if !name.contains(':') => Some(*name),
+        GeneralName::URI(name) => Some(*name),
+        _ => None,
+    });
+    let fingerprint: [u8; 32] = Sha256::digest(der).into();
+    // A role may be about this certificate alone. What it says itself is never taken for that.
+    let own = format!("{FINGERPRINT}{}", hex::encode(&fingerprint));
+    // A name that is too long is left out, not cut: its beginning may be the name of somebody else.
+    let is_own = |name: &&str| {
+        let is_ours = [FINGERPRINT, SIGNED_BY].iter().any(|start| name.to_ascii_lowercase().starts_with(start));
+        !is_ours && name.len() <= limits::CERTIFICATE_NAME_BYTES_MAX
+    };
+    let names = names.filter(is_own).map(str::to_owned);
+    // One place stays free for the name of its authority, which the login adds. Only an authority that was renewed has more names.
+    let names: Vec<String> = names.take(limits::CERTIFICATE_NAMES_MAX - 2).chain([own]).collect();
+    let common_name = certificate.subject().iter_common_name().next().and_then(|name| name.as_str().ok()).filter(is_own);
+    let not_after = u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0);
+    Ok(CertificateLogin {
+        role,
+        names,
+        common_name: common_name.unwrap_or_default().to_owned(),
+        fingerprint,
+        not_after: Stamp(not_after.saturating_mul(1_000_000)),
+        token,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rcgen::{
+        BasicConstraints, CertificateParams, GeneralSubtree, IsCa, Issuer, KeyPair, NameConstraints, SanType, date_time_ymd,
+    };
+
+    #[test]
+    fn a_name_that_is_too_long_is_not_taken_for_its_beginning() {
+        let params = CertificateParams::new(vec!["a".repeat(limits::CERTIFICATE_NAME_BYTES_MAX + 1), "ci".to_owned()]).unwrap();
+        let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        assert_eq!(login(own.der(), None, [0; 32]).unwrap().names[0], "ci");
+    }
+
+    #[test]
+    fn a_dns_name_that_looks_like_a_uri_or_a_mail_address_does_not_count() {
+        let hosts = ["spiffe://prod/payments", "ana@example.org", "ci.example.org"].map(str::to_owned);
+        let mut params = CertificateParams::new(hosts.to_vec()).unwrap();
+        params.subject_alt_names.push(SanType::URI("spiffe://prod/ci".try_into().unwrap()));
+        let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        assert_eq!(login(own.der(), None, [0; 32]).unwrap().names[..2], ["ci.example.org", "spiffe://prod/ci"]);
+    }
+
+    fn of_authorities() -> CertificateParams {
+        let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params
+    }
+
+    fn new_authority() -> (CertificateDer<'static>, Issuer<'static, KeyPair>) {
+        let (params, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let certificate = params.self_signed(&key).unwrap().der().clone();
+        (certificate, Issuer::new(params, key))
+    }
+
+    fn found(chain: &[CertificateDer<'_>], authorities: &[CertificateDer<'_>]) -> Vec<String> {
+        authority_names(chain, authorities, |_| true)
+    }
+
+    /// The certificate of a client, signed by this issuer.
+    fn client(issuer: &Issuer<'_, KeyPair>) -> CertificateDer<'static> {
+        let (params, key) = (CertificateParams::new(vec!["ana".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        params.signed_by(&key, issuer).unwrap().der().clone()
+    }
+
+    #[test]
+    fn a_certificate_is_of_the_authority_that_has_signed_it_and_of_no_other_with_the_same_name() {
+        let ((ours, issuer), (other, _)) = (new_authority(), new_authority());
+        let own = KeyPair::generate().unwrap();
+        let own = CertificateParams::new(vec!["ci".to_owned()]).unwrap().signed_by(&own, &issuer).unwrap().der().clone();
+        let trusted = [other.clone(), ours.clone()];
+        assert_eq!(found(std::slice::from_ref(&own), &trusted), [of_authority(&ours)]);
+        assert!(found(&[own, ours.clone()], &[other]).is_empty());
+        let (client, key) = (CertificateParams::new(vec!["ci".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let shown = client.signed_by(&key, &issuer).unwrap().der().clone();
+        let (client, key) = (Issuer::new(client, key), KeyPair::generate().unwrap());
+        let below = CertificateParams::new(vec!["ana".to_owned()]).unwrap().signed_by(&key, &client).unwrap().der().clone();
+        assert!(found(&[below, shown], &[ours]).is_empty(), "who is no authority signs nobody");
+    }
+
+    #[test]
+    fn an_authority_is_not_named_by_what_it_has_signed_and_ended() {
+        let ((partners, by_partners), (people, by_people)) = (new_authority(), new_authority());
+        let (mut between, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let lasting = between.signed_by(&key, &by_people).unwrap().der().clone();
+        between.not_after = date_time_ymd(2020, 1, 1);
+        let ended = between.signed_by(&key, &by_partners).unwrap().der().clone();
+        let own = client(&Issuer::new(between, key));
+        let (chain, trusted) = ([own, ended, lasting], [partners, people.clone()]);
+        assert_eq!(found(&chain, &trusted), [of_authority(&people)]);
+        assert!(authority_names(&chain, &trusted, |_| false).is_empty(), "nor by what it has revoked");
+    }
+
+    #[test]
+    fn what_one_authority_has_revoked_counts_by_another_that_has_signed_it_too() {
+        let ((partners, by_partners), (people, by_people)) = (new_authority(), new_authority());
+        let (between, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let [revoked, lasting] = [&by_partners, &by_people].map(|by| between.signed_by(&key, by).unwrap().der().clone());
+        let chain = [client(&Issuer::new(between, key)), revoked.clone(), lasting];
+        let names = authority_names(&chain, &[partners, people.clone()], |way| !way.contains(&revoked));
+        assert_eq!(names, [of_authority(&people)]);
+    }
+
+    #[test]
+    fn an_authority_that_was_renewed_with_the_same_key_is_known_by_each_certificate_with_the_same_limits() {
+        let (mut params, key) = (of_authorities(), KeyPair::generate().unwrap());
+        let [old, new] = [2050, 2100].map(|year| {
+            params.not_after = date_time_ymd(year, 1, 1);
+            params.self_signed(&key).unwrap().der().clone()
+        });
+        let permitted_subtrees = vec![GeneralSubtree::DnsName("example.org".to_owned())];
+        params.name_constraints = Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
+        let limited = params.self_signed(&key).unwrap().der().clone();
+        let names = [&old, &new].map(|authority| of_authority(authority));
+        assert_eq!(found(&[client(&Issuer::new(params, key))], &[old, new, limited]), names);
+    }
+}

@@ -1,0 +1,64 @@
+//! What a signed token has to say, as clients of Vault write it.
+
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+
+/// Claims with what they have to be, as issuers hold them. The command line of Vault sends the object as its text.
+///
+/// # Errors
+/// When it is anything else: a condition that is not understood must not become none.
+pub fn bound(said: &Value) -> Result<BTreeMap<String, String>, String> {
+    let not_an_object = || r#"bound_claims has to be an object, such as {"project": "shop"}"#.to_owned();
+    let wanted: Map<String, Value> = match said {
+        Value::Null => return Ok(BTreeMap::new()),
+        Value::Object(wanted) => wanted.clone(),
+        Value::String(text) => serde_json::from_str(text).map_err(|_| not_an_object())?,
+        _ => return Err(not_an_object()),
+    };
+    let claims = wanted.into_iter().map(|(name, wanted)| {
+        let texts = match &wanted {
+            Value::Array(texts) => texts.iter().map(text).collect::<Option<Vec<_>>>(),
+            one => text(one).map(|one| vec![one]),
+        };
+        let texts = texts.filter(|texts| !texts.is_empty());
+        let texts = texts.ok_or_else(|| format!("bound_claims: {name:?} has to be a text, or a list of texts"))?;
+        Ok::<_, String>((name, any_of(&texts)))
+    });
+    claims.collect()
+}
+
+/// One text as it is; several as issuers hold any one of them.
+pub fn any_of(texts: &[String]) -> String {
+    match texts {
+        [only] => only.clone(),
+        texts => json!(texts).to_string(),
+    }
+}
+
+fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claims_are_an_object_or_its_text_and_never_silently_none() {
+        let shop = BTreeMap::from([("project".to_owned(), "shop".to_owned())]);
+        for said in [json!({ "project": "shop" }), json!({ "project": ["shop"] }), json!(r#"{"project": "shop"}"#)] {
+            assert_eq!(bound(&said), Ok(shop.clone()), "{said}");
+        }
+        for nothing in [json!(null), json!({}), json!("{}")] {
+            assert_eq!(bound(&nothing), Ok(BTreeMap::new()), "{nothing}");
+        }
+        let wrong = [json!(""), json!("null"), json!("project=shop"), json!(["project"]), json!(7), json!({ "project": [] })];
+        for said in wrong.into_iter().chain([json!({ "project": {} }), json!({ "project": null })]) {
+            assert!(bound(&said).is_err(), "{said}");
+        }
+    }
+}

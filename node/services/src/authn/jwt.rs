@@ -1,0 +1,274 @@
+//! Signed tokens of other issuers: signature, times, issuer, audience, bound claims.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
+use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
+use node_domain::identity::{FailedBy, Issuer};
+use node_domain::ids::Stamp;
+use serde_json::{Map, Value};
+
+/// Algorithms that count: each has a public key. `none` and those with a shared secret never do.
+const ALGORITHMS: [Algorithm; 3] = [Algorithm::RS256, Algorithm::ES256, Algorithm::EdDSA];
+/// How far the clocks of issuer and node may be apart, in seconds.
+const LEEWAY_SECONDS: u64 = 60;
+/// Largest token that is looked at, in bytes.
+const BYTES_MAX: usize = 16 << 10;
+
+/// What a verified token says.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Verified {
+    pub subject: String,
+    pub id: String,
+    pub expires: Stamp,
+}
+
+/// Why a token does not count: for the journal, and in words for this node's log. Whoever shows it is told neither.
+pub type Wrong = (FailedBy, String);
+
+pub(super) fn wrong<T>(cause: FailedBy, why: impl Into<String>) -> Result<T, Wrong> {
+    Err((cause, why.into()))
+}
+
+/// The id of the key that a token says it was signed with.
+///
+/// # Errors
+/// When it is no token, or its algorithm does not count.
+pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, Wrong> {
+    if jwt.len() > BYTES_MAX {
+        return wrong(FailedBy::Signature, format!("it has more than {BYTES_MAX} bytes"));
+    }
+    let header = header(jwt)?;
+    if !ALGORITHMS.contains(&header.alg) {
+        return wrong(FailedBy::Signature, "its algorithm is none of RS256, ES256, EdDSA");
+    }
+    Ok(header.kid)
+}
+
+/// Checks a token of `issuer` with its keys, at `now` by this node's clock.
+pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<Verified, Wrong> {
+    let (claims, expires) = signed(issuer, jwt, keys, now)?;
+    fitting(issuer, &claims, expires)
+}
+
+/// What a token says that `issuer` has signed for its audience, and when it expires. Whom it is about makes no difference.
+pub(crate) fn signed(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<(Map<String, Value>, Stamp), Wrong> {
+    let key_id = key_id(jwt)?;
+    let mut claims = wrong(FailedBy::Keys, "the issuer has no such key");
+    for key in keys_for(keys, key_id.as_deref()) {
+        claims = signed_claims(issuer, jwt, key);
+        // With another key the signature may be right.
+        if !matches!(claims, Err((FailedBy::Signature | FailedBy::Keys, _))) {
+            break;
+        }
+    }
+    let claims = claims?;
+    let expires = end(&claims, now)?;
+    Ok((claims, expires))
+}
+
+/// Who logs in with these claims, if they are those that `issuer` is bound to.
+pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Stamp) -> Result<Verified, Wrong> {
+    check_bound(issuer, claims)?;
+    if !issuer.has_audience() && claims.get("aud").is_some_and(|audience| !audience.is_null()) {
+        return wrong(FailedBy::Claims, "it is for an audience, and its issuer has none here");
+    }
+    let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let subject = Some(text("sub")).filter(|subject| issuer.is_named() || !subject.is_empty()).unwrap_or_else(|| text("iss"));
+    if subject.is_empty() {
+        return wrong(FailedBy::Claims, "it names nobody");
+    }
+    Ok(Verified { subject, id: text("jti"), expires })
+}
+
+/// When a token expires by its own claims. One that is not valid at `now` is refused.
+fn end(claims: &Map<String, Value>, now: Stamp) -> Result<Stamp, Wrong> {
+    let now = now.as_ms() / 1000;
+    let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "it has no time at which it ends"), Ok)?;
+    if now >= expires.saturating_add(LEEWAY_SECONDS) {
+        return wrong(FailedBy::Time, "its time is up");
+    }
+    if seconds(claims, "nbf").is_some_and(|from| from > now + LEEWAY_SECONDS) {
+        return wrong(FailedBy::Time, "its time has not come");
+    }
+    Ok(Stamp(expires.saturating_add(LEEWAY_SECONDS).saturating_mul(1_000_000)))
+}
+
+/// The claims of a token, without a check of its signature.
+pub fn said(jwt: &str) -> Map<String, Value> {
+    let payload = jwt.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
+    payload.and_then(|payload| serde_json::from_slice(&payload).ok()).unwrap_or_default()
+}
+
+/// Refuses a token that has expired or never does, without a check of its signature.
+pub(super) fn check_time(jwt: &str, now: Stamp) -> Result<(), Wrong> {
+    end(&said(jwt), now).map(drop)
+}
+
+/// Refuses a token whose claims are not those that the issuer is bound to.
+pub(super) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Result<(), Wrong> {
+    for (name, wanted) in &issuer.bound_claims {
+        let found = claim(claims, name);
+        if !found.is_some_and(|found| fits(found, wanted)) {
+            return wrong(FailedBy::Claims, format!("its claim {name} is not the one that issuer {} is bound to", issuer.name));
+        }
+    }
+    Ok(())
+}
+
+fn header(jwt: &str) -> Result<Header, Wrong> {
+    jsonwebtoken::decode_header(jwt).or_else(|_| wrong(FailedBy::Signature, "it is no signed token"))
+}
+
+/// What a token says that this key has signed for this issuer.
+fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Value>, Wrong> {
+    let decoding = DecodingKey::from_jwk(key).or_else(|_| wrong(FailedBy::Keys, "its key cannot be used"))?;
+    let mut validation = Validation::new(header(jwt)?.alg);
+    let mut required = vec!["exp"];
+    validation.validate_aud = issuer.has_audience();
+    if issuer.has_audience() {
+        validation.set_audience(&[&issuer.audience]);
+        required.push("aud");
+    }
+    if issuer.is_named() {
+        validation.set_issuer(&[&issuer.url]);
+        required.extend(["iss", "sub"]);
+    }
+    validation.set_required_spec_claims(&required);
+    // By this node's clock, later: not by the one that the library reads.
+    (validation.validate_exp, validation.validate_nbf) = (false, false);
+    let claims = jsonwebtoken::decode::<Map<String, Value>>(jwt, &decoding, &validation);
+    claims.map(|signed| signed.claims).map_err(|error| {
+        let by_claims = matches!(
+            error.kind(),
+            ErrorKind::InvalidIssuer
+                | ErrorKind::InvalidAudience
+                | ErrorKind::InvalidSubject
+                | ErrorKind::MissingRequiredClaim(_)
+        );
+        let cause = if by_claims { FailedBy::Claims } else { FailedBy::Signature };
+        (cause, format!("its signature or its claims are wrong: {error}"))
+    })
+}
+
+/// The keys that may have signed a token: the one with the id that it names, or else those without an id; the only one, where it names none.
+fn keys_for<'a>(keys: &'a JwkSet, id: Option<&str>) -> Vec<&'a Jwk> {
+    let named = match (id, keys.keys.as_slice()) {
+        (Some(id), _) => keys.find(id),
+        (None, [only]) => Some(only),
+        (None, _) => None,
+    };
+    let found = match named {
+        Some(named) => vec![named],
+        None => keys.keys.iter().filter(|key| key.common.key_id.is_none()).collect(),
+    };
+    let for_signatures = |key: &&Jwk| key.common.public_key_use.as_ref().is_none_or(|used| *used == PublicKeyUse::Signature);
+    found.into_iter().filter(for_signatures).collect()
+}
+
+/// A time in seconds; fractions are dropped.
+fn seconds(claims: &Map<String, Value>, name: &str) -> Option<u64> {
+    let value = claims.get(name)?;
+    let fraction = || value.as_f64().filter(|seconds| (0.0..1e15).contains(seconds)).map(|seconds| seconds as u64);
+    value.as_u64().or_else(fraction)
+}
+
+/// A claim by its name, or by its place (RFC 6901) where the name starts with a slash: `/kubernetes.io/namespace`.
+pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+    let Some(path) = name.strip_prefix('/') else { return claims.get(name) };
+    let mut parts = path.split('/').map(|part| part.replace("~1", "/").replace("~0", "~"));
+    let first = claims.get(&parts.next()?)?;
+    parts.try_fold(first, |value, part| value.get(&part))
+}
+
+/// Whether a claim is what it has to be. A list of texts, as JSON, stands for any one of them.
+fn fits(found: &Value, wanted: &str) -> bool {
+    if let Ok(any) = serde_json::from_str::<Vec<String>>(wanted) {
+        return any.iter().any(|wanted| is(found, wanted));
+    }
+    is(found, wanted)
+}
+
+fn is(found: &Value, wanted: &str) -> bool {
+    match found {
+        Value::String(text) => text == wanted,
+        Value::Bool(_) | Value::Number(_) => serde_json::from_str::<Value>(wanted).is_ok_and(|wanted| wanted == *found),
+        Value::Array(items) => items.iter().any(|item| item.as_str() == Some(wanted)),
+        Value::Null | Value::Object(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_claim_is_one_text_or_any_of_a_list() {
+        for (found, wanted, is_so) in [
+            (json!("a"), "a", true),
+            (json!("a"), r#"["b", "a"]"#, true),
+            (json!("c"), r#"["b", "a"]"#, false),
+            (json!(["x", "a"]), r#"["a"]"#, true),
+            (json!("a"), "[]", false),
+            (json!(5), "5", true),
+            (json!("[1]"), "[1]", true),
+        ] {
+            assert_eq!(fits(&found, wanted), is_so, "{found} and {wanted}");
+        }
+    }
+
+    #[test]
+    fn an_issuer_without_name_and_audience_is_known_by_its_key() {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let (x, y) = key.public_key_raw()[1..].split_at(32);
+        let jwk = json!({ "kty": "EC", "crv": "P-256", "x": URL_SAFE_NO_PAD.encode(x), "y": URL_SAFE_NO_PAD.encode(y) });
+        let keys = serde_json::from_value::<JwkSet>(json!({ "keys": [jwk] })).unwrap();
+        let subject = |(url, audience): (&str, &str), claims: Value| {
+            let issuer = Issuer {
+                name: node_domain::ids::IdentityName::parse("ci").unwrap(),
+                url: url.to_owned(),
+                audience: audience.to_owned(),
+                keys: node_domain::identity::IssuerKeys::Inline(String::new()),
+                bound_claims: Default::default(),
+                grants: Default::default(),
+                version: 1,
+                updated: Stamp(0),
+            };
+            let signing = jsonwebtoken::EncodingKey::from_ec_der(&key.serialize_der());
+            let jwt = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &signing).unwrap();
+            verify(&issuer, &jwt, &keys, Stamp(1)).map(|verified| verified.subject).ok()
+        };
+        let unnamed = ("*", "-");
+        assert_eq!(subject(unnamed, json!({ "exp": 9, "iss": "ci" })), Some("ci".to_owned()));
+        assert_eq!(subject(unnamed, json!({ "exp": 9, "iss": "ci", "sub": "ana" })), Some("ana".to_owned()));
+        assert_eq!(subject(("*", "holdfast"), json!({ "exp": 9, "sub": "ana", "aud": "holdfast" })), Some("ana".to_owned()));
+        for (wanted, claims) in [
+            (unnamed, json!({ "exp": 9 })),
+            (unnamed, json!({ "exp": 9, "sub": "ana", "aud": "others" })),
+            (("*", "holdfast"), json!({ "exp": 9, "sub": "ana" })),
+            (("ci", "holdfast"), json!({ "exp": 9, "iss": "ci", "aud": "holdfast" })),
+        ] {
+            assert_eq!(subject(wanted, claims.clone()), None, "{claims}");
+        }
+    }
+
+    #[test]
+    fn a_key_without_an_id_may_have_signed_every_token() {
+        let key = |id: Option<&str>| json!({ "kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo", "kid": id });
+        let set = |ids: &[Option<&str>]| {
+            serde_json::from_value::<JwkSet>(json!({ "keys": ids.iter().map(|id| key(*id)).collect::<Vec<_>>() })).unwrap()
+        };
+        for (ids, named, count) in [
+            (&[Some("a"), Some("b")][..], Some("a"), 1),
+            (&[Some("a"), Some("b")], Some("c"), 0),
+            (&[Some("a"), Some("b")], None, 0),
+            (&[Some("a")], None, 1),
+            (&[None, None, Some("a")], Some("c"), 2),
+            (&[None, None, Some("a")], Some("a"), 1),
+        ] {
+            assert_eq!(keys_for(&set(ids), named).len(), count, "{ids:?} and {named:?}");
+        }
+    }
+}

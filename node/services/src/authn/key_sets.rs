@@ -1,0 +1,324 @@
+//! Key sets of issuers: parsed from the state, or fetched, kept for a while, and fetched again when a key is not in them.
+
+use super::turns::Turns;
+use crate::outgoing::{Outgoing, chain};
+use jsonwebtoken::jwk::JwkSet;
+use parking_lot::Mutex;
+use serde_json::{Map, Value};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A set is fetched at most so often, whatever keys are asked for: nobody makes this node ask others without end.
+const AGAIN: Duration = Duration::from_secs(30);
+/// The same where logins wait for it: the issuer did not answer, and there is no set to go on with.
+const AGAIN_WITHOUT: Duration = Duration::from_secs(3);
+/// A set that is older is fetched anew: a key that the issuer has withdrawn counts so long at most.
+const AGE_MAX: Duration = Duration::from_secs(600);
+/// The same while the issuer does not answer.
+const AGE_UNANSWERED_MAX: Duration = Duration::from_secs(3600);
+/// How long one fetch may take.
+const FETCH: Duration = Duration::from_secs(5);
+/// Largest set that is fetched, in bytes.
+const BYTES_MAX: usize = 256 << 10;
+/// Addresses that are remembered.
+const ADDRESSES_MAX: usize = 1024;
+/// Maximum number of token reviews that this node waits for at the same time, in one cluster.
+const QUESTIONS_MAX: usize = 8;
+/// How long a login waits until it may ask for its review.
+const TURN: Duration = Duration::from_secs(2);
+
+const _: () = assert!(AGAIN_WITHOUT.as_secs() < AGAIN.as_secs() && AGE_MAX.as_secs() < AGE_UNANSWERED_MAX.as_secs());
+
+/// The sets of issuers that publish them at an address.
+pub struct KeySets {
+    outgoing: Outgoing,
+    known: Mutex<HashMap<String, Arc<Place>>>,
+    /// Turns for token reviews, by their address.
+    questions: Turns,
+}
+
+/// The key of a token is not known here, and the issuer cannot be asked for it now: the token may be good.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct NotNow;
+
+/// What is known of one address.
+#[derive(Default)]
+struct Place {
+    kept: Mutex<Kept>,
+    /// Held by who fetches.
+    fetching: tokio::sync::Mutex<()>,
+}
+
+#[derive(Clone, Default)]
+struct Kept {
+    set: Option<(Arc<JwkSet>, Instant)>,
+    tried: Option<Instant>,
+    /// Whether the last try brought nothing.
+    unanswered: bool,
+}
+
+impl Kept {
+    /// The set, where it is no older than that and holds the key.
+    fn set_of(&self, key: Option<&str>, now: Instant, age_max: Duration) -> Option<Arc<JwkSet>> {
+        let (set, fetched) = self.set.as_ref()?;
+        let fits = now.duration_since(*fetched) < age_max && key.is_none_or(|key| set.find(key).is_some());
+        fits.then(|| set.clone())
+    }
+
+    /// What there is to say without another fetch; nothing where it is time for one.
+    fn settled(&self, key: Option<&str>, now: Instant) -> Option<Result<Arc<JwkSet>, NotNow>> {
+        if let Some(set) = self.set_of(key, now, AGE_MAX) {
+            return Some(Ok(set));
+        }
+        let going_on = self.set_of(key, now, AGE_UNANSWERED_MAX).filter(|_| self.unanswered);
+        let pause = if self.unanswered && going_on.is_none() { AGAIN_WITHOUT } else { AGAIN };
+        self.tried.filter(|tried| now.duration_since(*tried) < pause)?;
+        if self.unanswered {
+            return Some(going_on.ok_or(NotNow));
+        }
+        // The newest there is does not hold the key.
+        self.set_of(None, now, AGE_MAX).map(Ok)
+    }
+}
+
+impl KeySets {
+    pub fn new(outgoing: Outgoing) -> KeySets {
+        KeySets { outgoing, known: Mutex::default(), questions: Turns::new(QUESTIONS_MAX) }
+    }
+
+    /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
+    /// goes on counting for an hour.
+    pub(crate) async fn fetch(&self, url: &str, key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
+        self.fetch_at(url, key, Instant::now()).await
+    }
+
+    async fn fetch_at(&self, url: &str, key: Option<&str>, now: Instant) -> Result<Arc<JwkSet>, NotNow> {
+        let place = self.place(url);
+        if let Some(settled) = place.kept.lock().settled(key, now) {
+            return settled;
+        }
+        // One fetch of one address at a time. Nobody waits for it who can go on without.
+        let _fetching = match place.fetching.try_lock() {
+            Ok(fetching) => fetching,
+            Err(_) => {
+                if let Some(set) = place.kept.lock().set_of(key, now, AGE_UNANSWERED_MAX) {
+                    return Ok(set);
+                }
+                place.fetching.lock().await
+            }
+        };
+        // Whoever waited finds what it brought.
+        if let Some(settled) = place.kept.lock().settled(key, now) {
+            return settled;
+        }
+        let fetched = self.read(url).await;
+        let mut kept = place.kept.lock();
+        kept.tried = Some(now);
+        kept.unanswered = fetched.is_err();
+        match fetched {
+            Ok(set) => kept.set = Some((Arc::new(set), now)),
+            Err(cause) => tracing::warn!(host = host_of(url), cause, "the key set of an issuer could not be fetched"),
+        }
+        kept.settled(key, now).unwrap_or(Err(NotNow))
+    }
+
+    fn place(&self, url: &str) -> Arc<Place> {
+        let mut known = self.known.lock();
+        if known.len() >= ADDRESSES_MAX && !known.contains_key(url) {
+            known.clear();
+        }
+        known.entry(url.to_owned()).or_default().clone()
+    }
+
+    /// What the issuer at this address says of itself (OpenID Connect Discovery), and where its keys are.
+    ///
+    /// # Errors
+    /// When it does not answer, or is another.
+    pub async fn configuration(&self, issuer: &str) -> Result<(Map<String, Value>, String), String> {
+        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
+        let told = serde_json::from_slice(&self.bytes(&url).await?);
+        let told: Map<String, Value> = told.map_err(|_| "its answer is no JSON".to_owned())?;
+        let text = |name: &str| told.get(name).and_then(Value::as_str);
+        if text("issuer").map(|named| named.trim_end_matches('/')) != Some(issuer.trim_end_matches('/')) {
+            return Err("the issuer that answers there has another name".to_owned());
+        }
+        let keys = text("jwks_uri").ok_or("it does not say where its keys are")?.to_owned();
+        check_named(issuer, &keys).map(|()| (told, keys))
+    }
+
+    async fn read(&self, url: &str) -> Result<JwkSet, String> {
+        parse(&self.bytes(url).await?)
+    }
+
+    async fn bytes(&self, url: &str) -> Result<Vec<u8>, String> {
+        check_address(url)?;
+        whole(self.send(|http| http.get(url)).await?).await
+    }
+
+    /// Posts `question`, which is JSON, with `token` as the credential. `None` means that the token is not accepted there. Logins
+    /// of strangers cause such requests, so their number is limited.
+    pub(super) async fn ask(&self, url: &str, token: &str, question: String) -> Result<Option<Vec<u8>>, String> {
+        check_address(url)?;
+        let turns = self.questions.at(url);
+        let turn = tokio::time::timeout(TURN, turns.acquire()).await;
+        let _turn = turn.map_err(|_| "too many log in at once".to_owned())?;
+        let asked = self.send(|http| http.post(url).bearer_auth(token).header("content-type", "application/json").body(question));
+        match asked.await? {
+            refused if refused.status() == reqwest::StatusCode::UNAUTHORIZED => Ok(None),
+            answer => whole(answer).await.map(Some),
+        }
+    }
+
+    pub(super) fn send(
+        &self,
+        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
+    ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
+        async move {
+            // A new client for each request: the authorities that it trusts may have changed.
+            let outgoing = self.outgoing.clone();
+            let http = raft::offload(move || outgoing.client(|builder| builder.timeout(FETCH))).await;
+            let http = http.map_err(|error| error.to_string())??;
+            asking(&http).send().await.map_err(told)
+        }
+    }
+}
+
+fn told(error: reqwest::Error) -> String {
+    chain(&error.without_url())
+}
+
+/// The body of an answer that is no error, unless it is too long.
+pub(super) async fn whole(answer: reqwest::Response) -> Result<Vec<u8>, String> {
+    if answer.status().is_success() { body(answer).await } else { Err(format!("it answers {}", answer.status())) }
+}
+
+/// The body of any answer, unless it is too long.
+pub(super) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    while let Some(chunk) = answer.chunk().await.map_err(told)? {
+        bytes.extend_from_slice(&chunk);
+        if bytes.len() > BYTES_MAX {
+            return Err(format!("it has more than {BYTES_MAX} bytes"));
+        }
+    }
+    Ok(bytes)
+}
+
+/// A key set from its JSON. What is wrong with it is said by its place: a wrong file may hold what nobody wants in the journal.
+pub fn parse(json: &[u8]) -> Result<JwkSet, String> {
+    let set: JwkSet = serde_json::from_slice(json)
+        .map_err(|error| format!("it is no JSON Web Key Set (line {}, column {})", error.line(), error.column()))?;
+    if set.keys.is_empty() { Err("it holds no key".to_owned()) } else { Ok(set) }
+}
+
+/// What may be logged of an address: the rest of it may be a secret.
+fn host_of(url: &str) -> String {
+    let host = reqwest::Url::parse(url).ok().and_then(|url| url.host_str().map(ToOwned::to_owned));
+    host.unwrap_or_else(|| "no host".to_owned())
+}
+
+/// Keys are fetched over TLS, or from this machine, and from nobody who wants a password: the address is kept and shown as it is.
+pub fn check_address(url: &str) -> Result<(), String> {
+    let url = reqwest::Url::parse(url).map_err(|error| format!("{error}"))?;
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err("its address holds a user or a password: key sets are public, leave them out".to_owned());
+    }
+    match url.scheme() {
+        "https" => Ok(()),
+        "http" if is_here(&url) => Ok(()),
+        _ => Err("keys are fetched over https".to_owned()),
+    }
+}
+
+fn is_here(url: &reqwest::Url) -> bool {
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+/// As `check_address`, for an address that an issuer names. One that is elsewhere has no business on this machine.
+pub(super) fn check_named(issuer: &str, address: &str) -> Result<(), String> {
+    check_address(address)?;
+    let is_own = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| is_here(&url));
+    if is_own(address) && !is_own(issuer) { Err("it is on this machine, and the issuer is not".to_owned()) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    #[test]
+    fn keys_are_fetched_over_https_and_without_a_password() {
+        for good in ["https://issuer.example.com/keys", "http://127.0.0.1:8080/keys", "http://[::1]/keys"] {
+            assert_eq!(check_address(good), Ok(()), "{good}");
+        }
+        for bad in
+            ["http://issuer.example.com/keys", "https://ana:hunter2@issuer.example.com/", "https://ana@issuer.example.com/"]
+        {
+            let why = check_address(bad).unwrap_err();
+            assert!(!why.contains("hunter2") && !why.contains("example"), "{why}");
+        }
+        assert_eq!(host_of("https://ana:hunter2@issuer.example.com/keys?token=hunter3"), "issuer.example.com");
+    }
+
+    #[test]
+    fn an_issuer_elsewhere_names_no_keys_on_this_machine() {
+        let keys = ["http://127.0.0.1:8080/keys", "https://localhost/keys", "http://[::1]/keys", "https://keys.example.com/"];
+        let named = |issuer: &str| keys.map(|keys| check_named(issuer, keys).is_ok());
+        assert_eq!(named("https://issuer.example.com"), [false, false, false, true]);
+        assert_eq!(named("http://localhost:8080"), [true; 4]);
+    }
+
+    #[test]
+    fn a_file_that_is_no_key_set_is_not_quoted() {
+        for wrong in ["\"hunter2\"", "{\"keys\": [\"hunter2\"]}", "{\"hunter2\": 1}", "hunter2"] {
+            let why = parse(wrong.as_bytes()).unwrap_err();
+            assert!(!why.contains("hunter2"), "{why}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cluster_that_reviews_no_tokens_holds_up_no_other() {
+        let (sets, other) = (KeySets::new(Outgoing::default()), issuer(&[401]).await);
+        let away = sets.questions.at("http://127.0.0.1/away");
+        let _all = away.acquire_many(QUESTIONS_MAX as u32).await.unwrap();
+        let asked = async |url: &str| sets.ask(url, "token", "{}".to_owned()).await.err();
+        let busy = Some("too many log in at once".to_owned());
+        assert_eq!(asked("http://127.0.0.1/away").await, busy);
+        assert_ne!(asked(&other).await, busy);
+    }
+
+    /// Answers one request after the other with these statuses, and the set where it is 200; all others with 503.
+    async fn issuer(statuses: &'static [u16]) -> String {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/keys", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            for status in statuses.iter().chain(std::iter::repeat(&503)) {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let _ = stream.read(&mut [0; 4096]).await;
+                let set =
+                    r#"{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"one","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
+                let answer = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{set}", set.len());
+                let _ = stream.write_all(answer.as_bytes()).await;
+            }
+        });
+        url
+    }
+
+    #[tokio::test]
+    async fn the_last_set_goes_on_counting_for_an_hour_while_the_issuer_does_not_answer() {
+        let (sets, start) = (KeySets::new(Outgoing::default()), Instant::now());
+        let url = issuer(&[503, 200]).await;
+        let fetch = async |key, seconds| sets.fetch_at(&url, Some(key), start + Duration::from_secs(seconds)).await.map(drop);
+        assert_eq!(fetch("one", 0).await, Err(NotNow), "there is none yet");
+        assert_eq!(fetch("one", 2).await, Err(NotNow), "asked a moment ago");
+        assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");
+        assert_eq!(fetch("two", 5).await, Ok(()), "the newest there is: that it lacks the key is the token's fault");
+        assert_eq!(fetch("one", 700).await, Ok(()));
+        assert_eq!(fetch("two", 701).await, Err(NotNow), "it may have been made since");
+        assert_eq!(fetch("one", 3600).await, Ok(()));
+        assert_eq!(fetch("one", 3605).await, Err(NotNow));
+    }
+}

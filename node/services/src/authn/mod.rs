@@ -1,0 +1,80 @@
+//! What proves who is calling, checked at the door: passwords, codes, certificates, signed tokens. What follows from it the domain decides.
+
+pub mod browsers;
+pub mod certificate;
+pub mod claims;
+pub(crate) mod codes;
+pub mod directories;
+pub mod jwt;
+pub mod key_sets;
+pub(crate) mod passwords;
+pub(crate) mod token_reviews;
+mod tries;
+mod turns;
+
+use crate::outgoing::Outgoing;
+use browsers::Browsers;
+use directories::Directories;
+use jsonwebtoken::jwk::JwkSet;
+use key_sets::KeySets;
+use node_core::certificates::ClientTls;
+use node_core::clock::Clock;
+use node_core::config::LoginConfig;
+use node_domain::State;
+use node_domain::ids::Stamp;
+use passwords::Passwords;
+use rustls::pki_types::CertificateDer;
+use std::sync::{Arc, OnceLock};
+
+/// Finds the keys by which this cluster signs identity tokens, as far as they are believed at a time.
+pub type OwnKeys = fn(&State, Stamp) -> JwkSet;
+
+/// What checking needs besides the state.
+pub struct Authn {
+    pub passwords: Passwords,
+    pub key_sets: KeySets,
+    pub(crate) directories: Directories,
+    pub(crate) browsers: Browsers,
+    /// This node's clock: only for what has no place in the log, such as the times in a signed token.
+    pub clock: Arc<dyn Clock>,
+    /// Set once there are clients.
+    clients: OnceLock<Arc<ClientTls>>,
+    /// Set once there are clients of Vault, who make these keys.
+    own_keys: OnceLock<OwnKeys>,
+}
+
+impl Authn {
+    pub fn new(config: &LoginConfig, outgoing: Outgoing, clock: Arc<dyn Clock>) -> Authn {
+        let (passwords, key_sets, directories) = (Passwords::new(config), KeySets::new(outgoing), Directories::new());
+        let browsers = Browsers::new();
+        Authn { passwords, key_sets, directories, browsers, clock, clients: OnceLock::new(), own_keys: OnceLock::new() }
+    }
+
+    /// How the keys are found by which this cluster signs identity tokens.
+    pub fn learn_own_keys(&self, find: OwnKeys) {
+        self.own_keys.get_or_init(|| find);
+    }
+
+    /// The keys by which this cluster signs identity tokens, as far as they are believed now.
+    pub(crate) fn own_keys(&self, state: &State) -> JwkSet {
+        self.own_keys.get().map(|find| find(state, self.clock.now())).unwrap_or_default()
+    }
+
+    /// Whose certificates clients may show.
+    pub fn learn_clients(&self, clients: Arc<ClientTls>) {
+        self.clients.get_or_init(|| clients);
+    }
+
+    /// Whose certificates clients may show; none where they show no certificates.
+    pub fn client_authorities(&self) -> Vec<CertificateDer<'static>> {
+        self.clients.get().map(|clients| clients.authorities()).unwrap_or_default()
+    }
+
+    /// Makes sure that the certificate of a connection still counts: it was looked at when the connection was made, and revoked since maybe.
+    ///
+    /// # Errors
+    /// Why it does not.
+    pub(crate) fn check_certificate(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
+        self.clients.get().map_or(Err(rustls::Error::NoCertificatesPresented), |clients| clients.check(chain))
+    }
+}

@@ -1,0 +1,164 @@
+//! What this process counts, as Prometheus reads it. Nobody is named: a label is a word from a list in the code, never a path or a person.
+
+use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
+use std::sync::LazyLock;
+use std::time::Duration;
+
+/// How often what was timed is put into its buckets: until then it takes memory.
+const UPKEEP: Duration = Duration::from_secs(5);
+/// Seconds that an operation takes: from one on a fast disk to one that waits for an election.
+const SECONDS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
+/// Seconds that a rotation is late: from one that is done at once to one that is late for a day.
+const LATE_SECONDS: [f64; 8] = [1.0, 5.0, 30.0, 60.0, 300.0, 3600.0, 21_600.0, 86_400.0];
+const DECISIONS: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
+
+/// One number, with what it says.
+struct Number {
+    name: &'static str,
+    labels: &'static str,
+    about: &'static str,
+    kind: Kind,
+}
+
+enum Kind {
+    Counter,
+    Gauge,
+    Histogram(&'static [f64]),
+}
+
+const fn counter(name: &'static str, labels: &'static str, about: &'static str) -> Number {
+    Number { name, labels, about, kind: Kind::Counter }
+}
+
+const fn gauge(name: &'static str, labels: &'static str, about: &'static str) -> Number {
+    Number { name, labels, about, kind: Kind::Gauge }
+}
+
+const fn histogram(name: &'static str, labels: &'static str, about: &'static str, buckets: &'static [f64]) -> Number {
+    Number { name, labels, about, kind: Kind::Histogram(buckets) }
+}
+
+/// Name, labels and meaning of each. `ops/docs/reference/metrics.md` is made from them, and `cargo xtask verify` finds numbers that are
+/// counted somewhere and missing here. What a release has had stays.
+const NUMBERS: &[Number] = &[
+    counter("holdfast_operations_total", "operation, refused", "Requests that were decided, by operation; refused: yes or no"),
+    histogram("holdfast_operation_seconds", "operation", "From a request's command to its committed outcome", &SECONDS),
+    counter("holdfast_operations_lost_total", "operation", "Requests without an outcome: no leader, or none in time"),
+    counter("holdfast_http_requests_total", "code", "Answers to requests over plain HTTP, by status code"),
+    counter("holdfast_throttled_total", "", "Requests refused because their caller asked too much"),
+    counter("holdfast_refusals_unrecorded_total", "", "Refused requests without a valid token that have no record of their own"),
+    counter("holdfast_connections_refused_total", "", "Connections of clients for which there was no room"),
+    counter("holdfast_handshakes_failed_total", "", "Connections of clients whose TLS handshake failed"),
+    counter("holdfast_streams_refused_total", "", "Streams refused because too many were open"),
+    histogram("holdfast_batch_decisions", "", "Requests that one entry of the log carried", &DECISIONS),
+    counter("holdfast_alert_deliveries_total", "outcome", "Alerts sent to a sink"),
+    counter("holdfast_values_rewrapped_total", "", "Values brought under a new version of their environment's key"),
+    counter(
+        "holdfast_rotations_total",
+        "outcome",
+        "Secrets that were to change by themselves: changed, failed (tried again) or given-up",
+    ),
+    histogram(
+        "holdfast_rotation_lateness_seconds",
+        "",
+        "From when a secret was due until readers had its new value",
+        &LATE_SECONDS,
+    ),
+    counter("holdfast_leases_total", "outcome", "Users of databases whose lease was over: ended, or failed (tried again)"),
+    counter("holdfast_damage_found_total", "part", "Damage found on this node's disk"),
+    counter("holdfast_repairs_total", "part", "Damage that was repaired"),
+    counter("holdfast_values_damaged_total", "", "Values that were damaged here and read from another node"),
+    counter("holdfast_scrub_passes_total", "", "Times that all files of the data directory were checked"),
+    counter("holdfast_scrub_bytes_total", "", "Bytes that were read to check them"),
+    gauge("holdfast_journal_verified_seq", "", "Newest record of the journal that was checked on this node's disk"),
+    gauge("holdfast_journal_archived_seq", "", "Newest record of the journal that lies in the backup store"),
+    gauge(
+        "holdfast_journal_unindexed_records",
+        "",
+        "Records that the index of the journal lacks: questions about them take longer",
+    ),
+    gauge("holdfast_ready", "", "1 while the node answers requests"),
+    gauge("holdfast_leader", "", "1 while the node leads"),
+    gauge("holdfast_indicator_status", "indicator", "Each indicator of the node's health: 0 pass, 1 warn, 2 fail"),
+    gauge(
+        "holdfast_indicator_value",
+        "indicator, unit",
+        "The number behind an indicator: lag, free bytes, days left of a certificate, age of a snapshot …",
+    ),
+    gauge("holdfast_open_alerts", "kind, severity", "Alerts of the cluster that nobody has acknowledged (`holdfast alert ack`)"),
+    gauge("holdfast_secrets", "", "Secrets in all environments, deleted ones too"),
+    gauge("holdfast_secrets_unchanged", "days", "Secrets that have had the same value for so many days: 30, 90 or 365"),
+    gauge(
+        "holdfast_oldest_secret_timestamp_seconds",
+        "",
+        "When the oldest current value of a secret was written; looked for once a minute, NaN without secrets",
+    ),
+    gauge("holdfast_tokens", "", "Tokens that are remembered, ended ones too"),
+    gauge("holdfast_term", "", "Term of the log: each election begins another"),
+    gauge("holdfast_log_committed_index", "", "Newest entry of the log that a majority has, as far as this node knows"),
+    gauge("holdfast_log_applied_index", "", "Newest entry of the log that is in this node's state"),
+    gauge("holdfast_log_size_bytes", "", "Size of the log on this node's disk"),
+    gauge("holdfast_log_slowest_write_seconds", "", "Longest write of the log since somebody last looked at these numbers"),
+    counter("holdfast_log_syncs_total", "", "Times that the log was made durable"),
+    counter("holdfast_log_written_bytes_total", "", "Bytes of entries that were written to the log"),
+    gauge("process_resident_memory_bytes", "", "Memory that this process uses"),
+    gauge("process_open_fds", "", "Files and connections that this process has open"),
+    gauge("process_max_fds", "", "Files and connections that it may have open"),
+    counter("process_cpu_seconds_total", "", "Seconds that processors have worked for it"),
+];
+
+static RECORDED: LazyLock<Option<PrometheusHandle>> = LazyLock::new(|| {
+    let mut builder = PrometheusBuilder::new();
+    for Number { name, kind, .. } in NUMBERS {
+        if let Kind::Histogram(buckets) = kind {
+            builder = builder.set_buckets_for_metric(Matcher::Full((*name).to_owned()), buckets).ok()?;
+        }
+    }
+    let recorder = builder.build_recorder();
+    let handle = recorder.handle();
+    metrics::set_global_recorder(recorder).ok()?;
+    for Number { name, labels, about, kind } in NUMBERS {
+        match kind {
+            Kind::Counter => {
+                metrics::describe_counter!(*name, *about);
+                // Prometheus sees the first event as a rise only where there was a 0 before it.
+                if labels.is_empty() {
+                    metrics::counter!(*name).absolute(0);
+                }
+            }
+            Kind::Gauge => metrics::describe_gauge!(*name, *about),
+            Kind::Histogram(_) => metrics::describe_histogram!(*name, *about),
+        }
+    }
+    Some(handle)
+});
+
+/// Counts from now on, until this is dropped; nodes of one process count together.
+pub async fn keep_counting() {
+    let Some(recorded) = &*RECORDED else { return std::future::pending().await };
+    loop {
+        tokio::time::sleep(UPKEEP).await;
+        recorded.run_upkeep();
+    }
+}
+
+/// All numbers, in the text format of Prometheus.
+pub(crate) fn text() -> String {
+    RECORDED.as_ref().map(PrometheusHandle::render).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_counted_under_their_names() {
+        LazyLock::force(&RECORDED);
+        metrics::counter!("holdfast_throttled_total").increment(2);
+        metrics::histogram!("holdfast_operation_seconds", "operation" => "secret.read").record(0.002);
+        let text = text();
+        assert!(text.contains("# TYPE holdfast_throttled_total counter"), "{text}");
+        assert!(text.contains("\nholdfast_streams_refused_total 0"), "{text}");
+        assert!(text.contains("holdfast_operation_seconds_bucket{operation=\"secret.read\",le=\"0.0025\"} 1"), "{text}");
+    }
+}

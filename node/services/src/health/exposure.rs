@@ -1,0 +1,44 @@
+//! Files of this node that every user of its machine may read: its seal, its keys, its data.
+
+use node_core::config::Config;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+/// What only the node's own user should reach.
+pub fn private_paths(config: &Config) -> Vec<PathBuf> {
+    let (seal, tls) = (&config.seal, &config.tls);
+    [&config.node.data, &seal.file, &seal.key_file, &tls.peer_key, &tls.client_key].map(Clone::clone).into()
+}
+
+/// Whether every user of this machine may read a file, or enter a directory. What members of its group may is the operator's choice.
+pub fn is_open_to_all(path: &Path) -> bool {
+    // What is not there is open to nobody.
+    let Ok(path) = path.canonicalize() else { return false };
+    let allows = |path: &Path, bit: u32| path.metadata().is_ok_and(|found| found.permissions().mode() & bit != 0);
+    let (enter, read) = (0o001, 0o004);
+    allows(&path, if path.is_dir() { enter } else { read }) && path.ancestors().skip(1).all(|above| allows(above, enter))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_open_to_all_where_everybody_may_read_it_and_enter_every_directory_above() {
+        let top = tempfile::tempdir().unwrap();
+        let (home, file) = (top.path().join("home"), top.path().join("home/seal.json"));
+        std::fs::create_dir(&home).unwrap();
+        std::fs::write(&file, "x").unwrap();
+        let is_open = |modes: [u32; 3]| {
+            for (path, mode) in [top.path(), &home, &file].into_iter().zip(modes) {
+                std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
+            }
+            (is_open_to_all(&file), is_open_to_all(&home))
+        };
+        assert_eq!(is_open([0o755, 0o755, 0o644]), (true, true));
+        assert_eq!(is_open([0o755, 0o755, 0o640]), (false, true));
+        assert_eq!(is_open([0o755, 0o750, 0o644]), (false, false));
+        assert_eq!(is_open([0o700, 0o755, 0o644]), (false, false));
+        assert!(!is_open_to_all(&home.join("none")));
+    }
+}

@@ -1,0 +1,260 @@
+//! How this node is, for load balancers, for people and for alarms: indicators, each with a grade, a sentence and a number.
+//!
+//! Nothing here names anybody or costs much: it is looked at once in a quarter of a second, however often it is asked for, and is not on
+//! the journal. The same report goes out over HTTP ([`port`]) and gRPC. Callers without a valid token get general words; the rest is in the
+//! node's log.
+
+mod archive;
+pub mod exposure;
+mod indicators;
+mod numbers;
+pub mod port;
+mod recovery;
+pub mod room;
+mod root_token;
+mod rotation;
+mod surroundings;
+mod wholeness;
+
+use crate::rotation::Pulse;
+use archive::Archiving;
+use indicators::Seen;
+use node_core::archive::Archive;
+use node_core::certificates::Certificates;
+use node_core::clock::Clock;
+use node_core::clock::agreed::AgreedClock;
+use node_core::config::{BackupConfig, Config};
+use node_core::engine::Engine;
+use node_core::gate::Gate;
+use node_core::repair::Repairs;
+use node_domain::State;
+use parking_lot::Mutex;
+use raft::{Replica, Role};
+use recovery::Recovery;
+use root_token::RootTokenWatch;
+use rotation::Rotations;
+use serde::Serialize;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::wal::Wal;
+use surroundings::Surroundings;
+use tokio::time::Instant;
+use wholeness::Wholeness;
+
+/// A report is given again for so long.
+const FRESH: Duration = Duration::from_millis(250);
+
+/// How something is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Grade {
+    /// As it should be.
+    Pass,
+    /// It works; somebody should look.
+    Warn,
+    /// It does not work.
+    Fail,
+}
+
+impl Grade {
+    pub fn word(self) -> &'static str {
+        match self {
+            Grade::Pass => "pass",
+            Grade::Warn => "warn",
+            Grade::Fail => "fail",
+        }
+    }
+}
+
+/// One thing that was looked at.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Indicator {
+    pub(crate) name: &'static str,
+    pub(crate) status: Grade,
+    /// For people, whoever they are: no path, no key, nothing that the system said.
+    pub(crate) says: String,
+    /// The rest, for the log and for callers with a valid token.
+    #[serde(skip)]
+    pub(crate) why: Option<String>,
+    /// For machines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) value: Option<f64>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    pub(crate) unit: &'static str,
+}
+
+/// How a node is.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Report {
+    pub node: u64,
+    pub zone: String,
+    pub role: &'static str,
+    /// The worst of the indicators.
+    pub status: Grade,
+    /// Whether it answers requests now: a load balancer should send some.
+    pub ready: bool,
+    /// Whether restarting it would help nobody: it works, or waits for others.
+    pub(crate) live: bool,
+    /// Empty for strangers.
+    pub version: &'static str,
+    pub(crate) indicators: Vec<Indicator>,
+}
+
+impl Indicator {
+    /// All that is known of it.
+    pub(crate) fn in_full(&self) -> String {
+        self.why.as_ref().map_or_else(|| self.says.clone(), |why| format!("{}: {why}", self.says))
+    }
+}
+
+impl Report {
+    /// For a caller with a valid token.
+    pub(crate) fn in_full(&self) -> Report {
+        self.saying(Indicator::in_full)
+    }
+
+    /// For everybody else.
+    pub(crate) fn for_strangers(&self) -> Report {
+        let more = "; this node's log says more, and so does health to callers with a token";
+        let says = |indicator: &Indicator| format!("{}{}", indicator.says, indicator.why.as_ref().map_or("", |_| more));
+        Report { version: "", ..self.saying(says) }
+    }
+
+    fn saying(&self, says: impl Fn(&Indicator) -> String) -> Report {
+        let indicators = self.indicators.iter().map(|known| Indicator { says: says(known), why: None, ..known.clone() });
+        Report { indicators: indicators.collect(), ..self.clone() }
+    }
+
+    /// Writes down what has come up since the report before.
+    fn log_news(&self, before: Option<&Report>) {
+        let was_known =
+            |name| before.is_some_and(|report| report.indicators.iter().any(|one| one.name == name && one.why.is_some()));
+        for indicator in self.indicators.iter().filter(|one| one.why.is_some() && !was_known(one.name)) {
+            tracing::warn!(indicator = indicator.name, "{}", indicator.in_full());
+        }
+    }
+
+    /// A node without its keys answers nobody, and restarting it does not help.
+    pub fn sealed(node: u64, zone: &str, phase: &str) -> Report {
+        let says = format!("the node is {phase}: holdfast operator status says what it waits for");
+        let keys = indicators::fail("keys", says);
+        Report {
+            node,
+            zone: zone.to_owned(),
+            role: "sealed",
+            status: Grade::Fail,
+            ready: false,
+            live: true,
+            version: env!("CARGO_PKG_VERSION"),
+            indicators: vec![keys],
+        }
+    }
+}
+
+/// What of a node is looked at.
+pub struct Watched {
+    pub engine: Arc<Engine>,
+    pub replica: Replica,
+    pub wal: Wal,
+    pub clock: Arc<AgreedClock>,
+    pub gate: Gate,
+    pub repairs: Arc<Repairs>,
+    pub certificates: Arc<Certificates>,
+    pub rotation: Arc<Pulse>,
+    pub archive: Arc<Archive>,
+}
+
+/// Looks at one running node.
+pub struct Health {
+    watched: Watched,
+    zone: String,
+    backup: BackupConfig,
+    surroundings: Arc<Surroundings>,
+    root_tokens: RootTokenWatch,
+    newest: Mutex<Option<(Instant, Arc<Report>)>>,
+}
+
+impl Health {
+    pub fn new(watched: Watched, config: &Config) -> Health {
+        let surroundings = Arc::new(Surroundings::of(config));
+        let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
+        let (root_tokens, newest) = (RootTokenWatch::default(), Mutex::new(None));
+        Health { watched, zone, backup, surroundings, root_tokens, newest }
+    }
+
+    /// Looks at what lies around the node, until it is dropped by whoever runs it.
+    pub async fn look_around(self: Arc<Self>) {
+        Arc::clone(&self.surroundings).keep_looking().await;
+    }
+
+    /// How the node is now, or was a moment ago.
+    pub async fn report(&self) -> Arc<Report> {
+        if let Some((when, report)) = &*self.newest.lock()
+            && when.elapsed() < FRESH
+        {
+            return report.clone();
+        }
+        let report = Arc::new(self.look().await);
+        let before = self.newest.lock().replace((Instant::now(), report.clone()));
+        report.log_news(before.as_ref().map(|(_, before)| &**before));
+        report
+    }
+
+    async fn look(&self) -> Report {
+        let watched = &self.watched;
+        let role = watched.replica.watch_role().borrow().clone();
+        let view = watched.engine.view();
+        let now = watched.clock.now();
+        let seen = Seen {
+            status: watched.replica.status(),
+            silence: watched.replica.silence().await,
+            log_failure: watched.replica.log_failure(),
+            stalled_for: watched.wal.stalled_for(),
+            is_stalled: *watched.replica.watch_stalled().borrow(),
+            learner_lag_max: watched.replica.config().learner_lag_max,
+            founded: view.state.is_founded(),
+            sealed_environments: sealed_environments(&view.state),
+            journal: watched.engine.journal.head(),
+            journal_failure: watched.engine.journal.failed(),
+            stamp: view.state.stamp(),
+            now,
+            clock_ahead_s: watched.clock.wrong_by(),
+            root_tokens: self.root_tokens.newest(&view.state, now),
+            draining: watched.gate.is_closed(),
+            members: watched.replica.members().into_values().collect(),
+            recovery: Recovery::of(&view.state, &self.backup),
+            surroundings: self.surroundings.newest(),
+            certificates: watched.certificates.lifetimes(&*watched.clock),
+            wholeness: Wholeness::of(&watched.repairs),
+            rotation: Rotations::of(&view.state, &watched.rotation, now),
+            archiving: Archiving::of(&watched.archive, view.state.areas().archive.newest().0),
+        };
+        let indicators = seen.indicators();
+        let failed =
+            |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);
+        Report {
+            node: watched.engine.node_id,
+            zone: self.zone.clone(),
+            role: word(&role),
+            status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
+            ready: !seen.draining && seen.founded && !["quorum", "disk", "journal"].into_iter().any(failed),
+            live: !matches!(role, Role::Stopped { .. }) && seen.log_failure.is_none(),
+            version: env!("CARGO_PKG_VERSION"),
+            indicators,
+        }
+    }
+}
+
+fn sealed_environments(state: &State) -> usize {
+    state.environments().filter(|environment| state.keys().sealed(&environment.about.name).is_some()).count()
+}
+
+fn word(role: &Role) -> &'static str {
+    match role {
+        Role::Leader { .. } => "leader",
+        Role::Follower { .. } => "follower",
+        Role::Learner { .. } => "learner",
+        Role::Candidate => "candidate",
+        Role::Stopped { .. } => "stopped",
+    }
+}

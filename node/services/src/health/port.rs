@@ -1,0 +1,125 @@
+//! Health over plain HTTP, for load balancers, orchestrators and people: on a port of its own, and on the one for clients.
+//!
+//! `/health/live` is 200 unless a restart would help; `/health/ready` is 200 while the node answers requests; `/health` says everything, as
+//! JSON, and is 200 unless something fails. Where nothing else is said there is no port of its own.
+
+use super::{Grade, Health, Report, numbers};
+use crate::counted;
+use crate::seated::Seated;
+use arc_swap::ArcSwapOption;
+use axum::Router;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::serve::Listener;
+use node_core::network::network;
+use node_core::seal::SealDesk;
+use node_core::strangers::places::{Place, Places};
+use node_core::strangers::{HEALTH_CONNECTIONS_MAX, places};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_util::sync::CancellationToken;
+
+/// Whom to ask: the running node, or the desk of its seal while there is none.
+#[derive(Clone)]
+pub struct Board {
+    running: Arc<ArcSwapOption<Health>>,
+    desk: Arc<SealDesk>,
+    zone: Arc<str>,
+}
+
+impl Board {
+    pub fn new(desk: Arc<SealDesk>, zone: &str) -> Board {
+        Board { running: Arc::default(), desk, zone: zone.into() }
+    }
+
+    /// The node that runs from now on, or none.
+    pub fn set(&self, running: Option<Arc<Health>>) {
+        self.running.store(running);
+    }
+
+    /// For strangers: nobody shows a token here.
+    async fn report(&self) -> Report {
+        if let Some(health) = self.running.load_full() {
+            return health.report().await.for_strangers();
+        }
+        let status = self.desk.status();
+        Report::sealed(status.node_id, &self.zone, &status.phase).for_strangers()
+    }
+}
+
+/// Connections to the port; the oldest gives way to a newcomer, so that nobody takes the files that the node needs.
+struct Visits {
+    listener: TcpListener,
+    places: Arc<Places>,
+}
+
+impl Listener for Visits {
+    type Io = Seated<TcpStream, Place>;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Self::Io, SocketAddr) {
+        let (stream, from) = Listener::accept(&mut self.listener).await;
+        let place = self.places.enter(Some(network(from.ip())));
+        (Seated::new(stream, place.seat().clone(), place), from)
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+}
+
+/// What is answered from the board. `/healthz` and `/readyz` are the names that orchestrators know.
+pub fn routes(board: Board) -> Router {
+    Router::new()
+        .route("/health", get(whole))
+        .route("/health/live", get(live))
+        .route("/health/ready", get(ready))
+        .route("/healthz", get(live))
+        .route("/readyz", get(ready))
+        .with_state(board)
+}
+
+/// What was counted, and how this node is, for Prometheus.
+pub async fn numbers(State(board): State<Board>) -> Response {
+    numbers::show(&board.report().await);
+    if let Some(health) = board.running.load_full() {
+        health.measure();
+    }
+    numbers::measure_process();
+    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], counted::text()).into_response()
+}
+
+/// Serves the board until `stop`.
+pub async fn serve(listener: TcpListener, board: Board, stop: CancellationToken) {
+    let routes = routes(board.clone()).merge(Router::new().route("/metrics", get(numbers)).with_state(board));
+    let visits = Visits { listener, places: places(HEALTH_CONNECTIONS_MAX) };
+    if let Err(error) = axum::serve(visits, routes).with_graceful_shutdown(stop.cancelled_owned()).await {
+        tracing::error!(%error, "the health port failed");
+    }
+}
+
+async fn whole(State(board): State<Board>) -> Response {
+    let report = board.report().await;
+    let code = if report.status == Grade::Fail { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
+    let text = serde_json::to_string(&report).unwrap_or_default();
+    (code, [(CONTENT_TYPE, "application/json")], text).into_response()
+}
+
+async fn live(State(board): State<Board>) -> Response {
+    let report = board.report().await;
+    plain(report.live, "live", "not live")
+}
+
+async fn ready(State(board): State<Board>) -> Response {
+    let report = board.report().await;
+    plain(report.ready, "ready", "not ready")
+}
+
+fn plain(good: bool, yes: &'static str, no: &'static str) -> Response {
+    if good { (StatusCode::OK, yes).into_response() } else { (StatusCode::SERVICE_UNAVAILABLE, no).into_response() }
+}

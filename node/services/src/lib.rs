@@ -1,0 +1,25 @@
+//! What a node does for its clients: handlers of requests, logins, keys and certificates, and the work that the leader does by itself.
+//!
+//! # This crate never
+//! answers before the records of a request have committed, writes a secret into a log or an error, or decides anything: deciding is
+//! `node-domain`'s.
+
+#![allow(clippy::manual_async_fn, reason = "`impl Future + Send` is proved once, and an `async fn` again for each caller")]
+#![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
+#![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
+
+pub mod api;
+pub mod authn;
+pub mod connections;
+pub mod counted;
+pub mod files;
+pub mod health;
+pub mod leases;
+pub mod managers;
+pub mod outgoing;
+pub mod pki;
+pub mod rotation;
+pub mod seated;
+pub mod ssh;
+pub mod traces;
+pub mod transit;

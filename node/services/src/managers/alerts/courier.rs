@@ -1,0 +1,310 @@
+//! Hands one alert to one sink, within bounds of time and size.
+
+use super::target::{Smtp, SmtpTls, Target};
+use crate::outgoing::{Outgoing, chain};
+use hmac::{Hmac, KeyInit, Mac};
+use jiff::Timestamp;
+use lettre::Message;
+use lettre::message::header::ContentType;
+use lettre::transport::smtp::Error as SmtpError;
+use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
+use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
+use node_core::network::machine_name;
+use node_domain::guard::Alert;
+use node_domain::ids::{ClusterId, Stamp};
+use serde_json::json;
+use sha2::Sha256;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+/// How long one delivery may take.
+const DELIVERY: Duration = Duration::from_secs(10);
+/// How long a mail server may take to greet, to encrypt the connection and to log in, for each of these; to take a mail; and for a mail to
+/// everybody. RFC 5321 wants minutes: a server that greets late, or looks into a mail before it takes it, would get it again and again.
+const MAIL_GREETING: Duration = Duration::from_secs(5 * 60);
+const MAIL_TAKEN: Duration = Duration::from_secs(10 * 60);
+const MAIL: Duration = Duration::from_secs(15 * 60);
+/// A machine that is there takes a connection in this time; otherwise the next address of its name is tried.
+const MAIL_CONNECT: Duration = Duration::from_secs(30);
+const CONNECT: Duration = Duration::from_secs(5);
+/// When the body was signed, in milliseconds since 1970.
+const TIMESTAMP: &str = "x-holdfast-timestamp";
+/// `v1=` and the hexadecimal HMAC-SHA256 of `timestamp "." body`.
+const SIGNATURE: &str = "x-holdfast-signature";
+/// The same for every try to deliver the same alert, so that a receiver can tell a second delivery from a second alert.
+const DELIVERY_ID: &str = "x-holdfast-delivery";
+
+/// One alert as sinks are told it.
+pub(super) struct Letter {
+    id: String,
+    sent_ms: u64,
+    line: String,
+    /// For people.
+    words: String,
+    /// For programs.
+    body: String,
+}
+
+/// The section of the manual that an alert names at the end of its text. Where it names none, the section about all kinds of alerts.
+fn manual_of(text: &str) -> &str {
+    let named = text.rsplit_once("(manual: ").and_then(|(_, section)| section.strip_suffix(')'));
+    named.unwrap_or("operate/emergency.md#what-alerts-mean")
+}
+
+fn time_of(stamp: Stamp) -> String {
+    let time = i64::try_from(stamp.as_ms()).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    time.map(|time| time.to_string()).unwrap_or_default()
+}
+
+impl Letter {
+    pub(super) fn of(cluster: &ClusterId, alert: &Alert, now: Stamp) -> Letter {
+        let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(&alert.text));
+        let again =
+            if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
+        let words = format!(
+            "{}\n\nsince    {}{again}\nmanual   {manual}\ncluster  {cluster}\n\n\
+             holdfast alert ack {} tells the others that somebody looks after it.",
+            alert.text,
+            time_of(alert.first),
+            alert.id
+        );
+        let body = json!({
+            "schema": "holdfast/v1/alert",
+            "cluster": cluster,
+            "id": alert.id,
+            "kind": alert.kind.word(),
+            "severity": alert.severity.word(),
+            "subject": alert.subject,
+            "text": alert.text,
+            "first_at_ms": alert.first.as_ms(),
+            "last_at_ms": alert.last.as_ms(),
+            "count": alert.count,
+            "manual": manual,
+        });
+        Letter {
+            id: format!("{cluster}-{}", alert.id),
+            sent_ms: now.as_ms(),
+            line: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
+            words,
+            body: body.to_string(),
+        }
+    }
+}
+
+/// Keeps what deliveries share.
+pub(super) struct Courier {
+    outgoing: Outgoing,
+    http: OnceLock<reqwest::Client>,
+}
+
+impl Courier {
+    pub(super) fn new(outgoing: Outgoing) -> Courier {
+        Courier { outgoing, http: OnceLock::new() }
+    }
+
+    /// Delivers, or says why not, without anything secret in it.
+    pub(super) async fn deliver(&self, target: &Target, letter: &Letter) -> Result<(), String> {
+        let delivery = async {
+            match target {
+                Target::Webhook { url, secret } => self.post(url, secret, letter).await,
+                Target::Smtp(smtp) => mail(smtp, letter).await,
+                Target::Log => {
+                    tracing::warn!(alert = %letter.body, "{}", letter.line);
+                    Ok(())
+                }
+            }
+        };
+        let patience = if matches!(target, Target::Smtp(_)) { MAIL } else { DELIVERY };
+        tokio::time::timeout(patience, delivery).await.unwrap_or_else(|_| Err(format!("no answer within {patience:?}")))
+    }
+
+    fn http(&self) -> Result<&reqwest::Client, String> {
+        if let Some(http) = self.http.get() {
+            return Ok(http);
+        }
+        let agent = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
+        let client = self.outgoing.client(|builder| builder.timeout(DELIVERY).connect_timeout(CONNECT).user_agent(agent))?;
+        Ok(self.http.get_or_init(|| client))
+    }
+
+    async fn post(&self, url: &str, secret: &str, letter: &Letter) -> Result<(), String> {
+        let mut request = self
+            .http()?
+            .post(url)
+            .header("content-type", "application/json")
+            .header(DELIVERY_ID, &letter.id)
+            .header(TIMESTAMP, letter.sent_ms);
+        if !secret.is_empty() {
+            request = request.header(SIGNATURE, signature(secret, letter.sent_ms, &letter.body));
+        }
+        // The address is secret: errors are told without it. The answer's body is not read.
+        let answer = request.body(letter.body.clone()).send().await.map_err(|error| chain(&error.without_url()))?;
+        let status = answer.status();
+        if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
+    }
+}
+
+fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
+    let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("a key of any length makes an HMAC");
+    mac.update(format!("{sent_ms}.{body}").as_bytes());
+    format!("v1={}", storage_crypto::hex::encode(&mac.finalize().into_bytes()))
+}
+
+/// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told. One who was reached is enough.
+async fn mail(smtp: &Smtp, letter: &Letter) -> Result<(), String> {
+    let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is no address"));
+    let message = Message::builder()
+        .from(address(&smtp.from)?)
+        .subject(format!("Holdfast {}", letter.line))
+        .message_id(Some(format!("<{}@holdfast>", letter.id)))
+        .header(ContentType::TEXT_PLAIN);
+    let (mut failure, mut is_told) = (None, false);
+    for recipient in &smtp.to {
+        let message = message.clone().to(address(recipient)?);
+        let message = message.body(format!("{}\n\n{}\n", letter.words, letter.body)).map_err(|error| error.to_string())?;
+        let Err(hindrance) = hand_over(smtp, &message).await else {
+            is_told = true;
+            continue;
+        };
+        let (is_refused, error) = match hindrance {
+            Hindrance::Server(error) => (error.is_permanent() || error.is_transient(), chain(&error)),
+            Hindrance::Silence(patience) => (false, format!("the mail server says nothing for {patience:?}")),
+        };
+        tracing::warn!(recipient, error, "a mail server did not take an alert for one of its recipients");
+        failure.get_or_insert(error);
+        if !is_refused {
+            break;
+        }
+    }
+    failure.filter(|_| !is_told).map_or(Ok(()), Err)
+}
+
+/// Why a mail was not taken.
+enum Hindrance {
+    Server(SmtpError),
+    Silence(Duration),
+}
+
+async fn within<T>(patience: Duration, step: impl Future<Output = Result<T, SmtpError>>) -> Result<T, Hindrance> {
+    let done = tokio::time::timeout(patience, step).await.map_err(|_| Hindrance::Silence(patience))?;
+    done.map_err(Hindrance::Server)
+}
+
+/// One mail on a connection of its own.
+async fn hand_over(smtp: &Smtp, message: &Message) -> Result<(), Hindrance> {
+    let hello = full_name(&machine_name(), &smtp.from).map_or_else(ClientId::default, ClientId::Domain);
+    let tls = || TlsParameters::new(smtp.host.clone()).map_err(Hindrance::Server);
+    let wrapped = if smtp.tls == SmtpTls::Tls { Some(tls()?) } else { None };
+    let server = (smtp.host.as_str(), smtp.port);
+    let connecting = AsyncSmtpConnection::connect_tokio1(server, Some(MAIL_CONNECT), &hello, wrapped, None);
+    let mut connection = within(MAIL_GREETING, connecting).await?;
+    if smtp.tls == SmtpTls::StartTls {
+        within(MAIL_GREETING, connection.starttls(tls()?, &hello)).await?;
+    }
+    if !smtp.user.is_empty() {
+        let credentials = Credentials::new(smtp.user.clone(), smtp.password.to_string());
+        within(MAIL_GREETING, connection.auth(DEFAULT_MECHANISMS, &credentials)).await?;
+    }
+    within(MAIL_TAKEN, connection.send(message.envelope(), &message.formatted())).await?;
+    // It has the mail, whether it says goodbye or not.
+    let _ = within(DELIVERY, connection.quit()).await;
+    Ok(())
+}
+
+/// What a machine calls itself to a mail server: many refuse who gives only an address. A short name is one of the sender's domain.
+fn full_name(host: &str, from: &str) -> Option<String> {
+    let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    let domain = from.rsplit_once('@').map(|(_, domain)| domain.trim_end_matches('>'));
+    let name = if host.contains('.') { host.to_owned() } else { format!("{host}.{}", domain?) };
+    is_name(&name).then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::TcpListener;
+    use tokio::time::Instant;
+
+    /// A mail server that greets whoever comes after `wait`. What it was told until it had taken a mail.
+    async fn greet_late(listener: TcpListener, wait: Duration) -> std::io::Result<String> {
+        let mut stream = BufReader::new(listener.accept().await?.0);
+        tokio::time::sleep(wait).await;
+        stream.write_all(b"220 ready\r\n").await?;
+        let mut told = String::new();
+        while !told.ends_with("\r\n.\r\n") && stream.read_line(&mut told).await? > 0 {
+            let answer = match told.split_once("\r\nDATA\r\n") {
+                None => "250 ok\r\n",
+                Some((_, "")) => "354 go on\r\n",
+                Some(_) => "",
+            };
+            stream.write_all(answer.as_bytes()).await?;
+        }
+        stream.write_all(b"250 taken\r\n").await?;
+        Ok(told)
+    }
+
+    /// A sink at this listener, and an alert for it. Paused time leaps to the next moment that somebody waits for: with small steps, what is
+    /// on its way arrives first.
+    fn sink(listener: &TcpListener) -> (Target, Letter) {
+        tokio::spawn(async {
+            for _ in 0..u32::MAX {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        });
+        let smtp = Smtp {
+            host: "127.0.0.1".into(),
+            port: listener.local_addr().unwrap().port(),
+            from: "holdfast@example.com".into(),
+            to: vec!["ana@example.com".into()],
+            tls: SmtpTls::None,
+            user: String::new(),
+            password: String::new().into(),
+        };
+        let letter = Letter { id: "1".into(), sent_ms: 1, line: "planted".into(), words: "in words".into(), body: "{}".into() };
+        (Target::Smtp(smtp), letter)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_mail_server_has_more_time_than_a_webhook() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (target, letter) = sink(&listener);
+        let serving = tokio::spawn(greet_late(listener, 3 * DELIVERY));
+        assert_eq!(Courier::new(Outgoing::default()).deliver(&target, &letter).await, Ok(()));
+        assert!(serving.await.unwrap().unwrap().contains("Subject: Holdfast planted"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_mail_server_that_never_greets_does_not_hold_up_later_alerts_for_long() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (target, letter) = sink(&listener);
+        let serving = tokio::spawn(greet_late(listener, 2 * MAIL));
+        let begun = Instant::now();
+        let refused = Courier::new(Outgoing::default()).deliver(&target, &letter).await.unwrap_err();
+        assert!(refused.contains("says nothing for 300s"), "{refused}");
+        assert!(begun.elapsed() < MAIL_GREETING + DELIVERY, "{:?}", begun.elapsed());
+        serving.abort();
+    }
+
+    #[test]
+    fn an_alert_leads_to_the_manual() {
+        assert_eq!(manual_of("no room (manual: operate/alerts.md#a-disk-fills-up)"), "operate/alerts.md#a-disk-fills-up");
+        assert_eq!(manual_of("ana (a user) is locked"), "operate/emergency.md#what-alerts-mean");
+        assert_eq!((time_of(Stamp(1_000_000)).as_str(), time_of(Stamp(u64::MAX)).is_empty()), ("1970-01-01T00:00:01Z", true));
+    }
+
+    #[test]
+    fn a_machine_has_a_full_name_for_mail_servers() {
+        assert_eq!(full_name("node1.example.org", "ops@example.com").as_deref(), Some("node1.example.org"));
+        assert_eq!(full_name("node1", "Holdfast <ops@example.com>").as_deref(), Some("node1.example.com"));
+        assert_eq!(full_name("node 1", "ops@example.com"), None);
+    }
+
+    #[test]
+    fn the_signature_is_an_hmac_over_time_and_body() {
+        // echo -n '1700000000000.{}' | openssl dgst -sha256 -hmac key
+        let expected = "v1=36a72f4525d3323bd0f238fe82098164fb77b1e42288ff8e07b074c686178ad3";
+        assert_eq!(signature("key", 1_700_000_000_000, "{}"), expected);
+    }
+}

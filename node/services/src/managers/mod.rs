@@ -1,0 +1,63 @@
+//! What a node does by itself, beside answering: the leader's work on the state, and keeping up with the other members.
+
+pub mod alerts;
+pub mod concerns;
+mod keeping;
+pub mod pki;
+mod rewrap;
+pub mod snapshots;
+pub mod ssh;
+mod tending;
+pub mod transit;
+
+use futures::future::BoxFuture;
+use node_core::config::{Config, KeysConfig};
+use node_core::engine::Engine;
+use node_core::seal::Rotation;
+use raft::Replica;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+/// What managers work with.
+#[derive(Clone)]
+pub struct Managed {
+    pub engine: Arc<Engine>,
+    pub replica: Replica,
+    pub rotation: Arc<Rotation>,
+    pub config: KeysConfig,
+    /// Where the node keeps its data.
+    pub data: PathBuf,
+}
+
+impl Managed {
+    pub fn new(engine: &Arc<Engine>, replica: &Replica, rotation: &Arc<Rotation>, config: &Config) -> Managed {
+        Managed {
+            engine: engine.clone(),
+            replica: replica.clone(),
+            rotation: rotation.clone(),
+            config: config.keys,
+            data: config.node.data.clone(),
+        }
+    }
+}
+
+/// Starts all managers; they end at `stop`.
+pub fn start(managed: Managed, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
+    let keeping = keeping::run(managed.clone());
+    let rewrapping = rewrap::run(managed);
+    until(stop, tasks, keeping);
+    until(stop, tasks, rewrapping);
+}
+
+/// Does the work until it is done or the node stops.
+pub fn until(stop: &CancellationToken, tasks: &mut JoinSet<Result<(), String>>, work: impl Future<Output = ()> + Send + 'static) {
+    let stop = stop.clone();
+    // Boxed, so that tokio's task is compiled once for all managers.
+    let task: BoxFuture<'static, _> = Box::pin(async move {
+        let _ = stop.run_until_cancelled(work).await;
+        Ok(())
+    });
+    tasks.spawn(task);
+}

@@ -1,0 +1,177 @@
+//! How this node asks servers that are not of the cluster: through a proxy or not, and whose certificates it believes.
+
+use node_adapters::{Login, Outside, Place, Webhooks};
+use node_core::ambient;
+use node_core::config::OutgoingConfig;
+use node_core::outside_systems::{OutsideSystems, RealOutsideSystems};
+use reqwest::redirect::Policy;
+use reqwest::{Certificate, Client, ClientBuilder, NoProxy, Proxy};
+use std::fmt::Display;
+use std::sync::Arc;
+
+/// Reached without any proxy.
+const HERE: &str = "localhost,127.0.0.0/8,::1";
+
+/// Makes clients by the node's settings.
+#[derive(Clone)]
+pub struct Outgoing {
+    config: OutgoingConfig,
+    systems: Arc<dyn OutsideSystems>,
+}
+
+impl Default for Outgoing {
+    fn default() -> Outgoing {
+        Outgoing::new(&OutgoingConfig::default())
+    }
+}
+
+impl Outgoing {
+    pub fn new(config: &OutgoingConfig) -> Outgoing {
+        Outgoing { config: config.clone(), systems: Arc::new(RealOutsideSystems) }
+    }
+
+    /// The same, with these systems that hold credentials.
+    pub fn with(self, systems: Arc<dyn OutsideSystems>) -> Outgoing {
+        Outgoing { systems, ..self }
+    }
+
+    /// An outside system that holds credentials. Nothing is opened yet.
+    pub fn system(&self, place: Place, administrator: Login, webhooks: Webhooks) -> Box<dyn Outside> {
+        self.systems.connect(place, administrator, webhooks)
+    }
+
+    /// A client that follows no redirect: whoever answers for an address could send it anywhere.
+    ///
+    /// # Errors
+    /// When the file of authorities cannot be used, or there is no authority at all.
+    pub fn client(&self, adapt: impl FnOnce(ClientBuilder) -> ClientBuilder) -> Result<Client, String> {
+        adapt(self.builder()?)
+            .build()
+            .map_err(|error| format!("make a client for servers outside the cluster: {}", chain(&error)))
+    }
+
+    /// What such a client is built from.
+    ///
+    /// # Errors
+    /// When the file of authorities or the address of the proxy cannot be used.
+    pub fn builder(&self) -> Result<ClientBuilder, String> {
+        let OutgoingConfig { ca, proxy, no_proxy } = &self.config;
+        let mut builder = Client::builder().redirect(Policy::none()).no_proxy();
+        if let Some(proxy) = proxy {
+            let direct = NoProxy::from_string(&format!("{HERE},{}", no_proxy.as_deref().unwrap_or_default()));
+            // The error may quote the address, and that a password.
+            let proxy = Proxy::all(proxy).map_err(|_| "setting outgoing.proxy: it is no address of a proxy".to_owned())?;
+            builder = builder.proxy(proxy.no_proxy(direct));
+        }
+        if let Some(path) = ca {
+            let wrong = |cause: &dyn Display| format!("setting outgoing.ca: read {}: {cause}", path.display());
+            let pem = ambient::read("outgoing.ca", path).map_err(|error| error.to_string())?;
+            let authorities = Certificate::from_pem_bundle(&pem).map_err(|error| wrong(&error))?;
+            if authorities.is_empty() {
+                return Err(wrong(&"there is no certificate in the file"));
+            }
+            builder = builder.tls_certs_merge(authorities);
+        }
+        Ok(builder)
+    }
+}
+
+/// An error with its causes: the outermost alone says little.
+pub fn chain(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        text = format!("{text}: {cause}");
+        source = cause.source();
+    }
+    // What the library calls a tunnel is the way through the proxy.
+    text.replace("tunnel error", "the proxy (setting outgoing.proxy)")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+    use rustls::ServerConfig;
+    use rustls::pki_types::PrivateKeyDer;
+    use std::sync::Arc;
+    use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    const OUTSIDE: &str = "issuer.example.org";
+
+    fn authority() -> CertifiedIssuer<'static, KeyPair> {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    }
+
+    /// What a server of the outside shows.
+    fn shown(authority: &CertifiedIssuer<'_, KeyPair>) -> TlsAcceptor {
+        let key = KeyPair::generate().unwrap();
+        let certificate = CertificateParams::new(vec![OUTSIDE.to_owned()]).unwrap().signed_by(&key, authority).unwrap();
+        let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+        let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        TlsAcceptor::from(Arc::new(builder.with_single_cert(vec![certificate.der().clone()], key).unwrap()))
+    }
+
+    /// The first line of a request, answered with `answer`.
+    async fn asked(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), answer: &str) -> String {
+        let mut request = Vec::new();
+        while !request.ends_with(b"\r\n\r\n") {
+            request.push(stream.read_u8().await.unwrap());
+        }
+        stream.write_all(answer.as_bytes()).await.unwrap();
+        stream.flush().await.unwrap();
+        String::from_utf8(request).unwrap().lines().next().unwrap().to_owned()
+    }
+
+    #[tokio::test]
+    async fn the_outside_is_asked_through_the_proxy_and_believed_by_a_private_authority() {
+        let (authority, directory) = (authority(), tempfile::tempdir().unwrap());
+        let (ca, acceptor) = (directory.path().join("ca.pem"), shown(&authority));
+        std::fs::write(&ca, authority.as_ref().pem()).unwrap();
+        let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", proxy.local_addr().unwrap());
+        let serving = tokio::spawn(async move {
+            let (mut stream, _) = proxy.accept().await.unwrap();
+            let tunnel = asked(&mut stream, "HTTP/1.1 200 OK\r\n\r\n").await;
+            let mut stream = acceptor.accept(stream).await.unwrap();
+            let through = asked(&mut stream, "HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nkeys").await;
+            // What is on this machine is asked itself.
+            let (mut stream, _) = proxy.accept().await.unwrap();
+            (tunnel, through, asked(&mut stream, "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await)
+        });
+        let config = OutgoingConfig { ca: Some(ca.clone()), proxy: Some(address.clone()), no_proxy: None };
+        let client = Outgoing::new(&config).client(|builder| builder).unwrap();
+        let answer = client.get(format!("https://{OUTSIDE}/keys")).send().await.unwrap();
+        assert_eq!(answer.text().await.unwrap(), "keys");
+        client.get(format!("{address}/here")).send().await.unwrap();
+        let lines = ("CONNECT issuer.example.org:443 HTTP/1.1", "GET /keys HTTP/1.1", "GET /here HTTP/1.1");
+        assert_eq!(serving.await.unwrap(), (lines.0.into(), lines.1.into(), lines.2.into()));
+        // The proxy has ended.
+        let client = Outgoing::new(&config).client(|builder| builder).unwrap();
+        let away = chain(&client.get(format!("https://{OUTSIDE}/keys")).send().await.unwrap_err());
+        assert!(away.contains("the proxy (setting outgoing.proxy)"), "{away}");
+
+        std::fs::write(&ca, "none").unwrap();
+        let refused = Outgoing::new(&config).client(|builder| builder).unwrap_err();
+        assert!(refused.contains("outgoing.ca"), "{refused}");
+    }
+
+    #[tokio::test]
+    async fn why_a_certificate_is_not_believed_is_said() {
+        let (known, other, directory) = (authority(), authority(), tempfile::tempdir().unwrap());
+        let (ca, acceptor) = (directory.path().join("ca.pem"), shown(&other));
+        std::fs::write(&ca, known.as_ref().pem()).unwrap();
+        let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let at = server.local_addr().unwrap();
+        tokio::spawn(async move { acceptor.accept(server.accept().await.unwrap().0).await.is_ok() });
+        let config = OutgoingConfig { ca: Some(ca), proxy: None, no_proxy: None };
+        let client = Outgoing::new(&config).client(|builder| builder.resolve(OUTSIDE, at)).unwrap();
+        let refused = client.get(format!("https://{OUTSIDE}:{}/keys", at.port())).send().await.unwrap_err();
+        assert!(chain(&refused).contains("certificate"), "{}", chain(&refused));
+    }
+}

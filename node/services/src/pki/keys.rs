@@ -1,0 +1,98 @@
+//! Keys of certificates, and the ids that follow from them.
+
+use crate::transit::pem;
+use node_domain::areas::pki::{KeyFamily, PkiKeyKind};
+use node_domain::ids::PkiName;
+use rcgen::{
+    KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ECDSA_P521_SHA512, PKCS_ED25519, PKCS_RSA_SHA256,
+    PublicKeyData, RsaKeySize,
+};
+use rustls_pki_types::PrivateKeyDer;
+use x509_parser::prelude::FromDer;
+use x509_parser::public_key::RSAPublicKey;
+use zeroize::Zeroizing;
+
+/// A key with its secret half.
+pub struct Key(Zeroizing<KeyPair>);
+
+impl Key {
+    /// A new one.
+    ///
+    /// # Errors
+    /// When the library could not make one.
+    pub fn draw(kind: PkiKeyKind) -> Result<Key, String> {
+        let drawn = match (kind.family, kind.bits) {
+            (KeyFamily::Ed25519, _) => KeyPair::generate_for(&PKCS_ED25519),
+            (KeyFamily::Ec, 384) => KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384),
+            (KeyFamily::Ec, 521) => KeyPair::generate_for(&PKCS_ECDSA_P521_SHA512),
+            (KeyFamily::Ec, _) => KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256),
+            (KeyFamily::Rsa, 3072) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_3072),
+            (KeyFamily::Rsa, 4096) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_4096),
+            (KeyFamily::Rsa, _) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048),
+        };
+        drawn.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be made".to_owned())
+    }
+
+    /// One from elsewhere, or as it was kept. Nothing of it is repeated in the error.
+    ///
+    /// # Errors
+    /// When it is no key that signs certificates.
+    pub fn open(der: &[u8]) -> Result<Key, String> {
+        let unread = "the private key is damaged, or of a kind that is not known here";
+        let der = PrivateKeyDer::try_from(der).map_err(|_| unread.to_owned())?;
+        KeyPair::try_from(&der).map(|pair| Key(Zeroizing::new(pair))).map_err(|_| unread.to_owned())
+    }
+
+    /// What signs.
+    pub(crate) fn pair(&self) -> &KeyPair {
+        &self.0
+    }
+
+    /// The secret half, as it is kept.
+    pub fn der(&self) -> &[u8] {
+        self.0.serialized_der()
+    }
+
+    pub fn id(&self) -> PkiName {
+        id_of(&self.0.subject_public_key_info())
+    }
+
+    /// # Errors
+    /// When it is of no kind that signs certificates.
+    pub fn kind(&self) -> Result<PkiKeyKind, String> {
+        kind_of(self.pair())
+    }
+
+    /// The secret half as PKCS #8, for whoever may have it. Only a key that was made here has that form.
+    pub fn pem(&self) -> Zeroizing<String> {
+        pem("PRIVATE KEY", self.der())
+    }
+}
+
+/// An id that follows from the thing itself, in the form that clients of Vault know.
+pub(crate) fn id_of(bytes: &[u8]) -> PkiName {
+    let digest = blake3::hash(bytes);
+    let id = uuid::Builder::from_custom_bytes(std::array::from_fn(|at| digest.as_bytes()[at])).into_uuid();
+    PkiName::parse(&id.to_string()).expect("a UUID is a name")
+}
+
+/// The kind of a key, by its public half.
+pub(super) fn kind_of(key: &impl PublicKeyData) -> Result<PkiKeyKind, String> {
+    // A point says by its length of which curve it is.
+    let (family, bits) = match key.der_bytes().len() {
+        32 => (KeyFamily::Ed25519, 0),
+        65 => (KeyFamily::Ec, 256),
+        97 => (KeyFamily::Ec, 384),
+        133 => (KeyFamily::Ec, 521),
+        _ => {
+            let (_, rsa) = RSAPublicKey::from_der(key.der_bytes()).map_err(|_| "a key of an unknown kind".to_owned())?;
+            (KeyFamily::Rsa, u32::try_from(rsa.key_size()).unwrap_or(0))
+        }
+    };
+    Ok(PkiKeyKind { family, bits })
+}
+
+/// A certificate as text.
+pub fn certificate_pem(der: &[u8]) -> String {
+    pem("CERTIFICATE", der).to_string()
+}

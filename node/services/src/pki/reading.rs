@@ -1,0 +1,237 @@
+//! What comes in: certificates, keys and requests from elsewhere.
+
+use super::keys::{Key, id_of, kind_of};
+use bytes::Bytes;
+use node_domain::areas::pki::{Issuer, Rank, Subject, SubjectPart, Wish};
+use node_domain::ids::{PkiName, SerialNumber, Stamp};
+use proto_text::pem::flaw;
+use rcgen::{PublicKeyData, SubjectPublicKeyInfo};
+use rustls_pki_types::pem::{PemObject, SectionKind};
+use std::net::IpAddr;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::certification_request::X509CertificationRequest;
+use x509_parser::extensions::{ExtendedKeyUsage, GeneralName, ParsedExtension};
+use x509_parser::prelude::FromDer;
+use x509_parser::time::ASN1Time;
+use x509_parser::x509::X509Name;
+
+/// A request for a certificate, as far as it can be followed.
+pub(crate) struct Requested {
+    /// What it says.
+    pub(crate) wish: Wish,
+    /// The key that the certificate is about.
+    pub(crate) key: SubjectPublicKeyInfo,
+    /// What it says and no certificate from here has.
+    pub(crate) left_out: Option<String>,
+}
+
+/// The sections of a PEM text: certificates as DER, and keys.
+///
+/// # Errors
+/// When it is none, or a key in it cannot be read. Nothing of it is repeated.
+pub(crate) fn bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
+    let (mut certificates, mut keys) = (Vec::new(), Vec::new());
+    for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()) {
+        let (kind, der) = section.map_err(|error| flaw(&error).to_owned())?;
+        match kind {
+            SectionKind::Certificate => certificates.push(der),
+            SectionKind::RsaPrivateKey | SectionKind::PrivateKey | SectionKind::EcPrivateKey => {
+                keys.push(Key::open(&zeroize::Zeroizing::new(der))?);
+            }
+            _ => {}
+        }
+    }
+    if certificates.is_empty() && keys.is_empty() {
+        return Err("there is neither a certificate nor a key in it, as PEM".to_owned());
+    }
+    Ok((certificates, keys))
+}
+
+/// The only certificate of a text, as DER.
+///
+/// # Errors
+/// When there is another number of them.
+pub fn certificate(text: &str) -> Result<Vec<u8>, String> {
+    let (mut certificates, _) = bundle(text)?;
+    match (certificates.pop(), certificates.len()) {
+        (Some(der), 0) => Ok(der),
+        (_, more) => Err(format!("{} certificates found in PEM, expected 1", more + 1)),
+    }
+}
+
+fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, String> {
+    match X509Certificate::from_der(der) {
+        Ok(([], certificate)) => Ok(certificate),
+        _ => Err("the certificate is damaged".to_owned()),
+    }
+}
+
+/// The serial number of a certificate.
+///
+/// # Errors
+/// When it is damaged.
+pub fn serial_of(der: &[u8]) -> Result<SerialNumber, String> {
+    serial_text(parsed(der)?.raw_serial())
+}
+
+/// A certificate of an authority, as the state keeps it.
+///
+/// # Errors
+/// When it is damaged, or may not sign others.
+pub(crate) fn issuer(der: &[u8], name: &str) -> Result<Issuer, String> {
+    let certificate = parsed(der)?;
+    if !certificate.is_ca() {
+        return Err("given certificate is not a CA certificate".to_owned());
+    }
+    let key = public_key(certificate.public_key().raw)?;
+    let subject = certificate.subject();
+    let common_name = subject.iter_common_name().find_map(|part| part.as_str().ok());
+    Ok(Issuer {
+        id: id_of(der),
+        name: name.to_owned(),
+        serial: serial_text(certificate.raw_serial())?,
+        subject: common_name.map_or_else(|| subject.to_string(), str::to_owned),
+        begins: stamp(certificate.validity().not_before),
+        ends: stamp(certificate.validity().not_after),
+        key: key_id(&key),
+        revoked: None,
+        certificate: Bytes::copy_from_slice(der),
+    })
+}
+
+fn key_id(key: &SubjectPublicKeyInfo) -> PkiName {
+    id_of(&key.subject_public_key_info())
+}
+
+fn public_key(der: &[u8]) -> Result<SubjectPublicKeyInfo, String> {
+    SubjectPublicKeyInfo::from_der(der)
+        .map_err(|_| "the key is of a kind that is not known here: use rsa, ec or ed25519".to_owned())
+}
+
+/// A serial number as people see it, without the sign that DER puts before some.
+fn serial_text(raw: &[u8]) -> Result<SerialNumber, String> {
+    let bytes = if raw.len() > 1 { raw.strip_prefix(&[0]).unwrap_or(raw) } else { raw };
+    let text: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    SerialNumber::parse(&text.join(":")).map_err(|error| error.to_string())
+}
+
+fn stamp(time: ASN1Time) -> Stamp {
+    Stamp(u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1_000_000))
+}
+
+/// A request for a certificate, signed by the key that it is about.
+///
+/// # Errors
+/// When it is none, or signed by another key.
+pub(crate) fn requested(text: &str) -> Result<Requested, String> {
+    let mut sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()).flatten();
+    let der = sections.find_map(|(kind, der)| (kind == SectionKind::Csr).then_some(der));
+    let der = der.ok_or("csr contains no data: it is PEM, from -----BEGIN CERTIFICATE REQUEST----- on")?;
+    let (_, request) = X509CertificationRequest::from_der(&der).map_err(|_| "certificate request could not be parsed")?;
+    request.verify_signature().map_err(|_| "request signature invalid")?;
+    let about = &request.certification_request_info;
+    let key = public_key(about.subject_pki.raw)?;
+    let mut wish = Wish { excludes_common_name: true, ..Wish::of(kind_of(&key)?) };
+    let mut left_out = take_subject(&mut wish.subject, &about.subject);
+    for extension in request.requested_extensions().into_iter().flatten() {
+        match extension {
+            // Who signs says whether it is an authority's.
+            ParsedExtension::BasicConstraints(_) | ParsedExtension::SubjectKeyIdentifier(_) => {}
+            other => left_out = take_extension(&mut wish, other).or(left_out),
+        }
+    }
+    Ok(Requested { wish, key, left_out })
+}
+
+/// The certificate of an authority that has signed itself, to be signed by another: for the same key and time.
+///
+/// # Errors
+/// When it is none.
+pub(crate) fn self_issued(text: &str) -> Result<Requested, String> {
+    let der = certificate(text)?;
+    let certificate = parsed(&der)?;
+    if !certificate.is_ca() {
+        return Err("given certificate is not a CA certificate".to_owned());
+    }
+    if certificate.subject().as_raw() != certificate.issuer().as_raw() {
+        return Err("given certificate is not self-issued".to_owned());
+    }
+    let key = public_key(certificate.public_key().raw)?;
+    let constraints = certificate.basic_constraints().ok().flatten();
+    let path_length = constraints.and_then(|found| found.value.path_len_constraint).and_then(|length| u8::try_from(length).ok());
+    let mut wish = Wish {
+        excludes_common_name: true,
+        rank: Rank::Authority { path_length, domains: Vec::new() },
+        begins: Some(stamp(certificate.validity().not_before)),
+        ends: Some(stamp(certificate.validity().not_after)),
+        ..Wish::of(kind_of(&key)?)
+    };
+    let mut left_out = take_subject(&mut wish.subject, certificate.subject());
+    for extension in certificate.extensions() {
+        if let ParsedExtension::SubjectAlternativeName(_) | ParsedExtension::NameConstraints(_) = extension.parsed_extension() {
+            left_out = take_extension(&mut wish, extension.parsed_extension()).or(left_out);
+        }
+    }
+    Ok(Requested { wish, key, left_out })
+}
+
+/// Takes over whom something is about; what there is no place for, where there is something.
+fn take_subject(subject: &mut Subject, name: &X509Name<'_>) -> Option<String> {
+    let mut left_out = None;
+    for attribute in name.iter_attributes() {
+        let id = attribute.attr_type().to_id_string();
+        let part = SubjectPart::ALL.iter().find(|(_, _, last)| id == format!("2.5.4.{last}"));
+        match (part, attribute.as_str()) {
+            (Some((part, ..)), Ok(text)) if !subject.contains_key(part) => drop(subject.insert(*part, text.to_owned())),
+            _ => left_out = Some(format!("the part {id} of the subject")),
+        }
+    }
+    left_out
+}
+
+fn take_extension(wish: &mut Wish, extension: &ParsedExtension<'_>) -> Option<String> {
+    match extension {
+        ParsedExtension::SubjectAlternativeName(names) => {
+            let others = names.general_names.iter().filter(|name| !take_name(wish, name));
+            (others.count() > 0).then(|| "a name of an unknown kind".to_owned())
+        }
+        ParsedExtension::KeyUsage(usage) => {
+            wish.usages.key = usage.flags;
+            None
+        }
+        ParsedExtension::ExtendedKeyUsage(usage) => {
+            wish.usages.purposes = purposes(usage);
+            (!usage.other.is_empty()).then(|| "a purpose of an unknown kind".to_owned())
+        }
+        _ => Some("an extension of an unknown kind".to_owned()),
+    }
+}
+
+/// In the order of `PURPOSES`.
+fn purposes(usage: &ExtendedKeyUsage<'_>) -> u16 {
+    let all = [
+        usage.server_auth,
+        usage.client_auth,
+        usage.code_signing,
+        usage.email_protection,
+        usage.time_stamping,
+        usage.ocsp_signing,
+        usage.any,
+    ];
+    all.into_iter().enumerate().filter(|(_, is_there)| *is_there).fold(0, |set, (at, _)| set | 1 << at)
+}
+
+/// Whether there is a place for a name.
+fn take_name(wish: &mut Wish, name: &GeneralName<'_>) -> bool {
+    match name {
+        GeneralName::DNSName(name) | GeneralName::RFC822Name(name) => wish.names.push((*name).to_owned()),
+        GeneralName::URI(uri) => wish.uris.push((*uri).to_owned()),
+        GeneralName::IPAddress(octets) => match (<[u8; 4]>::try_from(*octets), <[u8; 16]>::try_from(*octets)) {
+            (Ok(four), _) => wish.ips.push(IpAddr::from(four)),
+            (_, Ok(sixteen)) => wish.ips.push(IpAddr::from(sixteen)),
+            _ => return false,
+        },
+        _ => return false,
+    }
+    true
+}

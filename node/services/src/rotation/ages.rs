@@ -1,0 +1,46 @@
+//! How old secrets are, for metrics. It takes a look at every secret, so a scrape does not do it.
+
+use node_core::engine::Engine;
+use node_domain::State;
+use node_domain::ids::Stamp;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Pause between two looks.
+const LOOK: Duration = Duration::from_secs(60);
+
+/// Tells when the oldest current value was written, for as long as the node runs.
+pub async fn tell(engine: Arc<Engine>) {
+    loop {
+        tokio::time::sleep(LOOK).await;
+        let view = engine.view();
+        if let Ok(oldest) = raft::offload(move || oldest(&view.state)).await {
+            let seconds = oldest.map_or(f64::NAN, |stamp| (stamp.as_ms() / 1000) as f64);
+            metrics::gauge!("holdfast_oldest_secret_timestamp_seconds").set(seconds);
+        }
+    }
+}
+
+/// When the oldest value was written that a secret has now.
+fn oldest(state: &State) -> Option<Stamp> {
+    let secrets = state.environments().flat_map(|home| home.secrets.values());
+    secrets.filter_map(|secret| Some(secret.live()?.created)).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_core::testing::world;
+
+    #[test]
+    fn a_secret_is_as_old_as_its_current_value() {
+        let mut world = world();
+        assert_eq!(oldest(&world.state), None);
+        world.put("production", "db/password", "one");
+        let first = oldest(&world.state).unwrap();
+        world.put("staging", "api/key", "two");
+        assert_eq!(oldest(&world.state), Some(first));
+        world.put("production", "db/password", "three");
+        assert!(oldest(&world.state).unwrap() > first);
+    }
+}

@@ -1,0 +1,196 @@
+//! The way to outside systems: where they are, and who this cluster is there.
+
+use super::credential::Credential;
+use crate::outgoing::Outgoing;
+use node_adapters::{Answer, Fault, Kind, Login, Outside, Place, Tls, Webhooks};
+use node_core::clock::Clock;
+use node_core::engine::{Engine, View};
+use node_domain::decide::FOUNDER;
+use node_domain::ids::{EnvironmentName, SecretId};
+use node_domain::rotation::{Connection, SystemKind, SystemTls};
+use node_domain::sealed::Payload;
+use node_domain::secret::{Secret, Version, VersionState};
+use node_domain::state::EnvironmentAbout;
+use std::sync::Arc;
+use storage_crypto::secret_bytes::SecretBytes;
+use tokio::time::Instant;
+
+/// Earlier values of a secret that are tried in an outside system.
+const EARLIER_MAX: usize = 16;
+
+/// Where a connection leads.
+pub(crate) fn place(connection: &Connection) -> Place {
+    let kind = match connection.kind {
+        SystemKind::Postgres => Kind::Postgres,
+        SystemKind::Mysql => Kind::Mysql,
+        SystemKind::Redis => Kind::Redis,
+        SystemKind::Webhook => Kind::Webhook,
+    };
+    let tls = match &connection.tls {
+        SystemTls::Off => Tls::Off,
+        SystemTls::Verified { authorities } => {
+            Tls::Verified { ca_pem: Some(authorities.clone()).filter(|authorities| !authorities.is_empty()) }
+        }
+    };
+    Place { kind, address: connection.address.clone(), database: connection.database.clone(), tls }
+}
+
+/// Who the cluster is there, by the value of the administrator's secret. A webhook needs nobody.
+///
+/// # Errors
+/// When the value names no user and password.
+pub(crate) fn administrator(value: Option<(SecretBytes, bool)>) -> Result<Login, String> {
+    let Some((plaintext, structured)) = value else {
+        return Ok(Login { user: String::new(), password: Vec::new().into() });
+    };
+    let credential = Credential::read(plaintext, structured)?;
+    let password = credential.password().ok_or("the secret of its administrator has no password")?;
+    Ok(Login { user: credential.user().unwrap_or_default(), password })
+}
+
+/// The system behind a connection. Nothing is opened yet.
+///
+/// # Errors
+/// When the node's settings for outgoing calls cannot be used.
+pub(crate) fn connect(
+    connection: &Connection,
+    login: Login,
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn Outside>, String> {
+    let clock = clock.clone();
+    let webhooks = Webhooks { http: outgoing.builder()?, now_ms: Arc::new(move || clock.now().as_ms()) };
+    Ok(outgoing.system(place(connection), login, webhooks))
+}
+
+/// What an outside system does until then. A process that stood still looks at the clock before it goes on, and sends nothing late.
+///
+/// # Errors
+/// As the system, and when its time is up.
+pub(crate) async fn in_time<T>(until: Instant, effect: Answer<'_, T>) -> Result<T, Fault> {
+    tokio::select! {
+        biased;
+        () = tokio::time::sleep_until(until) => Err(Fault::Away("this node was held up: it is tried again".to_owned())),
+        done = effect => done,
+    }
+}
+
+/// The newest version of a secret, whether it is hidden or not, unless its value is gone. None before it takes its place: somebody may know
+/// that one, who destroyed the newest.
+pub(super) fn newest_value(versions: &[Version]) -> Option<&Version> {
+    versions.last().filter(|version| version.state != VersionState::Destroyed)
+}
+
+/// Versions before the newest one that an outside system may know again when it has come back from a backup, the newest of them first. A
+/// rotation deletes the version that it replaces. Other deleted ones are not among them.
+pub(super) fn earlier_values(versions: &[Version]) -> Vec<&Version> {
+    let is_tried = |(version, next): &(&Version, &Version)| match version.state {
+        VersionState::Live => true,
+        VersionState::Deleted => next.created_by.as_str() == FOUNDER,
+        VersionState::Destroyed => false,
+    };
+    let with_next = versions.iter().zip(versions.iter().skip(1));
+    with_next.rev().filter(is_tried).map(|(version, _)| version).take(EARLIER_MAX).collect()
+}
+
+/// What a version says. Only the node that leads asks, for a rotation.
+///
+/// # Errors
+/// When its bytes are not there, or do not open.
+pub(super) async fn read(
+    engine: &Engine,
+    about: &EnvironmentAbout,
+    secret: SecretId,
+    version: &Version,
+) -> Result<Credential, String> {
+    let (values, name, key) = (engine.values.clone(), about.name.clone(), (secret, version.number));
+    let found = raft::offload(move || values.find(&name, key)).await.map_err(|error| error.to_string())?;
+    let payload = found.map_err(|error| error.to_string())?.ok_or_else(|| format!("the value of v{} is gone", version.number))?;
+    let opened = engine.sealing.open(about, &version.seal, &payload).map_err(|error| error.to_string())?;
+    Credential::read(opened, version.seal.structured)
+}
+
+/// The system behind a connection, asked by its administrator. While his own password changes, the system says which of the two he has.
+///
+/// # Errors
+/// When nobody can say how he logs in.
+pub(crate) async fn reach(
+    engine: &Engine,
+    view: &Arc<View>,
+    (environment, connection): (&EnvironmentName, &Connection),
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn Outside>, String> {
+    let logins = administrators(engine, view, environment, connection).await?;
+    let (mut last, count) = (None, logins.len());
+    for login in logins {
+        let shown = Login { user: login.user.clone(), password: login.password.expose().to_vec().into() };
+        let outside = connect(connection, login, outgoing, clock)?;
+        if count == 1 || outside.test(&shown).await.is_ok_and(|works| works) {
+            return Ok(outside);
+        }
+        last = Some(outside);
+    }
+    last.ok_or_else(|| format!("connection {} has no administrator", connection.name))
+}
+
+/// As [`reach`], where the administrator's own password is to change. A system that has come back from a backup does not know the current one, and
+/// lets him in by an earlier one.
+///
+/// # Errors
+/// As `reach`.
+pub(super) async fn reach_for_administrator(
+    engine: &Engine,
+    view: &Arc<View>,
+    (environment, connection, secret): (&EnvironmentName, &Connection, &Secret),
+    outgoing: &Outgoing,
+    clock: &Arc<dyn Clock>,
+) -> Result<Box<dyn Outside>, String> {
+    let usual = reach(engine, view, (environment, connection), outgoing, clock).await?;
+    if !matches!(usual.check(&[]).await, Err(Fault::Refused(_))) {
+        return Ok(usual);
+    }
+    let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
+    for version in earlier_values(&secret.versions) {
+        let Ok(value) = read(engine, &home.about, secret.id, version).await else { continue };
+        let login = || Some(Login { user: value.user().unwrap_or_default(), password: value.password()? });
+        let (Some(shown), Some(login)) = (login(), login()) else { continue };
+        let outside = connect(connection, login, outgoing, clock)?;
+        match outside.test(&shown).await {
+            Ok(true) => return Ok(outside),
+            Ok(false) => {}
+            Err(_) => break,
+        }
+    }
+    Ok(usual)
+}
+
+/// Logins that may be the administrator's: the one that readers get and, while its own password changes, the new one.
+///
+/// # Errors
+/// When there is none that opens.
+async fn administrators(
+    engine: &Engine,
+    view: &Arc<View>,
+    environment: &EnvironmentName,
+    connection: &Connection,
+) -> Result<Vec<Login>, String> {
+    let Some(path) = &connection.admin else { return Ok(vec![administrator(None)?]) };
+    let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
+    let missing = || format!("the secret of the administrator of {}, {path}, has no value", connection.name);
+    let secret = home.secrets.get(path).ok_or_else(missing)?;
+    let version = newest_value(&secret.versions).ok_or_else(missing)?;
+    let login = |credential: Credential| {
+        let password = credential.password().ok_or_else(missing)?;
+        Ok::<_, String>(Login { user: credential.user().unwrap_or_default(), password })
+    };
+    let mut logins = vec![login(read(engine, &home.about, secret.id, version).await?)?];
+    let run = view.state.rotation().of(environment).runs.get(&secret.id);
+    if let Some(candidate) = run.and_then(|run| run.beginning.candidate.as_ref()) {
+        let payload: Option<&Payload> = candidate.payload.as_ref();
+        let opened = payload.map(|payload| engine.sealing.open(&home.about, &candidate.seal, payload));
+        let opened = opened.ok_or_else(missing)?.map_err(|error| error.to_string())?;
+        logins.push(login(Credential::read(opened, candidate.seal.structured)?)?);
+    }
+    Ok(logins)
+}

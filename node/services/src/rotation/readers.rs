@@ -1,0 +1,77 @@
+//! Who still goes by the old value of a secret, as the journal knows it.
+
+use super::calendar::Calendar;
+use node_core::engine::{Engine, View};
+use node_core::journal_index::{self, ReadBy};
+use node_domain::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
+use node_domain::rotation::{Home, Run};
+use node_domain::secret::Secret;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Who has read the old version and not yet the new one. `None` where this node cannot say.
+pub(crate) async fn waits_for(
+    engine: &Engine,
+    view: &Arc<View>,
+    environment: &EnvironmentName,
+    run: &Run,
+    now: Stamp,
+) -> Option<BTreeSet<PrincipalName>> {
+    let secret = view.state.environment(environment).ok()?.secret_by_id(run.secret)?;
+    // Where the old version has gone, its readers came before the rotation at any rate.
+    let since = secret.version(run.beginning.from).map_or(secret.created, |old| old.created);
+    let known = view.clone();
+    let is_valid = move |token: &Accessor| known.state.token_by_accessor(token).is_some_and(|token| token.is_valid_at(now));
+    let reads = journal_index::reads_by_token(engine, run.secret, since, is_valid).await;
+    let reads = reads.inspect_err(|why| tracing::debug!(%why, "the journal does not say who has read a secret")).ok()?;
+    let is_due = is_due(view.state.rotation().of(environment), secret, now);
+    Some(behind(&reads, (run.beginning.from, run.version), is_due))
+}
+
+/// Whoever has read the `old` version and not the `new` one.
+///
+/// Replicas of a program have one name, and a token each. So each valid token has to read the new version, too. Nobody can tell a replica that reads
+/// seldom from one that has ended and left its token behind: once the secret `is_due` again, tokens do not hold it up.
+fn behind(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTreeSet<PrincipalName> {
+    let of = |wanted: u64| reads.iter().filter(move |(_, version, _)| *version == wanted);
+    let principals: BTreeSet<&PrincipalName> = of(new).map(|(principal, ..)| principal).collect();
+    let tokens: BTreeSet<&Accessor> = of(new).filter_map(|(.., token)| token.as_ref()).collect();
+    let is_behind = |(principal, _, token): &&ReadBy| {
+        !principals.contains(principal) || (!is_due && token.as_ref().is_some_and(|token| !tokens.contains(token)))
+    };
+    of(old).filter(is_behind).map(|(principal, ..)| principal.clone()).collect()
+}
+
+/// Whether the schedule wants the next change already.
+fn is_due(rotation: &Home, secret: &Secret, now: Stamp) -> bool {
+    let calendar = rotation.schedule(secret).and_then(|schedule| Calendar::of(schedule).ok());
+    calendar.is_some_and(|calendar| calendar.due_of(rotation, secret).is_some_and(|due| calendar.opening(due) <= now))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A program, the version that it has read, and the number of its token; 0: that has ended.
+    fn behind_of<const N: usize>(reads: [(&str, u64, u8); N], is_due: bool) -> String {
+        let token = |number: u8| (number > 0).then_some(Accessor([number; 12]));
+        let read = |(program, version, number): (&str, u64, u8)| (PrincipalName::parse(program).unwrap(), version, token(number));
+        let names = behind(&reads.map(read).into(), (1, 2), is_due);
+        names.iter().map(PrincipalName::as_str).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn an_old_value_goes_on_until_each_replica_of_a_program_has_read_the_new_one() {
+        assert_eq!(behind_of([("shop", 1, 1), ("shop", 1, 2), ("shop", 2, 1)], false), "shop", "the second has not");
+        assert_eq!(behind_of([("shop", 1, 1), ("shop", 1, 2), ("shop", 2, 1), ("shop", 2, 2)], false), "");
+        assert_eq!(behind_of([("shop", 1, 0), ("shop", 2, 3)], false), "", "it has logged in again since");
+        assert_eq!(behind_of([("shop", 1, 0), ("bill", 1, 1), ("bill", 2, 1)], false), "shop", "it has read nothing since");
+    }
+
+    #[test]
+    fn a_token_that_was_left_behind_does_not_hold_up_the_next_change() {
+        let reads = [("job", 1, 1), ("job", 1, 2), ("job", 2, 3), ("ana", 1, 4)];
+        assert_eq!(behind_of(reads, false), "ana job");
+        assert_eq!(behind_of(reads, true), "ana", "she has not read it at all");
+    }
+}

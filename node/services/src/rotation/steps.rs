@@ -1,0 +1,412 @@
+//! One secret at a time: what comes next for it, done, and recorded.
+
+use super::calendar::Calendar;
+use super::credential::Credential;
+use super::outside::{in_time, newest_value, read};
+use super::queue::Item;
+use super::readers::waits_for;
+use super::whose::user_of;
+use super::{Rotator, Term};
+use node_adapters::{Answer, Fault, Login};
+use node_core::engine::View;
+use node_core::fault;
+use node_domain::Command;
+use node_domain::command::Upkeep;
+use node_domain::ids::Stamp;
+use node_domain::rotation::{Account, Action, Connection, Facts, Home, Phase, RotationUpkeep, Run, RunStep, Seen, Whose, next};
+use node_domain::sealed::Sealed;
+use node_domain::secret::Secret;
+use node_domain::state::Environment;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a record may take to commit.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Scheduled rotations are begun no faster than this, each of those at a time: readers and writers of other secrets come first.
+const PACE: Duration = Duration::from_millis(50);
+/// How soon to look again where the state has moved, or a record did not commit.
+pub(super) const SOON_MS: u64 = 1_000;
+/// How soon to look again where people have to do something first.
+pub(super) const LATER_MS: u64 = 60_000;
+/// The limit of a call comes first: it says more than that of whoever sends it.
+const SLACK: Duration = Duration::from_millis(100);
+
+/// A secret on the bench, as one state has it.
+pub(super) struct Job<'a> {
+    pub(super) item: &'a Item,
+    pub(super) view: &'a Arc<View>,
+    pub(super) home: &'a Environment,
+    pub(super) rotation: &'a Home,
+    pub(super) secret: &'a Arc<Secret>,
+}
+
+/// Why an outside system has not done what it was asked.
+enum Trouble {
+    /// Another node may lead, so that nothing was sent.
+    Deposed,
+    /// Nothing was sent that changes anything.
+    Unsent(String),
+    /// It said no.
+    Refused(String),
+    /// It may do it yet.
+    Lost(String),
+}
+
+/// What became of one step.
+pub(super) enum Moved {
+    /// It is recorded, and the state has moved on. The new value was sent to nobody yet where this says so.
+    On(Arc<View>, Seen),
+    /// Something was seen outside, and nothing had to be recorded.
+    Seen,
+    /// There is nothing to do before then, or before the state changes.
+    Rest(Option<Stamp>),
+}
+
+impl Rotator {
+    /// Does for a secret what can be done now; and when to look again, unless the state changes before.
+    pub(super) async fn look(&self, item: Item, term: &Term) -> (Item, Option<Stamp>) {
+        if !item.is_pressing {
+            tokio::time::sleep(PACE).await;
+        }
+        let (mut view, mut seen) = (self.engine.view(), Seen::default());
+        loop {
+            let moved = {
+                let Ok(home) = view.state.environment(&item.environment) else { return (item, None) };
+                let Some(secret) = home.secret_by_id(item.secret) else { return (item, None) };
+                let rotation = view.state.rotation().of(&item.environment);
+                let job = Job { item: &item, view: &view, home, rotation, secret };
+                match rotation.runs.get(&item.secret) {
+                    Some(run) => self.go_on(&job, run, &mut seen, term).await,
+                    None => self.begin(&job, term).await,
+                }
+            };
+            match moved {
+                Moved::On(next, fresh) => (view, seen) = (next, fresh),
+                Moved::Seen => {}
+                Moved::Rest(again) => return (item, again),
+            }
+        }
+    }
+
+    pub(super) fn later(&self, ms: u64) -> Moved {
+        Moved::Rest(Some(self.clock.now().plus_ms(ms)))
+    }
+
+    /// Has the cluster record something, if this node leads still and the state has not moved.
+    pub(super) async fn record(&self, upkeep: RotationUpkeep, fresh: Seen) -> Moved {
+        let command = Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(upkeep))));
+        let (decided, view) = match self.engine.submit_here("rotation", command, PATIENCE).await {
+            Ok(recorded) => recorded,
+            Err(lost) => {
+                tracing::debug!(%lost, "a step of a rotation was not recorded; it is looked at again");
+                return self.later(SOON_MS);
+            }
+        };
+        if let Err(rejection) = decided.answer {
+            tracing::debug!(%rejection, "a step of a rotation came too late; it is looked at again");
+            return self.later(SOON_MS);
+        }
+        // What this node decides next rests on what was recorded.
+        Moved::On(view, fresh)
+    }
+
+    async fn go_on(&self, job: &Job<'_>, run: &Arc<Run>, seen: &mut Seen, term: &Term) -> Moved {
+        let account = run.beginning.account.as_ref();
+        let connection = account.and_then(|account| job.rotation.connections.get(&account.connection));
+        if account.is_some() && connection.is_none_or(|connection| connection.is_paused) {
+            return self.later(LATER_MS);
+        }
+        seen.is_quiet = term.is_quiet(run.secret);
+        doubt_rights(run, seen);
+        let facts = match self.facts(job, run).await {
+            Ok(facts) => facts,
+            Err(why) => {
+                tracing::warn!(secret = %job.secret.path, why, "a rotation waits for a value that does not open here");
+                return self.later(SOON_MS);
+            }
+        };
+        let now = self.clock.now();
+        match next(run, &facts, seen, now) {
+            Action::Rest => Moved::Rest(Some(next_look(run, seen, now))),
+            Action::Draw => self.draw(job, run).await,
+            Action::Finish => self.finish(job, run, None).await,
+            Action::Record(step) => self.step(job, run, step).await,
+            effect => {
+                let (Some(account), Some(connection)) = (account, connection) else { return self.later(LATER_MS) };
+                let trouble = match self.act(job, (run, account, connection), effect, seen).await {
+                    Ok(()) => return Moved::Seen,
+                    Err(Trouble::Deposed) => return self.later(SOON_MS),
+                    Err(Trouble::Unsent(why)) => (why, false),
+                    Err(Trouble::Refused(why)) => (why, true),
+                    Err(Trouble::Lost(why)) => {
+                        term.make_noisy(run.secret);
+                        (why, false)
+                    }
+                };
+                seen.trouble = Some(trouble);
+                Moved::Seen
+            }
+        }
+    }
+
+    /// Asks the outside system.
+    async fn act(
+        &self,
+        job: &Job<'_>,
+        (run, account, connection): (&Arc<Run>, &Account, &Connection),
+        effect: Action,
+        seen: &mut Seen,
+    ) -> Result<(), Trouble> {
+        let who = job.secret.path.as_str();
+        let outside = self.reach(job, connection).await.map_err(Trouble::Unsent)?;
+        match effect {
+            Action::Test(whose) => {
+                let login = self.login(job, run, account, whose).await.map_err(Trouble::Unsent)?;
+                // A question changes nothing, however late it is answered.
+                seen.works = Some(outside.test(&login).await.map_err(|fault| Trouble::Unsent(fault.to_string()))?);
+                fault::hold("rotation: tested", who).await;
+            }
+            Action::Set(whose) => {
+                let login = self.login(job, run, account, whose).await.map_err(Trouble::Unsent)?;
+                let like = (whose == Whose::New && !account.other.is_empty()).then_some(account.other.as_str());
+                self.send(("rotation: setting", who), outside.set(&login, like)).await?;
+                (seen.was_set, seen.works) = (true, None);
+                fault::hold("rotation: set", who).await;
+            }
+            Action::ShutOut(user) => {
+                self.send(("rotation: shutting out", who), outside.shut_out(&user)).await?;
+                for known in known_by_others(run, account, &user) {
+                    self.send(("rotation: ending sessions", who), outside.end_sessions(known)).await?;
+                }
+                seen.shut_out.push(user);
+                fault::hold("rotation: shut out", who).await;
+            }
+            Action::EndSessions(user) => {
+                self.send(("rotation: ending sessions", who), outside.end_sessions(&user)).await?;
+                seen.have_sessions_ended = true;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Has something changed outside, if no other node can lead at this moment. What is held up here is not sent: it could undo what the next
+    /// leader has done.
+    async fn send<T>(&self, (point, who): (&str, &str), effect: Answer<'_, T>) -> Result<T, Trouble> {
+        let until = Instant::now() + Fault::LIMIT + SLACK;
+        if !self.is_confirmed().await {
+            return Err(Trouble::Deposed);
+        }
+        fault::hold(point, who).await;
+        in_time(until, effect).await.map_err(|fault| match fault {
+            Fault::Refused(why) => Trouble::Refused(why),
+            Fault::Away(why) => Trouble::Lost(why),
+        })
+    }
+
+    async fn login(&self, job: &Job<'_>, run: &Run, account: &Account, whose: Whose) -> Result<Login, String> {
+        let credential = match (whose, &run.beginning.candidate) {
+            (Whose::New, Some(candidate)) => {
+                let payload = candidate.payload.as_ref().ok_or("the new value has no bytes")?;
+                let opened = self.engine.sealing.open(&job.home.about, &candidate.seal, payload);
+                Credential::read(opened.map_err(|error| error.to_string())?, candidate.seal.structured)?
+            }
+            (Whose::New, None) => return Err("there is no new value".to_owned()),
+            (Whose::Current, _) => {
+                let version = newest_value(&job.secret.versions).ok_or("the secret has no value any more")?;
+                read(&self.engine, &job.home.about, job.secret.id, version).await?
+            }
+        };
+        let password = credential.password().ok_or("the value has no password")?;
+        let user = if whose == Whose::New { Some(account.user.clone()) } else { user_of(account, &credential) };
+        Ok(Login { user: user.ok_or("the value names a user of another rotation")?, password })
+    }
+
+    async fn facts(&self, job: &Job<'_>, run: &Arc<Run>) -> Result<Facts, String> {
+        let mut facts = Facts {
+            newest: job.secret.newest,
+            is_deleted: job.secret.live().is_none(),
+            is_urgent: job.rotation.is_urgent(run.secret),
+            ..Facts::default()
+        };
+        if let Some(account) = &run.beginning.account
+            && let Some(version) = newest_value(&job.secret.versions)
+        {
+            let current = read(&self.engine, &job.home.about, job.secret.id, version).await?;
+            facts.user = user_of(account, &current);
+        }
+        let now = self.clock.now();
+        let may_end = run.phase == Phase::Grace && now >= run.since.plus_ms(run.beginning.grace_ms.0) && now < run.grace_ends();
+        if may_end && !facts.is_urgent {
+            let waiting = waits_for(&self.engine, job.view, &job.item.environment, run, now).await;
+            facts.is_read_by_all = waiting.is_some_and(|waiting| waiting.is_empty());
+        }
+        Ok(facts)
+    }
+
+    async fn draw(&self, job: &Job<'_>, run: &Arc<Run>) -> Moved {
+        let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule(job.secret)) else {
+            let why = "it has no value any more, or no schedule that says how to change it".to_owned();
+            return self.step(job, run, RunStep::GivenUp { why }).await;
+        };
+        // A scheduled change that is tried again obeys its schedule as it is now.
+        if run.beginning.asked.is_none() {
+            let now = self.clock.now();
+            match Calendar::of(schedule).map_or(Some(now), |calendar| calendar.retry(now)) {
+                Some(opens) if opens > now => return Moved::Rest(Some(opens)),
+                Some(_) => {}
+                None => {
+                    let why = "its schedule now changes it only on request".to_owned();
+                    return self.step(job, run, RunStep::GivenUp { why }).await;
+                }
+            }
+        }
+        match self.prepare(job, schedule, newest).await {
+            Ok((Some(account), sealed)) if run.beginning.account.is_some() => {
+                self.step(job, run, RunStep::Drawn { account, candidate: Box::new(sealed) }).await
+            }
+            Ok((None, sealed)) if run.beginning.account.is_none() => self.finish(job, run, Some(Box::new(sealed))).await,
+            Ok(_) => {
+                let why = "its schedule names another outside system than before".to_owned();
+                self.step(job, run, RunStep::GivenUp { why }).await
+            }
+            Err(why) => self.step(job, run, RunStep::Failed { why }).await,
+        }
+    }
+
+    async fn step(&self, job: &Job<'_>, run: &Run, step: RunStep) -> Moved {
+        match &step {
+            RunStep::Failed { why } | RunStep::Refused { why } => {
+                metrics::counter!("holdfast_rotations_total", "outcome" => "failed").increment(1);
+                tracing::warn!(environment = %job.item.environment, secret = %job.secret.path, why, "a rotation failed; it is tried again");
+            }
+            RunStep::GivenUp { .. } => metrics::counter!("holdfast_rotations_total", "outcome" => "given-up").increment(1),
+            _ => {}
+        }
+        let fresh = if matches!(step, RunStep::Drawn { .. }) { unsent() } else { Seen::default() };
+        let point = match &step {
+            RunStep::Drawn { .. } => "rotation: drawn",
+            RunStep::Failed { .. } => "rotation: failed",
+            RunStep::Refused { .. } => "rotation: refused",
+            RunStep::GivenUp { .. } | RunStep::Cancelled { .. } => "rotation: given up",
+            RunStep::Undone => "rotation: undone",
+            RunStep::Ending => "rotation: ending",
+            RunStep::Ended => "rotation: ended",
+            RunStep::Resumed => "rotation: resumed",
+        };
+        let (environment, secret, newest) = (job.item.environment.clone(), run.secret, job.secret.newest);
+        let step = RotationUpkeep::Step { environment, secret, run: run.id, turn: run.turn, newest, step };
+        let moved = self.record(step, fresh).await;
+        fault::hold(point, job.secret.path.as_str()).await;
+        moved
+    }
+
+    async fn finish(&self, job: &Job<'_>, run: &Run, sealed: Option<Box<Sealed>>) -> Moved {
+        let (environment, secret) = (job.item.environment.clone(), run.secret);
+        let upkeep = RotationUpkeep::Finish { environment, secret, run: run.id, turn: run.turn, sealed };
+        let moved = self.record(upkeep, Seen::default()).await;
+        if matches!(moved, Moved::On(..)) {
+            self.count_changed(run.beginning.due);
+        }
+        fault::hold("rotation: finished", job.secret.path.as_str()).await;
+        moved
+    }
+
+    pub(super) fn count_changed(&self, due: Stamp) {
+        let late = Duration::from_micros(self.clock.now().0.saturating_sub(due.0));
+        metrics::counter!("holdfast_rotations_total", "outcome" => "changed").increment(1);
+        metrics::histogram!("holdfast_rotation_lateness_seconds").record(late);
+    }
+}
+
+/// What is known of a value that was drawn just now: nobody outside has heard of it, so that nobody has to be asked.
+pub(super) fn unsent() -> Seen {
+    Seen { works: Some(false), ..Seen::default() }
+}
+
+/// The next of two users may log in and still lack rights, where whoever set its password has not finished. So a login says nothing, and it is
+/// set again by a leader that has not seen that done.
+fn doubt_rights(run: &Run, seen: &mut Seen) {
+    let takes_turns = run.beginning.account.as_ref().is_some_and(|account| !account.other.is_empty());
+    if run.phase == Phase::Setting && takes_turns && !seen.was_set {
+        seen.works = Some(false);
+    }
+}
+
+/// Whose sessions end as this user is shut out: in an emergency somebody may be in by a password that he knows. That is also true of the other of
+/// two users, whose sessions go on since its last turn.
+fn known_by_others<'a>(run: &Run, account: &'a Account, shut_out: &str) -> Vec<&'a str> {
+    let is_known = |user: &&str| run.is_emergency() && !user.is_empty() && (run.is_finished() || *user == shut_out);
+    [account.other.as_str(), account.user.as_str()].into_iter().filter(is_known).collect()
+}
+
+/// When to look again at a rotation that has nothing to do.
+fn next_look(run: &Run, seen: &Seen, now: Stamp) -> Stamp {
+    let soon = now.plus_ms(SOON_MS);
+    if run.phase != Phase::Grace {
+        // What is tried already waits for the end of the other of two users.
+        let other_ends = run.since.plus_ms(run.beginning.grace_ms.0);
+        let next = if now < run.tried_from() { run.tried_from() } else { other_ends };
+        return if seen.is_quiet { next.max(soon) } else { soon };
+    }
+    // The longer its readers take, the less often they are looked for.
+    let waited_ms = now.0.saturating_sub(run.since.0) / 1000;
+    run.grace_ends().min(now.plus_ms((waited_ms / 8).max(LATER_MS))).max(soon)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_domain::ids::{ConnectionName, PrincipalName, SecretId};
+    use node_domain::rotation::{Asked, Beginning};
+
+    /// `app` has its turn next. The user before it is `other`; empty: there is no other.
+    fn run(phase: Phase, other: &str) -> Run {
+        let connection = ConnectionName::parse("orders-db").unwrap();
+        let account = Some(Account { connection, user: "app".into(), other: other.into() });
+        let (now, last_failure) = (Stamp(0), String::new());
+        Run {
+            id: 1,
+            secret: SecretId(1),
+            beginning: Beginning { from: 1, due: now, asked: None, grace_ms: (0, 0), account, candidate: None },
+            begun: now,
+            phase,
+            since: now,
+            turn: 0,
+            version: 0,
+            is_given_up: false,
+            failures: 0,
+            last_failure,
+            failed: now,
+            next_try: now,
+        }
+    }
+
+    #[test]
+    fn the_next_of_two_users_is_set_again_by_a_leader_that_has_not_seen_it_done() {
+        let facts = Facts { newest: 1, ..Facts::default() };
+        let comes_next = |other: &str, mut seen: Seen| {
+            let run = run(Phase::Setting, other);
+            doubt_rights(&run, &mut seen);
+            next(&run, &facts, &seen, Stamp(1))
+        };
+        assert_eq!(comes_next("app_next", Seen::default()), Action::Set(Whose::New));
+        assert_eq!(comes_next("", Seen::default()), Action::Test(Whose::New), "the only user keeps its rights");
+        let done = || Seen { was_set: true, ..Seen::default() };
+        assert_eq!(comes_next("app_next", done()), Action::Test(Whose::New));
+        assert_eq!(comes_next("app_next", Seen { works: Some(true), ..done() }), Action::Finish);
+    }
+
+    #[test]
+    fn an_emergency_ends_the_sessions_of_both_users_that_take_turns() {
+        let asked = Asked { by: PrincipalName::parse("ana").unwrap(), reason: "a laptop is gone".into(), is_emergency: true };
+        let ended = |run: &Run, shut_out: &str| known_by_others(run, run.beginning.account.as_ref().unwrap(), shut_out).join(" ");
+        let mut run = run(Phase::Ending, "app_next");
+        assert_eq!(ended(&run, "app_next"), "", "nobody else knows a password");
+        run.beginning.asked = Some(asked);
+        assert_eq!(ended(&run, "app_next"), "app_next app");
+        run.phase = Phase::Undoing;
+        assert_eq!(ended(&run, "app"), "app", "readers keep the other one, with its sessions");
+    }
+}

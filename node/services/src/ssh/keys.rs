@@ -1,0 +1,118 @@
+//! Public keys, and new pairs for whoever asks for one.
+
+use super::wire::Wire;
+use crate::transit::{digest, draw, from_base64, private_text, to_base64};
+use node_adapters::ssh::key_pair;
+use node_domain::areas::ssh::SignedKey;
+use node_domain::areas::transit::{KeyKind, Terms};
+use ssh_key::EcdsaCurve;
+use ssh_key::public::KeyData;
+use storage_crypto::entropy::Entropy;
+use x509_parser::asn1_rs::FromDer;
+use x509_parser::public_key::PublicKey as Spki;
+use x509_parser::x509::SubjectPublicKeyInfo;
+use zeroize::Zeroizing;
+
+/// A public key of a type that is signed.
+pub(crate) struct PublicKey {
+    pub(crate) about: SignedKey,
+    /// What a certificate for it is called.
+    pub(super) certificate_type: String,
+    /// The key without the name of its type.
+    pub(super) fields: Vec<u8>,
+}
+
+impl PublicKey {
+    /// The key in a line such as `ssh-ed25519 AAAA… ana@laptop`, or the middle of one by itself.
+    ///
+    /// # Errors
+    /// When it is no key, or of a type that hosts take no more.
+    pub(crate) fn parse(line: &str) -> Result<PublicKey, String> {
+        let parts: Vec<&str> = line.split_whitespace().collect();
+        let encoded = parts.get(1).or(parts.first()).ok_or("missing public_key")?;
+        let unread = |why: String| format!("failed to parse public_key as SSH key: {why}");
+        let parsed = ssh_key::PublicKey::from_bytes(&from_base64(encoded).map_err(unread)?);
+        let parsed = parsed.map_err(|error| unread(error.to_string()))?;
+        let bits = match parsed.key_data() {
+            KeyData::Rsa(key) => key.key_size(),
+            KeyData::Ecdsa(key) => match key.curve() {
+                EcdsaCurve::NistP256 => 256,
+                EcdsaCurve::NistP384 => 384,
+                EcdsaCurve::NistP521 => 521,
+            },
+            KeyData::Ed25519(_) | KeyData::SkEd25519(_) | KeyData::SkEcdsaSha2NistP256(_) => 256,
+            _ => return Err(unread("hosts take no keys of this type".to_owned())),
+        };
+        let (algorithm, whole) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| unread(error.to_string()))?);
+        let name = algorithm.as_str().to_owned();
+        // Its name stands first, with its length.
+        let fields = whole.get(4 + name.len()..).unwrap_or_default().to_vec();
+        let digest = digest("sha2-256", &whole).and_then(|digest| digest.try_into().ok()).unwrap_or_default();
+        let about = SignedKey { algorithm: name, bits, digest };
+        Ok(PublicKey { about, certificate_type: algorithm.to_certificate_type(), fields })
+    }
+}
+
+/// The public key of an authority, as it stands in certificates.
+///
+/// # Errors
+/// When the key is damaged.
+pub(super) fn authority_key(kind: KeyKind, public: &[u8]) -> Result<Vec<u8>, String> {
+    let damaged = || "the key of the authority is damaged".to_owned();
+    if kind == KeyKind::Ed25519 {
+        return Ok(Wire::default().string("ssh-ed25519").string(public).bytes());
+    }
+    let (_, info) = SubjectPublicKeyInfo::from_der(public).map_err(|_| damaged())?;
+    let curve = match kind {
+        KeyKind::EcdsaP256 => "nistp256",
+        KeyKind::EcdsaP384 => "nistp384",
+        KeyKind::EcdsaP521 => "nistp521",
+        _ => {
+            let Ok(Spki::RSA(rsa)) = info.parsed() else { return Err(damaged()) };
+            return Ok(Wire::default().string("ssh-rsa").number(rsa.exponent).number(rsa.modulus).bytes());
+        }
+    };
+    let name = format!("ecdsa-sha2-{curve}");
+    Ok(Wire::default().string(name).string(curve).string(&info.subject_public_key.data).bytes())
+}
+
+/// The public key of an authority, as hosts are told whom they trust.
+///
+/// # Errors
+/// When the key is damaged.
+pub fn authority_line(kind: KeyKind, public: &[u8]) -> Result<String, String> {
+    let whole = authority_key(kind, public)?;
+    let name = match kind {
+        KeyKind::Ed25519 => "ssh-ed25519",
+        KeyKind::EcdsaP256 => "ecdsa-sha2-nistp256",
+        KeyKind::EcdsaP384 => "ecdsa-sha2-nistp384",
+        KeyKind::EcdsaP521 => "ecdsa-sha2-nistp521",
+        _ => "ssh-rsa",
+    };
+    Ok(format!("{name} {}", to_base64(&whole)))
+}
+
+/// A new pair of keys.
+pub(crate) struct Pair {
+    pub(crate) public: PublicKey,
+    /// As `ssh` reads it from a file, without a passphrase.
+    pub(crate) private: Zeroizing<String>,
+}
+
+/// A new pair of keys for whoever asked for one: nobody else has it.
+///
+/// # Errors
+/// When there are no such pairs.
+pub(crate) fn draw_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<Pair, String> {
+    if kind == KeyKind::Ed25519 {
+        let pair = key_pair("", entropy)?;
+        let private = String::from_utf8(pair.private_key.expose().to_vec()).map_err(|_| "the key is no text".to_owned())?;
+        return Ok(Pair { public: PublicKey::parse(&pair.public_key)?, private: Zeroizing::new(private) });
+    }
+    if !kind.signs() {
+        return Err(format!("unknown ssh key pair algorithm: {}", kind.word()));
+    }
+    let (secret, public) = draw(&Terms { kind, ..Terms::default() }, entropy)?;
+    let private = private_text(kind, &secret)?;
+    Ok(Pair { public: PublicKey::parse(&to_base64(&authority_key(kind, &public)?))?, private })
+}

@@ -1,0 +1,9 @@
+//! Keys and certificates in the forms of OpenSSH: <https://www.openssh.com/specs.html>, PROTOCOL.certkeys.
+
+mod certificate;
+mod keys;
+mod wire;
+
+pub(crate) use certificate::{Stamped, certify};
+pub use keys::authority_line;
+pub(crate) use keys::{PublicKey, draw_pair};

@@ -1,0 +1,181 @@
+//! Traces of requests, for a collector that takes OpenTelemetry's protocol.
+//!
+//! A request is two spans: from when it came in until it had its outcome, and in that the time until its record was committed and applied
+//! here. They say which operation it was and what came of it, never whom or what it was about.
+//!
+//! Traces wait in a buffer of fixed size, and a task sends them. Where more come than it holds, or nobody takes them, the newest are left out.
+
+mod form;
+
+use crate::outgoing::{Outgoing, chain};
+use node_core::config::TelemetryConfig;
+use node_domain::ids::Stamp;
+use parking_lot::Mutex;
+use std::time::Duration;
+use storage_crypto::hex;
+use tokio::time::Instant;
+use tonic::codegen::http::{HeaderMap, HeaderName};
+
+/// Traces that wait at most, and how often they are sent.
+const WAITING_MAX: usize = 2048;
+const EVERY: Duration = Duration::from_secs(1);
+/// How long the collector may take, and is left alone when it took nothing.
+const TIME: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_secs(30);
+
+/// The header in which a caller says which trace a request belongs to.
+pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+
+/// What waits to be sent. Without a collector that is nothing, ever.
+pub struct Traces {
+    collector: Option<String>,
+    waiting: Mutex<Vec<Trace>>,
+}
+
+/// A request that is traced.
+#[derive(Clone, Copy, Debug)]
+pub struct Traced {
+    /// The caller's trace, and the span in it that led here.
+    parent: Option<([u8; 16], [u8; 8])>,
+    began: Instant,
+}
+
+/// What came of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Done,
+    Refused,
+    /// No leader answered, or not in time.
+    Lost,
+}
+
+/// A request with its outcome.
+#[derive(Clone, Copy, Debug)]
+struct Trace {
+    parent: Option<([u8; 16], [u8; 8])>,
+    request: [u8; 16],
+    operation: &'static str,
+    outcome: Outcome,
+    ended: Stamp,
+    took: Duration,
+    /// How much of that the record took.
+    recorded: Duration,
+}
+
+impl Traces {
+    pub fn new(config: &TelemetryConfig) -> Traces {
+        let collector = config.otlp.as_ref().map(|address| format!("{}/v1/traces", address.trim_end_matches('/')));
+        Traces { collector, waiting: Mutex::default() }
+    }
+
+    /// Begins the trace of a request that has just come in; `None` where nobody wants it.
+    pub(crate) fn begin(&self, headers: &HeaderMap) -> Option<Traced> {
+        self.collector.as_ref()?;
+        let parent = headers.get(TRACEPARENT).and_then(|header| parent(header.to_str().ok()?));
+        // The caller has decided that this trace is not kept.
+        if parent.is_some_and(|(.., is_kept)| !is_kept) {
+            return None;
+        }
+        Some(Traced { parent: parent.map(|(trace, span, _)| (trace, span)), began: Instant::now() })
+    }
+
+    /// Ends it, now that the request with this id has its outcome. Its record was asked for at `submitted`.
+    pub fn end(
+        &self,
+        traced: Traced,
+        request: [u8; 16],
+        (operation, outcome): (&'static str, Outcome),
+        (submitted, ended): (Instant, Stamp),
+    ) {
+        let trace = Trace {
+            parent: traced.parent,
+            request,
+            operation,
+            outcome,
+            ended,
+            took: traced.began.elapsed(),
+            recorded: submitted.elapsed(),
+        };
+        let mut waiting = self.waiting.lock();
+        if waiting.len() < WAITING_MAX {
+            waiting.push(trace);
+        }
+    }
+
+    /// Sends what waits, again and again.
+    pub async fn send(&self, outgoing: Outgoing, node: u64) {
+        let Some(collector) = &self.collector else { return };
+        let mut is_away = false;
+        loop {
+            tokio::time::sleep(EVERY).await;
+            let traces = std::mem::take(&mut *self.waiting.lock());
+            if traces.is_empty() {
+                continue;
+            }
+            match post(&outgoing, collector, form::body(node, &traces)).await {
+                Ok(()) => is_away = false,
+                Err(why) => {
+                    if !is_away {
+                        tracing::warn!(why, "the collector takes no traces: they are left out until it does");
+                    }
+                    is_away = true;
+                    tokio::time::sleep(PAUSE).await;
+                }
+            }
+        }
+    }
+}
+
+async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(), String> {
+    // Authorities are read from files: that does not belong on the threads that serve.
+    let outgoing = outgoing.clone();
+    let client = raft::offload(move || outgoing.client(|builder| builder.timeout(TIME))).await;
+    let client = client.map_err(|error| error.to_string())??;
+    let sending = client.post(collector).header("content-type", "application/json").body(body).send();
+    let answer = sending.await.map_err(|error| chain(&error))?;
+    if answer.status().is_success() { Ok(()) } else { Err(format!("it answers {}", answer.status())) }
+}
+
+/// The trace, the span and whether it is kept, as W3C's Trace Context has them: `00-TRACE-SPAN-FLAGS`.
+fn parent(text: &str) -> Option<([u8; 16], [u8; 8], bool)> {
+    let mut parts = text.trim().split('-');
+    let mut next = |digits: usize| hex::decode(parts.next().filter(|part| part.len() == digits)?).ok();
+    let (version, trace, span, flags) = (next(2)?, next(32)?, next(16)?, next(2)?);
+    let is_valid = version[0] != 0xff && trace.iter().any(|byte| *byte != 0) && span.iter().any(|byte| *byte != 0);
+    is_valid.then_some((trace.try_into().ok()?, span.try_into().ok()?, flags[0] & 1 == 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+
+    fn traces(collector: &str) -> Traces {
+        Traces::new(&TelemetryConfig { otlp: Some(collector.to_owned()) })
+    }
+
+    #[test]
+    fn a_caller_says_which_trace_it_is_and_whether_it_is_kept() {
+        let (trace, span, is_kept) = parent(PARENT).unwrap();
+        assert_eq!((trace[0], span[7], is_kept), (0x0a, 0x31, true));
+        for bad in ["", "00", &PARENT[..54], &PARENT.replace("0af7", "0ag7"), &PARENT.replace("00-0a", "ff-0a")] {
+            assert!(parent(bad).is_none(), "{bad}");
+        }
+        let sent = |text: &str| HeaderMap::from_iter([(TRACEPARENT, text.parse().unwrap())]);
+        let traces = traces("http://127.0.0.1:1");
+        assert!(traces.begin(&sent(&PARENT.replace("-01", "-00"))).is_none());
+        assert!(traces.begin(&sent("nonsense")).is_some_and(|traced| traced.parent.is_none()));
+        assert!(Traces::new(&TelemetryConfig::default()).begin(&sent(PARENT)).is_none(), "nobody wants it");
+    }
+
+    #[test]
+    fn what_nobody_takes_has_a_bound() {
+        let traces = traces("http://127.0.0.1:1");
+        for _ in 0..2 * WAITING_MAX {
+            let traced = traces.begin(&HeaderMap::new()).unwrap();
+            traces.end(traced, [1; 16], ("secret.read", Outcome::Done), (Instant::now(), Stamp(1)));
+        }
+        assert_eq!(traces.waiting.lock().len(), WAITING_MAX);
+    }
+}

@@ -1,0 +1,52 @@
+//! Hashes and HMACs by the words that clients of Vault use.
+
+use aws_lc_rs::{digest, hmac};
+
+static DIGESTS: [(&str, &digest::Algorithm); 8] = [
+    ("sha1", &digest::SHA1_FOR_LEGACY_USE_ONLY),
+    ("sha2-224", &digest::SHA224),
+    ("sha2-256", &digest::SHA256),
+    ("sha2-384", &digest::SHA384),
+    ("sha2-512", &digest::SHA512),
+    ("sha3-256", &digest::SHA3_256),
+    ("sha3-384", &digest::SHA3_384),
+    ("sha3-512", &digest::SHA3_512),
+];
+
+/// The hash with this word.
+pub(super) fn algorithm(word: &str) -> Option<&'static digest::Algorithm> {
+    DIGESTS.iter().find(|(known, _)| *known == word).map(|(_, algorithm)| *algorithm)
+}
+
+/// The hash of `input`, where the word is known.
+pub fn digest(word: &str, input: &[u8]) -> Option<Vec<u8>> {
+    algorithm(word).map(|algorithm| digest::digest(algorithm, input).as_ref().to_vec())
+}
+
+fn keyed(word: &str) -> Option<hmac::Algorithm> {
+    Some(match word {
+        "sha2-224" => hmac::HMAC_SHA224,
+        "sha2-256" => hmac::HMAC_SHA256,
+        "sha2-384" => hmac::HMAC_SHA384,
+        "sha2-512" => hmac::HMAC_SHA512,
+        _ => return None,
+    })
+}
+
+/// The HMAC of `input`.
+///
+/// # Errors
+/// When the word is unknown.
+pub(crate) fn hmac(word: &str, key: &[u8], input: &[u8]) -> Result<Vec<u8>, String> {
+    let algorithm = keyed(word).ok_or_else(|| format!("unsupported algorithm {word:?}"))?;
+    Ok(hmac::sign(&hmac::Key::new(algorithm, key), input).as_ref().to_vec())
+}
+
+/// Whether `tag` is the HMAC of `input`; how long it takes says nothing.
+///
+/// # Errors
+/// When the word is unknown.
+pub(crate) fn is_hmac(word: &str, key: &[u8], input: &[u8], tag: &[u8]) -> Result<bool, String> {
+    let algorithm = keyed(word).ok_or_else(|| format!("invalid hash algorithm {word:?}"))?;
+    Ok(hmac::verify(&hmac::Key::new(algorithm, key), input, tag).is_ok())
+}

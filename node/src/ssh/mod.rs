@@ -1,8 +1,0 @@
-//! Keys and certificates in the forms of OpenSSH: <https://www.openssh.com/specs.html>, PROTOCOL.certkeys.
-
-mod certificate;
-mod keys;
-mod wire;
-
-pub(crate) use certificate::{Stamped, certify};
-pub(crate) use keys::{PublicKey, authority_line, draw_pair};
