@@ -1,6 +1,9 @@
 //! Holds plaintexts against the rules for values. What it says of a value is which rule it breaks and what that rule wants, never
 //! anything of the value.
 
+#[cfg_attr(not(feature = "json-schema"), path = "rules/no_schema.rs")]
+mod schema;
+
 use node_domain::guard::{Classes, ValueRule, ValueRules};
 use node_domain::ids::{EnvironmentName, Revision, SecretPath};
 use node_domain::sealed::Checked;
@@ -10,14 +13,13 @@ use parking_lot::RwLock;
 use prost::Message;
 use proto::v1;
 use regex::{Regex, RegexBuilder};
+use schema::Schema;
 use serde_json::Value;
 use std::sync::Arc;
 use zeroize::Zeroize;
 
 /// Memory that one compiled expression may take.
 const REGEX_BYTES_MAX: usize = 1 << 20;
-/// Expressions in one schema: each takes time to compile, on every node.
-const PATTERNS_MAX: usize = 64;
 /// In a structured value the first of these that is there is what rules for texts are about; where none is, every text is.
 pub const TEXT_FIELDS: [&str; 5] = ["password", "secret", "token", "key", "value"];
 
@@ -37,7 +39,7 @@ struct CompiledRule {
     rule: Arc<ValueRule>,
     /// Broken expressions and schemas do not come into the state; one that does not compile here refuses everything.
     regex: Option<Result<Regex, String>>,
-    schema: Option<Result<jsonschema::Validator, String>>,
+    schema: Option<Result<Schema, String>>,
 }
 
 /// A value to be held against the rules.
@@ -71,7 +73,7 @@ impl RuleChecker {
         let compile = |rule: &Arc<ValueRule>| CompiledRule {
             rule: rule.clone(),
             regex: rule.regex.as_deref().map(compile_regex),
-            schema: rule.json_schema.as_deref().map(compile_schema),
+            schema: rule.json_schema.as_deref().map(Schema::compile),
         };
         let fresh = Arc::new(Compiled { changed: rules.changed(), rules: rules.rules().map(compile).collect() });
         *self.compiled.write() = fresh.clone();
@@ -88,47 +90,8 @@ pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
         }
     }
     rule.regex.as_deref().map(compile_regex).transpose().map_err(Rejection::Invalid)?;
-    rule.json_schema.as_deref().map(check_schema).transpose().map_err(Rejection::Invalid)?;
+    rule.json_schema.as_deref().map(Schema::check).transpose().map_err(Rejection::Invalid)?;
     Ok(())
-}
-
-/// As `compile_schema`, with bounds for what is new.
-fn check_schema(text: &str) -> Result<(), String> {
-    let schema = parse_schema(text)?;
-    if patterns(&schema) > PATTERNS_MAX {
-        return Err(format!("a schema has at most {PATTERNS_MAX} regular expressions"));
-    }
-    let bounded = jsonschema::PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX);
-    jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| unusable_schema())
-}
-
-fn parse_schema(text: &str) -> Result<Value, String> {
-    // Neither quotes the text: a wrong file may hold what nobody wants in the journal.
-    serde_json::from_str(text)
-        .map_err(|error| format!("the schema is not JSON (line {}, column {})", error.line(), error.column()))
-}
-
-fn unusable_schema() -> String {
-    "the schema cannot be used: it is no JSON schema, refers to one that is not in it, or has a regular expression that is wrong or too \
-     large"
-        .to_owned()
-}
-
-/// How many regular expressions there are at most in a schema.
-fn patterns(schema: &Value) -> usize {
-    match schema {
-        Value::Array(items) => items.iter().map(patterns).sum(),
-        Value::Object(members) => members.iter().map(|(name, value)| patterns_of(name, value) + patterns(value)).sum(),
-        _ => 0,
-    }
-}
-
-fn patterns_of(name: &str, value: &Value) -> usize {
-    match (name, value) {
-        ("pattern", Value::String(_)) => 1,
-        ("patternProperties", Value::Object(by_pattern)) => by_pattern.len(),
-        _ => 0,
-    }
 }
 
 fn compile_regex(text: &str) -> Result<Regex, String> {
@@ -147,14 +110,10 @@ fn compile_regex(text: &str) -> Result<Regex, String> {
     built.map_err(unusable)
 }
 
-fn compile_schema(text: &str) -> Result<jsonschema::Validator, String> {
-    jsonschema::validator_for(&parse_schema(text)?).map_err(|_| unusable_schema())
-}
-
 /// What of one rule a value breaks; it need not be about the value.
 pub fn broken_by(rule: ValueRule, plaintext: &[u8], structured: bool) -> Option<String> {
     let (environment, path) = (EnvironmentName::parse("any").ok()?, SecretPath::parse("any").ok()?);
-    let (regex, schema) = (rule.regex.as_deref().map(compile_regex), rule.json_schema.as_deref().map(compile_schema));
+    let (regex, schema) = (rule.regex.as_deref().map(compile_regex), rule.json_schema.as_deref().map(Schema::compile));
     let candidate = Candidate { environment: &environment, path: &path, kind: SecretType::Generic, plaintext, structured };
     CompiledRule { rule: Arc::new(rule), regex, schema }.broken_by(&candidate)
 }
@@ -190,9 +149,7 @@ impl CompiledRule {
         match &self.schema {
             Some(Err(why)) => return Some(why.clone()),
             Some(Ok(schema)) => {
-                // The validator's words quote the value: only the place is told.
-                if let Some(error) = schema.iter_errors(value).next() {
-                    let place = error.instance_path().to_string();
+                if let Some(place) = schema.misfit(value) {
                     return Some(format!("it does not fit the schema at {}", if place.is_empty() { "/" } else { &place }));
                 }
             }
@@ -288,8 +245,8 @@ mod tests {
             let items: Vec<_> = (0..count).map(|_| serde_json::json!({ "pattern": pattern })).collect();
             ValueRule { json_schema: Some(serde_json::json!({ "allOf": items }).to_string()), ..rule() }
         };
-        check_rule(&schema("^[a-z]+$", PATTERNS_MAX)).unwrap();
-        assert!(check_rule(&schema("^[a-z]+$", PATTERNS_MAX + 1)).unwrap_err().to_string().contains("at most 64"));
+        check_rule(&schema("^[a-z]+$", schema::PATTERNS_MAX)).unwrap();
+        assert!(check_rule(&schema("^[a-z]+$", schema::PATTERNS_MAX + 1)).unwrap_err().to_string().contains("at most 64"));
         check_rule(&schema(r"\p{L}{500}", 1)).unwrap_err();
     }
 

@@ -1,0 +1,59 @@
+//! JSON schemas that structured values have to fit.
+
+use super::REGEX_BYTES_MAX;
+use serde_json::Value;
+
+/// Expressions in one schema: each takes time to compile, on every node.
+pub(super) const PATTERNS_MAX: usize = 64;
+
+pub(super) struct Schema(jsonschema::Validator);
+
+impl Schema {
+    pub(super) fn compile(text: &str) -> Result<Schema, String> {
+        jsonschema::validator_for(&parse(text)?).map(Schema).map_err(|_| unusable())
+    }
+
+    /// As `compile`, with bounds for what is new.
+    pub(super) fn check(text: &str) -> Result<(), String> {
+        let schema = parse(text)?;
+        if patterns(&schema) > PATTERNS_MAX {
+            return Err(format!("a schema has at most {PATTERNS_MAX} regular expressions"));
+        }
+        let bounded = jsonschema::PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX);
+        jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| unusable())
+    }
+
+    /// The first place at which a value does not fit. The validator's own words would quote the value.
+    pub(super) fn misfit(&self, value: &Value) -> Option<String> {
+        Some(self.0.iter_errors(value).next()?.instance_path().to_string())
+    }
+}
+
+fn parse(text: &str) -> Result<Value, String> {
+    // Neither quotes the text: a wrong file may hold what nobody wants in the journal.
+    serde_json::from_str(text)
+        .map_err(|error| format!("the schema is not JSON (line {}, column {})", error.line(), error.column()))
+}
+
+fn unusable() -> String {
+    "the schema cannot be used: it is no JSON schema, refers to one that is not in it, or has a regular expression that is wrong or too \
+     large"
+        .to_owned()
+}
+
+/// How many regular expressions there are at most in a schema.
+fn patterns(schema: &Value) -> usize {
+    match schema {
+        Value::Array(items) => items.iter().map(patterns).sum(),
+        Value::Object(members) => members.iter().map(|(name, value)| patterns_of(name, value) + patterns(value)).sum(),
+        _ => 0,
+    }
+}
+
+fn patterns_of(name: &str, value: &Value) -> usize {
+    match (name, value) {
+        ("pattern", Value::String(_)) => 1,
+        ("patternProperties", Value::Object(by_pattern)) => by_pattern.len(),
+        _ => 0,
+    }
+}
