@@ -12,7 +12,7 @@ use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, SeededEntropy};
 use storage_crypto::ring::Ring;
 
-/// A decision that nobody asked for: what tests feed to whatever folds them.
+/// A decision with one event and no caller, for tests to apply to a state.
 pub fn unasked(stamp: Stamp, event: Event) -> Decision {
     Decision {
         stamp,

@@ -115,7 +115,7 @@ impl Greetings {
         }
     }
 
-    /// Returns the address at which the member reaches this node, if it answers and places count.
+    /// Returns the address at which the member reaches this node: none if it is silent, or before feature level 2.
     async fn greet(&self, member: &MemberState) -> Option<String> {
         let own = self.places.own(&self.replica).map(|own| peer::Place {
             node_id: self.replica.id(),

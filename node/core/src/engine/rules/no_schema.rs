@@ -1,4 +1,5 @@
-//! In place of `schema.rs`, in a build without JSON schemas: a rule with one is refused, and one that is stored refuses every value.
+//! In place of `schema.rs`, in a build without JSON schemas: a new rule with a schema is refused.
+//! A stored one refuses all values that it covers.
 
 const MISSING: &str =
     "this holdfastd was built without JSON schemas, as ops/demo.sh does it: build it with `cargo build --release`";

@@ -30,7 +30,7 @@ impl Schema {
 }
 
 fn parse(text: &str) -> Result<Value, String> {
-    // Neither quotes the text: a wrong file may hold what nobody wants in the journal.
+    // The error does not quote the text: it goes into the journal, and a wrong file may hold secrets.
     serde_json::from_str(text)
         .map_err(|error| format!("the schema is not JSON (line {}, column {})", error.line(), error.column()))
 }
