@@ -320,6 +320,11 @@ fn snapshots(config: &Config) -> Finding {
             "let backup.to name a directory that all nodes share, or an object store",
         ),
         Some(Ok(())) => Finding::good("snapshots", format!("saved to {to}")),
+        None if !cfg!(feature = "s3") && to.starts_with("s3:") => Finding::warning(
+            "snapshots",
+            format!("none can be saved to {to}: this holdfastd was built without S3"),
+            "build it with `cargo build --release`",
+        ),
         // An object store is not tried: the service has the credentials for it, and the user who runs this check may have others.
         None => Finding::good("snapshots", format!("to be saved to {to}: `holdfast snapshot save` shows whether that works")),
     }
@@ -432,9 +437,7 @@ mod tests {
         };
         let place = directory.path().display();
         assert_eq!([verdict(&format!("{place}/none")), verdict(&format!("{place}/kit/node1/data"))], [Verdict::Warning; 2]);
-        assert_eq!(
-            [verdict(&place.to_string()), verdict(&format!("file://{place}")), verdict("s3://bucket/x")],
-            [Verdict::Good; 3]
-        );
+        assert_eq!([verdict(&place.to_string()), verdict(&format!("file://{place}"))], [Verdict::Good; 2]);
+        assert_eq!(verdict("s3://bucket/x"), if cfg!(feature = "s3") { Verdict::Good } else { Verdict::Warning });
     }
 }

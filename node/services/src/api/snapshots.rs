@@ -200,7 +200,9 @@ fn json(entry: &Entry) -> Bytes {
 
 fn refused(error: BackupError) -> Refused {
     match error {
-        BackupError::NoPlace | BackupError::Store(StoreError::Unmounted(_)) => Refused::failed_precondition(error.to_string()),
+        BackupError::NoPlace | BackupError::Store(StoreError::Unmounted(_) | StoreError::BuiltWithoutS3) => {
+            Refused::failed_precondition(error.to_string())
+        }
         BackupError::Store(_) | BackupError::Silent(_) => Refused::Later(error.to_string()),
         BackupError::Make(_) | BackupError::Journal(_) => Refused::fault("save a snapshot", &error),
     }

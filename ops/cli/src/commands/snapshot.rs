@@ -138,7 +138,7 @@ async fn set_of(store: &Store) -> Result<BackupSet, Failure> {
 
 fn refused(error: StoreError) -> Failure {
     let exit = match error {
-        StoreError::Place { .. } | StoreError::Unmounted(_) => Exit::Usage,
+        StoreError::Place { .. } | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => Exit::Usage,
         StoreError::Store { .. } => Exit::Unavailable,
         StoreError::Disk { .. } => Exit::Unexpected,
     };

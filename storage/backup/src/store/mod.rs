@@ -1,9 +1,13 @@
 //! Where a set lies: a directory, or a prefix of an object store. Files go up and down in parts; memory does not grow with them.
 
+#[cfg(feature = "s3")]
+mod s3;
+#[cfg(test)]
+mod tests;
+
 use crate::{
     entry::{ENTRY_BYTES_MAX, ENTRY_EXTENSION, Entry},
     set::BackupSet,
-    variables,
 };
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -39,6 +43,9 @@ pub enum StoreError {
     /// It is written as `mount` takes the directory of another machine.
     #[error("{0} is no directory of this machine: mount that of the other machine, and name where")]
     Unmounted(String),
+    /// The place is in an object store, and the feature `s3` is off.
+    #[error("this program was built without S3, as ops/demo.sh does it: build it with `cargo build --release`")]
+    BuiltWithoutS3,
     /// The store refused.
     #[error("{doing} {what} in {place}: {cause}")]
     Store {
@@ -107,15 +114,9 @@ impl Store {
         Ok(Store { objects: Arc::new(objects), prefix: Location::default(), place: shown, directory: Some(path) })
     }
 
-    fn s3(place: &str, url: &Url) -> Result<Store, StoreError> {
-        if !url.username().is_empty() || url.password().is_some() || url.query().is_some() {
-            return Err(bad("s3://…", "credentials do not belong into it, the environment has them"));
-        }
-        let texts = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-        let builder = variables::builder(texts).map_err(|error| bad(place, error))?;
-        let objects = builder.with_url(place).build().map_err(|error| bad(place, error))?;
-        let prefix = Location::from_url_path(url.path()).map_err(|error| bad(place, error))?;
-        Ok(Store { objects: Arc::new(objects), prefix, place: place.trim_end_matches('/').to_owned(), directory: None })
+    #[cfg(not(feature = "s3"))]
+    fn s3(_: &str, _: &Url) -> Result<Store, StoreError> {
+        Err(StoreError::BuiltWithoutS3)
     }
 
     /// Where it is, without credentials.
@@ -363,160 +364,4 @@ enum Read {
 
 fn bad(place: &str, why: impl std::fmt::Display) -> StoreError {
     StoreError::Place { place: place.to_owned(), why: why.to_string() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::entry::tests::full;
-    use object_store::{
-        memory::InMemory,
-        throttle::{ThrottleConfig, ThrottledStore},
-    };
-    use std::sync::Mutex;
-    use std::time::{Duration, Instant};
-    use tokio::io::{AsyncBufReadExt as _, BufReader};
-    use tokio::net::{TcpListener, TcpStream};
-
-    #[test]
-    fn a_directory_of_another_machine_is_not_made_on_this_one() {
-        let directory = tempfile::tempdir().unwrap();
-        let place = directory.path().join("10.0.0.9:/export").display().to_string();
-        for place in [&*place, "10.0.0.9:/export", "server:/export", "[fd00::9]:/export"] {
-            let refused = Store::open(place).unwrap_err();
-            assert!(matches!(refused, StoreError::Unmounted(_)), "{refused}");
-        }
-        assert_eq!(directory.path().read_dir().unwrap().count(), 0);
-        std::fs::create_dir_all(&place).unwrap();
-        Store::open(&place).unwrap();
-        Store::open(&format!("file:{}", directory.path().display())).unwrap();
-    }
-
-    #[tokio::test]
-    async fn a_file_comes_in_parts_and_each_is_asked_for_by_itself() {
-        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (store, entry, copy) = (Store::directory(from.path()).unwrap(), full(1), to.path().join("copy"));
-        let part = usize::try_from(PART_BYTES).unwrap();
-        let bytes = [vec![1_u8; part], vec![2; part], vec![3; 5]].concat();
-        std::fs::write(from.path().join(&entry.file), &bytes).unwrap();
-        let mut received = Vec::new();
-        store.fetch(&entry, &copy, |bytes| received.push(bytes)).await.unwrap();
-        // One request for the whole file would have to end in the time that one part has.
-        assert_eq!(received, [PART_BYTES, 2 * PART_BYTES, 2 * PART_BYTES + 5]);
-        assert!(std::fs::read(&copy).unwrap() == bytes);
-    }
-
-    /// An object store over a link that carries 10 MiB a second for each connection, with one object. It answers as S3 does, and notes what it
-    /// was asked.
-    async fn slow_store(object: Arc<Vec<u8>>) -> (Store, Arc<Mutex<Vec<String>>>) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let settings = [
-            ("ENDPOINT", format!("http://{}", listener.local_addr().unwrap())),
-            ("ALLOW_HTTP", "true".to_owned()),
-            ("ACCESS_KEY_ID", "nobody".to_owned()),
-            ("SECRET_ACCESS_KEY", "nobody's".to_owned()),
-            ("DISABLE_BULK_DELETE", "true".to_owned()),
-            // The whole object takes longer, a part of it does not.
-            ("TIMEOUT", "2 seconds".to_owned()),
-        ];
-        let settings = settings.into_iter().map(|(name, value)| (format!("{}{name}", variables::STORE_VARIABLES), value));
-        let objects = variables::builder(settings).unwrap().with_url("s3://bucket").build().unwrap();
-        let store =
-            Store { objects: Arc::new(objects), prefix: Location::default(), place: "s3://bucket".to_owned(), directory: None };
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let notes = asked.clone();
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(answer(stream, object.clone(), notes.clone()));
-            }
-        });
-        (store, asked)
-    }
-
-    async fn answer(stream: TcpStream, object: Arc<Vec<u8>>, notes: Arc<Mutex<Vec<String>>>) -> std::io::Result<()> {
-        const STEP: usize = 256 << 10;
-        let mut stream = BufReader::new(stream);
-        loop {
-            let mut head = String::new();
-            while !head.ends_with("\r\n\r\n") {
-                if stream.read_line(&mut head).await? == 0 {
-                    return Ok(());
-                }
-            }
-            let method = head.split(' ').next().unwrap_or_default().to_owned();
-            let range = head.lines().find_map(|line| line.to_lowercase().strip_prefix("range: bytes=").map(str::to_owned));
-            let ends = range
-                .as_deref()
-                .and_then(|range| range.split_once('-'))
-                .map(|(from, to)| (from.parse::<usize>(), to.parse::<usize>()));
-            let (from, to) = if let Some((Ok(from), Ok(to))) = ends { (from, to) } else { (0, object.len() - 1) };
-            notes.lock().unwrap().push(format!("{method} {}", to - from + 1));
-            let about = "etag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n";
-            let (status, length) = match method.as_str() {
-                "DELETE" => ("204 No Content".to_owned(), 0),
-                _ if range.is_some() => {
-                    (format!("206 Partial Content\r\ncontent-range: bytes {from}-{to}/{}", object.len()), to - from + 1)
-                }
-                _ => ("200 OK".to_owned(), object.len()),
-            };
-            stream.write_all(format!("HTTP/1.1 {status}\r\n{about}content-length: {length}\r\n\r\n").as_bytes()).await?;
-            for step in object[from..=to].chunks(STEP).take(if method == "GET" { usize::MAX } else { 0 }) {
-                stream.write_all(step).await?;
-                tokio::time::sleep(Duration::from_millis(25)).await;
-            }
-        }
-    }
-
-    #[tokio::test]
-    async fn a_snapshot_comes_over_a_slow_link_though_all_of_it_takes_longer_than_a_request_may() {
-        let part = usize::try_from(PART_BYTES).unwrap();
-        let object = Arc::new([vec![1_u8; part], vec![2; part], vec![3; part], vec![4; 5]].concat());
-        let (store, asked) = slow_store(object.clone()).await;
-        let (directory, entry) = (tempfile::tempdir().unwrap(), full(1));
-        store.fetch(&entry, &directory.path().join("copy"), |_| {}).await.unwrap();
-        assert!(std::fs::read(directory.path().join("copy")).unwrap() == *object);
-        let largest = || asked.lock().unwrap().iter().filter_map(|asked| asked.strip_prefix("GET ")?.parse::<usize>().ok()).max();
-        assert_eq!(largest(), Some(part), "{:?}", asked.lock().unwrap());
-        // Google Cloud Storage does not know how to delete several at once.
-        store.remove(&entry).await.unwrap();
-        let deleted = asked.lock().unwrap().iter().filter(|asked| asked.starts_with("DELETE")).count();
-        assert_eq!(deleted, 2, "{:?}", asked.lock().unwrap());
-    }
-
-    #[tokio::test]
-    async fn a_file_in_a_folder_beside_the_set_is_none_of_its_files() {
-        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (store, file) = (Store::directory(from.path()).unwrap(), to.path().join("file"));
-        std::fs::write(&file, "records").unwrap();
-        store.put_file(&file, "journal/1.full").await.unwrap();
-        assert_eq!(std::fs::read(from.path().join("journal/1.full")).unwrap(), b"records");
-        assert!(store.fetch_file("journal/1.full", &to.path().join("copy")).await.unwrap());
-        assert_eq!(std::fs::read(to.path().join("copy")).unwrap(), b"records");
-        assert!(!store.fetch_file("journal/2.full", &to.path().join("other")).await.unwrap());
-        assert!(store.set().await.unwrap().strays.is_empty());
-    }
-
-    #[tokio::test]
-    async fn the_entries_of_a_store_far_away_are_read_together() {
-        const ENTRIES: u32 = 64;
-        const ANSWER: Duration = Duration::from_millis(50);
-        let far = ThrottleConfig { wait_get_per_call: ANSWER, ..ThrottleConfig::default() };
-        let far = ThrottledStore::new(InMemory::new(), far);
-        for number in 0..ENTRIES {
-            far.put(&Location::from(format!("{number}.{ENTRY_EXTENSION}")), "no entry".into()).await.unwrap();
-        }
-        let store = Store { objects: Arc::new(far), prefix: Location::default(), place: "far".to_owned(), directory: None };
-        let begun = Instant::now();
-        assert_eq!(store.set().await.unwrap().bad.len(), ENTRIES as usize);
-        assert!(begun.elapsed() < ENTRIES * ANSWER / 2, "they were read one after the other: {:?}", begun.elapsed());
-    }
-
-    #[test]
-    fn what_a_store_answers_is_told_without_its_markup() {
-        let said = "Server returned 403: <Error><Code>InvalidObjectState</Code><Message>it is archived</Message><HostId>x</HostId></Error>";
-        let error = object_store::Error::Generic { store: "S3", source: said.into() };
-        assert_eq!(words(&error), "the store answers InvalidObjectState: it is archived");
-        let error = object_store::Error::Generic { store: "S3", source: "connection refused".into() };
-        assert!(words(&error).contains("connection refused"));
-    }
 }

@@ -1,0 +1,211 @@
+//! How an object store is reached: by variables of its own, and by those of AWS where there are none. A key management service reads AWS's,
+//! too, and is often elsewhere.
+
+use super::{Store, StoreError, bad};
+use crate::variables::{STORE_VARIABLES, bare_value, is_of_a_service};
+use object_store::{
+    RetryConfig,
+    aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum},
+    path::Path as Location,
+};
+use std::{sync::Arc, time::Duration};
+use url::Url;
+
+const OF_AWS: &str = "AWS_";
+/// One request moves at most a part: 8 MiB in this time is half a megabit a second.
+const REQUEST: &str = "120 seconds";
+/// No try begins after this time.
+const TRIES: Duration = Duration::from_secs(280);
+
+impl Store {
+    pub(super) fn s3(place: &str, url: &Url) -> Result<Store, StoreError> {
+        if !url.username().is_empty() || url.password().is_some() || url.query().is_some() {
+            return Err(bad("s3://…", "credentials do not belong into it, the environment has them"));
+        }
+        let texts = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+        let builder = builder(texts).map_err(|error| bad(place, error))?;
+        let objects = builder.with_url(place).build().map_err(|error| bad(place, error))?;
+        let prefix = Location::from_url_path(url.path()).map_err(|error| bad(place, error))?;
+        Ok(Store { objects: Arc::new(objects), prefix, place: place.trim_end_matches('/').to_owned(), directory: None })
+    }
+}
+
+/// Settings that come together: who sets one means none of the others' place.
+fn group(key: Key) -> Option<u8> {
+    match key {
+        Key::AccessKeyId | Key::SecretAccessKey | Key::Token => Some(0),
+        Key::Endpoint | Key::S3Endpoint => Some(1),
+        Key::Region | Key::DefaultRegion => Some(2),
+        _ => None,
+    }
+}
+
+/// A store as these variables say. An empty one counts as not set: Compose writes `${X:-}` for that.
+///
+/// # Errors
+/// When one of its own variables is not known.
+fn builder(variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3Builder, String> {
+    let (mut own, mut of_aws) = (Vec::new(), Vec::new());
+    for (name, value) in variables {
+        let value = bare_value(&value).to_owned();
+        if value.is_empty() || (name.starts_with(STORE_VARIABLES) && is_of_a_service(&name)) {
+            continue;
+        }
+        let key = |rest: &str| format!("aws_{}", rest.to_ascii_lowercase()).parse::<Key>();
+        if let Some(rest) = name.strip_prefix(STORE_VARIABLES) {
+            own.push((key(rest).map_err(|_| format!("variable {name} is not known: AWS_{rest} is none either"))?, value));
+        } else if let Some(key) = name.strip_prefix(OF_AWS).and_then(|rest| key(rest).ok()) {
+            of_aws.push((key, value));
+        }
+    }
+    of_aws
+        .retain(|(key, _)| own.iter().all(|(other, _)| other != key && (group(*key).is_none() || group(*key) != group(*other))));
+    let timeout = "aws_timeout".parse::<Key>().map_err(|error| error.to_string())?;
+    let retry = RetryConfig { retry_timeout: TRIES, ..RetryConfig::default() };
+    // Buckets whose objects are locked take nothing without a checksum.
+    let builder =
+        AmazonS3Builder::new().with_config(timeout, REQUEST).with_retry(retry).with_checksum_algorithm(Checksum::SHA256);
+    Ok(of_aws.into_iter().chain(own).fold(builder, |builder, (key, value)| builder.with_config(key, value)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{entry::tests::full, store::PART_BYTES};
+    use std::sync::Mutex;
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::{TcpListener, TcpStream};
+
+    fn value(variables: &[(&str, &str)], key: Key) -> Option<String> {
+        let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        builder(variables).unwrap().get_config_value(&key)
+    }
+
+    #[test]
+    fn the_variables_of_the_store_come_before_those_of_aws() {
+        let both = [
+            ("AWS_ACCESS_KEY_ID", "of-kms"),
+            ("AWS_SESSION_TOKEN", "of-kms"),
+            ("AWS_ENDPOINT_URL", "https://kms"),
+            ("AWS_REGION", "eu-west-1"),
+            ("HOLDFAST_S3_ACCESS_KEY_ID", "of-store"),
+            ("HOLDFAST_S3_ENDPOINT", "https://store"),
+        ];
+        assert_eq!(value(&both, Key::AccessKeyId).as_deref(), Some("of-store"));
+        assert_eq!(value(&both, Key::Token), None, "a session of somebody else does not go with these keys");
+        assert_eq!(value(&both, Key::Endpoint).as_deref(), Some("https://store"));
+        assert_eq!(value(&both, Key::Region).as_deref(), Some("eu-west-1"));
+        assert_eq!(value(&both[..4], Key::AccessKeyId).as_deref(), Some("of-kms"));
+    }
+
+    #[test]
+    fn every_variable_of_the_manual_is_known() {
+        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/recovery.md")).unwrap();
+        let quoted = page.split('`').skip(1).step_by(2).filter(|text| text.starts_with(STORE_VARIABLES));
+        let named: Vec<(&str, &str)> = quoted.map(|text| text.split_once('=').unwrap_or((text, "x"))).collect();
+        assert_eq!(named.len(), 6, "{named:?}");
+        assert_eq!(value(&named, Key::Region).as_deref(), Some("x"));
+        let key = |name: &str| name.parse::<Key>().unwrap();
+        assert_eq!(value(&named, key("aws_allow_http")).as_deref(), Some("true"));
+        assert_eq!(value(&named, key("aws_disable_bulk_delete")).as_deref(), Some("true"));
+    }
+
+    #[test]
+    fn what_compose_docker_windows_and_kubernetes_add_does_no_harm() {
+        let variables = [
+            ("AWS_REGION", "eu-west-1"),
+            ("HOLDFAST_S3_ACCESS_KEY_ID", "\"of-store\""),
+            ("HOLDFAST_S3_REGION", ""),
+            ("HOLDFAST_S3_ENDPOINT", "https://store\r"),
+            ("HOLDFAST_S3_SERVICE_HOST", "10.0.0.1"),
+            ("HOLDFAST_S3_PORT_9000_TCP_ADDR", "10.0.0.1"),
+        ];
+        assert_eq!(value(&variables, Key::Region).as_deref(), Some("eu-west-1"));
+        assert_eq!(value(&variables, Key::Endpoint).as_deref(), Some("https://store"));
+        assert_eq!(value(&variables, Key::AccessKeyId).as_deref(), Some("of-store"));
+    }
+
+    #[test]
+    fn a_variable_of_the_store_that_is_not_known_is_refused() {
+        let misspelt = [("HOLDFAST_S3_ACESS_KEY".to_owned(), "secret".to_owned())];
+        let refused = builder(misspelt.into_iter()).unwrap_err();
+        assert!(refused.contains("HOLDFAST_S3_ACESS_KEY") && !refused.contains("secret"), "{refused}");
+    }
+
+    /// An object store over a link that carries 10 MiB a second for each connection, with one object. It answers as S3 does, and notes what it
+    /// was asked.
+    async fn slow_store(object: Arc<Vec<u8>>) -> (Store, Arc<Mutex<Vec<String>>>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let settings = [
+            ("ENDPOINT", format!("http://{}", listener.local_addr().unwrap())),
+            ("ALLOW_HTTP", "true".to_owned()),
+            ("ACCESS_KEY_ID", "nobody".to_owned()),
+            ("SECRET_ACCESS_KEY", "nobody's".to_owned()),
+            ("DISABLE_BULK_DELETE", "true".to_owned()),
+            // The whole object takes longer, a part of it does not.
+            ("TIMEOUT", "2 seconds".to_owned()),
+        ];
+        let settings = settings.into_iter().map(|(name, value)| (format!("{STORE_VARIABLES}{name}"), value));
+        let objects = builder(settings).unwrap().with_url("s3://bucket").build().unwrap();
+        let store =
+            Store { objects: Arc::new(objects), prefix: Location::default(), place: "s3://bucket".to_owned(), directory: None };
+        let asked = Arc::new(Mutex::new(Vec::new()));
+        let notes = asked.clone();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(answer(stream, object.clone(), notes.clone()));
+            }
+        });
+        (store, asked)
+    }
+
+    async fn answer(stream: TcpStream, object: Arc<Vec<u8>>, notes: Arc<Mutex<Vec<String>>>) -> std::io::Result<()> {
+        const STEP: usize = 256 << 10;
+        let mut stream = BufReader::new(stream);
+        loop {
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                if stream.read_line(&mut head).await? == 0 {
+                    return Ok(());
+                }
+            }
+            let method = head.split(' ').next().unwrap_or_default().to_owned();
+            let range = head.lines().find_map(|line| line.to_lowercase().strip_prefix("range: bytes=").map(str::to_owned));
+            let ends = range
+                .as_deref()
+                .and_then(|range| range.split_once('-'))
+                .map(|(from, to)| (from.parse::<usize>(), to.parse::<usize>()));
+            let (from, to) = if let Some((Ok(from), Ok(to))) = ends { (from, to) } else { (0, object.len() - 1) };
+            notes.lock().unwrap().push(format!("{method} {}", to - from + 1));
+            let about = "etag: \"1\"\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT\r\n";
+            let (status, length) = match method.as_str() {
+                "DELETE" => ("204 No Content".to_owned(), 0),
+                _ if range.is_some() => {
+                    (format!("206 Partial Content\r\ncontent-range: bytes {from}-{to}/{}", object.len()), to - from + 1)
+                }
+                _ => ("200 OK".to_owned(), object.len()),
+            };
+            stream.write_all(format!("HTTP/1.1 {status}\r\n{about}content-length: {length}\r\n\r\n").as_bytes()).await?;
+            for step in object[from..=to].chunks(STEP).take(if method == "GET" { usize::MAX } else { 0 }) {
+                stream.write_all(step).await?;
+                tokio::time::sleep(Duration::from_millis(25)).await;
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_snapshot_comes_over_a_slow_link_though_all_of_it_takes_longer_than_a_request_may() {
+        let part = usize::try_from(PART_BYTES).unwrap();
+        let object = Arc::new([vec![1_u8; part], vec![2; part], vec![3; part], vec![4; 5]].concat());
+        let (store, asked) = slow_store(object.clone()).await;
+        let (directory, entry) = (tempfile::tempdir().unwrap(), full(1));
+        store.fetch(&entry, &directory.path().join("copy"), |_| {}).await.unwrap();
+        assert!(std::fs::read(directory.path().join("copy")).unwrap() == *object);
+        let largest = || asked.lock().unwrap().iter().filter_map(|asked| asked.strip_prefix("GET ")?.parse::<usize>().ok()).max();
+        assert_eq!(largest(), Some(part), "{:?}", asked.lock().unwrap());
+        // Google Cloud Storage does not know how to delete several at once.
+        store.remove(&entry).await.unwrap();
+        let deleted = asked.lock().unwrap().iter().filter(|asked| asked.starts_with("DELETE")).count();
+        assert_eq!(deleted, 2, "{:?}", asked.lock().unwrap());
+    }
+}

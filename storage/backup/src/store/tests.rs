@@ -1,0 +1,75 @@
+//! Stores in directories and in memory.
+
+use super::*;
+use crate::entry::tests::full;
+use object_store::{
+    memory::InMemory,
+    throttle::{ThrottleConfig, ThrottledStore},
+};
+use std::time::{Duration, Instant};
+
+#[test]
+fn a_directory_of_another_machine_is_not_made_on_this_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let place = directory.path().join("10.0.0.9:/export").display().to_string();
+    for place in [&*place, "10.0.0.9:/export", "server:/export", "[fd00::9]:/export"] {
+        let refused = Store::open(place).unwrap_err();
+        assert!(matches!(refused, StoreError::Unmounted(_)), "{refused}");
+    }
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+    std::fs::create_dir_all(&place).unwrap();
+    Store::open(&place).unwrap();
+    Store::open(&format!("file:{}", directory.path().display())).unwrap();
+}
+
+#[tokio::test]
+async fn a_file_comes_in_parts_and_each_is_asked_for_by_itself() {
+    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (store, entry, copy) = (Store::directory(from.path()).unwrap(), full(1), to.path().join("copy"));
+    let part = usize::try_from(PART_BYTES).unwrap();
+    let bytes = [vec![1_u8; part], vec![2; part], vec![3; 5]].concat();
+    std::fs::write(from.path().join(&entry.file), &bytes).unwrap();
+    let mut received = Vec::new();
+    store.fetch(&entry, &copy, |bytes| received.push(bytes)).await.unwrap();
+    // One request for the whole file would have to end in the time that one part has.
+    assert_eq!(received, [PART_BYTES, 2 * PART_BYTES, 2 * PART_BYTES + 5]);
+    assert!(std::fs::read(&copy).unwrap() == bytes);
+}
+
+#[tokio::test]
+async fn a_file_in_a_folder_beside_the_set_is_none_of_its_files() {
+    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (store, file) = (Store::directory(from.path()).unwrap(), to.path().join("file"));
+    std::fs::write(&file, "records").unwrap();
+    store.put_file(&file, "journal/1.full").await.unwrap();
+    assert_eq!(std::fs::read(from.path().join("journal/1.full")).unwrap(), b"records");
+    assert!(store.fetch_file("journal/1.full", &to.path().join("copy")).await.unwrap());
+    assert_eq!(std::fs::read(to.path().join("copy")).unwrap(), b"records");
+    assert!(!store.fetch_file("journal/2.full", &to.path().join("other")).await.unwrap());
+    assert!(store.set().await.unwrap().strays.is_empty());
+}
+
+#[tokio::test]
+async fn the_entries_of_a_store_far_away_are_read_together() {
+    const ENTRIES: u32 = 64;
+    const ANSWER: Duration = Duration::from_millis(50);
+    let far = ThrottleConfig { wait_get_per_call: ANSWER, ..ThrottleConfig::default() };
+    let far = ThrottledStore::new(InMemory::new(), far);
+    for number in 0..ENTRIES {
+        far.put(&Location::from(format!("{number}.{ENTRY_EXTENSION}")), "no entry".into()).await.unwrap();
+    }
+    let store = Store { objects: Arc::new(far), prefix: Location::default(), place: "far".to_owned(), directory: None };
+    let begun = Instant::now();
+    assert_eq!(store.set().await.unwrap().bad.len(), ENTRIES as usize);
+    assert!(begun.elapsed() < ENTRIES * ANSWER / 2, "they were read one after the other: {:?}", begun.elapsed());
+}
+
+#[test]
+fn what_a_store_answers_is_told_without_its_markup() {
+    let said =
+        "Server returned 403: <Error><Code>InvalidObjectState</Code><Message>it is archived</Message><HostId>x</HostId></Error>";
+    let error = object_store::Error::Generic { store: "S3", source: said.into() };
+    assert_eq!(words(&error), "the store answers InvalidObjectState: it is archived");
+    let error = object_store::Error::Generic { store: "S3", source: "connection refused".into() };
+    assert!(words(&error).contains("connection refused"));
+}
