@@ -39,7 +39,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 type Place = (EnvironmentName, LeaseName);
 
 /// What ends leases while this node leads.
-pub struct Ender {
+pub(crate) struct Ender {
     engine: Arc<Engine>,
     replica: Replica,
     clock: Arc<dyn Clock>,
@@ -52,12 +52,12 @@ pub(crate) fn upkeep(upkeep: LeasesUpkeep) -> Command {
 }
 
 impl Ender {
-    pub fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing) -> Ender {
+    pub(crate) fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing) -> Ender {
         Ender { engine, replica, clock, outgoing }
     }
 
     /// Works for as long as the node runs.
-    pub async fn run(self) {
+    pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
             if role.borrow_and_update().leads() {

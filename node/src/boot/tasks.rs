@@ -19,10 +19,7 @@ use node_services::api::door::Door;
 use node_services::api::refusals;
 use node_services::counted;
 use node_services::health::Health;
-use node_services::leases;
-use node_services::managers::alerts::AlertManager;
-use node_services::managers::{self, concerns, until};
-use node_services::rotation::{Rotator, ages, daily};
+use node_services::managers::{self, Areas, concerns, until};
 use raft::Replica;
 use raft::transport::Acknowledged;
 use std::sync::{Arc, Weak};
@@ -134,22 +131,11 @@ pub(super) fn start_managers(
     let traced = door.clone();
     until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });
     until(stop, tasks, counted::keep_counting());
-    let (engine, clock, outgoing) = (door.engine.clone(), ambient.clock.clone(), door.outgoing.clone());
-    until(stop, tasks, leases::Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
-    until(stop, tasks, daily::tell(engine.clone(), replica.clone(), clock.clone()));
-    until(stop, tasks, ages::tell(engine.clone()));
-    until(stop, tasks, Rotator::new(engine, replica.clone(), clock, outgoing, door.rotation.clone()).run());
     until(stop, tasks, journal_index::tell(door.index.clone()));
-    until(stop, tasks, managers::transit::run(door.engine.clone(), replica.clone(), ambient.clock.clone()));
-    until(stop, tasks, managers::ssh::run(door.engine.clone(), replica.clone()));
-    until(stop, tasks, managers::pki::run(door.engine.clone(), replica.clone(), ambient.clock.clone()));
     until(stop, tasks, archive::keep_moving(door.archive.clone(), replica.clone()));
-    let alerts = AlertManager::new(door.engine.clone(), door.outgoing.clone(), replica.clone(), ambient.clock.clone());
-    let stop = stop.clone();
-    tasks.spawn(async move {
-        alerts.run(stop).await;
-        Ok(())
-    });
+    let (engine, clock) = (door.engine.clone(), ambient.clock.clone());
+    let areas = Areas { engine, replica: replica.clone(), clock, outgoing: door.outgoing.clone(), pulse: door.rotation.clone() };
+    areas.start(tasks, stop);
 }
 
 /// Takes new certificates as they come, and has people know before one expires.

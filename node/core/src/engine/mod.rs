@@ -15,7 +15,7 @@ pub mod materializer;
 pub mod proposer;
 pub mod rules;
 pub mod sealing;
-pub mod snapshots;
+pub(crate) mod snapshots;
 pub mod standing;
 pub mod stores;
 pub mod values;

@@ -5,7 +5,7 @@ mod gate;
 pub mod greetings;
 pub mod moved;
 pub mod placement;
-pub mod places;
+pub(crate) mod places;
 mod proof;
 mod returns;
 pub mod silence;

@@ -30,7 +30,7 @@ const SILENT_MIN: Duration = Duration::from_secs(15);
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Where members are said to be.
-pub struct Places {
+pub(crate) struct Places {
     own: Own,
     disk: Arc<dyn Disk>,
     data: PathBuf,
@@ -108,12 +108,12 @@ fn is_confirmed(own: &Member, reached: &[String]) -> bool {
 }
 
 impl Places {
-    pub fn new(config: &Config, disk: &Arc<dyn Disk>) -> Places {
+    pub(crate) fn new(config: &Config, disk: &Arc<dyn Disk>) -> Places {
         Places { own: Own::of(config), disk: disk.clone(), data: config.node.data.clone(), known: Mutex::default() }
     }
 
     /// Where this node is, for the others; none while it is no member.
-    pub fn own(&self, replica: &Replica) -> Option<Member> {
+    pub(crate) fn own(&self, replica: &Replica) -> Option<Member> {
         replica.members().get(&replica.id()).map(|known| self.own.place(&known.member))
     }
 
@@ -143,7 +143,7 @@ impl Places {
     /// Finds members where they are said to be, and writes down on the log where they say they are, if this node leads.
     ///
     /// `reached` has the address at which each member that has just answered reaches this node.
-    pub async fn settle(&self, replica: &Replica, channels: &PeerChannels, is_led: bool, reached: &[String]) {
+    pub(crate) async fn settle(&self, replica: &Replica, channels: &PeerChannels, is_led: bool, reached: &[String]) {
         let members = replica.members();
         self.follow_log(&members, channels);
         if !is_led {

@@ -3,7 +3,7 @@
 //! Handlers know no protocol. They take a [`Call`](call::Call), and give a [`Reply`](call::Reply); `grpc` stands in front of them.
 
 pub mod access;
-pub mod alerts;
+pub(crate) mod alerts;
 pub(crate) mod audit;
 pub(crate) mod call;
 pub(crate) mod caller;
@@ -14,10 +14,10 @@ pub(crate) mod environments;
 pub(crate) mod grpc;
 pub mod identity;
 pub(crate) mod keys;
-pub mod leases;
+pub(crate) mod leases;
 pub(crate) mod listing;
 pub mod pki;
-pub mod policies;
+pub(crate) mod policies;
 pub mod policy_rules;
 pub(crate) mod promotions;
 pub(crate) mod reading;
@@ -27,13 +27,13 @@ pub mod rotation;
 pub mod seal;
 pub mod secrets;
 pub(crate) mod simulation;
-pub mod snapshots;
-pub mod ssh;
+pub(crate) mod snapshots;
+pub(crate) mod ssh;
 pub mod streams;
 pub mod throttle;
 pub mod transit;
 pub mod value_rules;
-pub mod watch;
+pub(crate) mod watch;
 pub(crate) mod writing;
 
 pub use door::Door;

@@ -3,14 +3,19 @@
 pub mod alerts;
 pub mod concerns;
 mod keeping;
-pub mod pki;
+mod pki;
 mod rewrap;
 pub mod snapshots;
-pub mod ssh;
+mod ssh;
 mod tending;
-pub mod transit;
+mod transit;
 
+use crate::leases::Ender;
+use crate::outgoing::Outgoing;
+use crate::rotation::{Pulse, Rotator, ages, daily};
+use alerts::AlertManager;
 use futures::future::BoxFuture;
+use node_core::clock::Clock;
 use node_core::config::{Config, KeysConfig};
 use node_core::engine::Engine;
 use node_core::seal::Rotation;
@@ -20,7 +25,36 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// What managers work with.
+/// What the managers of areas work with.
+pub struct Areas {
+    pub engine: Arc<Engine>,
+    pub replica: Replica,
+    pub clock: Arc<dyn Clock>,
+    pub outgoing: Outgoing,
+    pub pulse: Arc<Pulse>,
+}
+
+impl Areas {
+    /// Starts the managers of all areas; they end at `stop`.
+    pub fn start(self, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
+        let Areas { engine, replica, clock, outgoing, pulse } = self;
+        until(stop, tasks, Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());
+        until(stop, tasks, daily::tell(engine.clone(), replica.clone(), clock.clone()));
+        until(stop, tasks, ages::tell(engine.clone()));
+        until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), pulse).run());
+        until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
+        until(stop, tasks, ssh::run(engine.clone(), replica.clone()));
+        until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
+        // It watches `stop` by itself.
+        let alerting = AlertManager::new(engine, outgoing, replica, clock).run(stop.clone());
+        tasks.spawn(async move {
+            alerting.await;
+            Ok(())
+        });
+    }
+}
+
+/// What the managers of keys work with.
 #[derive(Clone)]
 pub struct Managed {
     pub engine: Arc<Engine>,
@@ -43,7 +77,7 @@ impl Managed {
     }
 }
 
-/// Starts all managers; they end at `stop`.
+/// Starts the managers of keys; they end at `stop`.
 pub fn start(managed: Managed, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
     let keeping = keeping::run(managed.clone());
     let rewrapping = rewrap::run(managed);

@@ -18,7 +18,7 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// Looks after the authorities while this node leads.
-pub async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
+pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let tended = Tended { who: "pki", period: PERIOD, failed: "a certificate authority could not be looked after" };
     tend(engine, replica, tended, move |engine, view| gather(engine, view, clock.now())).await;
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Looks after the keys while this node leads.
-pub async fn run(engine: Arc<Engine>, replica: Replica) {
+pub(super) async fn run(engine: Arc<Engine>, replica: Replica) {
     let failed = "the key of an SSH authority stays under an older key of its environment";
     tend(engine, replica, Tended { who: "ssh", period: PERIOD, failed }, gather).await;
 }

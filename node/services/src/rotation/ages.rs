@@ -10,7 +10,7 @@ use std::time::Duration;
 const LOOK: Duration = Duration::from_secs(60);
 
 /// Tells when the oldest current value was written, for as long as the node runs.
-pub async fn tell(engine: Arc<Engine>) {
+pub(crate) async fn tell(engine: Arc<Engine>) {
     loop {
         tokio::time::sleep(LOOK).await;
         let view = engine.view();

@@ -38,7 +38,7 @@ struct Day {
 }
 
 /// Tells and counts for as long as the node runs.
-pub async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
+pub(crate) async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
     let mut wait = FIRST_LOOK;
     loop {
         tokio::time::sleep(std::mem::replace(&mut wait, LOOK)).await;

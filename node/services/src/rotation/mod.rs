@@ -3,13 +3,13 @@
 //! Where a rotation stands follows from the state alone, and what comes next is decided by [`node_domain::rotation::next`]: a new leader goes
 //! on where the last one was. A password is in memory for one call, and overwritten after it.
 
-pub mod ages;
+pub(crate) mod ages;
 mod agreement;
 mod answering;
 mod beginning;
 pub(crate) mod calendar;
 mod credential;
-pub mod daily;
+pub(crate) mod daily;
 mod drawing;
 pub(crate) mod outside;
 mod pulse;
@@ -60,7 +60,7 @@ fn silence() -> Duration {
 }
 
 /// What changes secrets while this node leads.
-pub struct Rotator {
+pub(crate) struct Rotator {
     engine: Arc<Engine>,
     replica: Replica,
     clock: Arc<dyn Clock>,
@@ -80,12 +80,18 @@ struct Term {
 }
 
 impl Rotator {
-    pub fn new(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>, outgoing: Outgoing, pulse: Arc<Pulse>) -> Rotator {
+    pub(crate) fn new(
+        engine: Arc<Engine>,
+        replica: Replica,
+        clock: Arc<dyn Clock>,
+        outgoing: Outgoing,
+        pulse: Arc<Pulse>,
+    ) -> Rotator {
         Rotator { engine, replica, clock, outgoing, pulse, rules: RuleChecker::default() }
     }
 
     /// Works for as long as the node runs.
-    pub async fn run(self) {
+    pub(crate) async fn run(self) {
         let mut role = self.replica.watch_role();
         loop {
             if role.borrow_and_update().leads() {

@@ -33,7 +33,7 @@ const MARK: Duration = Duration::from_secs(10);
 const UNLOGGED_MS: u64 = 60 * 1000;
 
 /// The manager of one node; it works while the node leads.
-pub struct AlertManager {
+pub(super) struct AlertManager {
     engine: Arc<Engine>,
     replica: Replica,
     clock: Arc<dyn Clock>,
@@ -41,12 +41,12 @@ pub struct AlertManager {
 }
 
 impl AlertManager {
-    pub fn new(engine: Arc<Engine>, outgoing: Outgoing, replica: Replica, clock: Arc<dyn Clock>) -> AlertManager {
+    pub(super) fn new(engine: Arc<Engine>, outgoing: Outgoing, replica: Replica, clock: Arc<dyn Clock>) -> AlertManager {
         AlertManager { courier: Courier::new(outgoing), engine, replica, clock }
     }
 
     /// Works until `stop`.
-    pub async fn run(self, stop: CancellationToken) {
+    pub(super) async fn run(self, stop: CancellationToken) {
         let work = async {
             let mut role = self.replica.watch_role();
             let mut revisions = self.engine.conduit.published().watch();
