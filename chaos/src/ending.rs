@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use chaos_history::{Call, FinalRegister, FinalVersion, Held, Operation, Outcome, Record, Standing};
+use chaos_history::{Call, FinalRegister, Held, Operation, Outcome};
+use chaos_rig::evidence;
 use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
-use proto_record::{chain, leaf::Leaf};
 use uuid::Uuid;
 
 use crate::{
@@ -18,8 +18,6 @@ use crate::{
 pub(crate) const ALIVE: Duration = Duration::from_secs(10);
 /// How long is waited for it all the same, so that the rest can be judged.
 const ALIVE_AFTER_ALL: Duration = Duration::from_secs(120);
-/// How long nodes may take to stand at the same record once nothing is asked of them.
-const SETTLE: Duration = Duration::from_secs(60);
 /// A version that is there can be read within so long.
 const READABLE: Duration = Duration::from_secs(10);
 const ASK_AGAIN: Duration = Duration::from_millis(50);
@@ -112,7 +110,7 @@ async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: S
     // A node that is mending its copy of a value may not have it for a moment.
     let deadline = Instant::now() + READABLE;
     loop {
-        let secret = stands(client, &environment, &path).await?;
+        let secret = evidence::secret(client, &environment, &path, outcome::name_of).await?;
         let unreadable = secret.versions.iter().any(|version| matches!(version.held, Held::Unreadable(_)));
         if !unreadable || Instant::now() > deadline {
             return Ok(secret);
@@ -121,103 +119,10 @@ async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: S
     }
 }
 
-/// What its versions hold.
-async fn stands(client: &Client, environment: &str, path: &str) -> Result<FinalRegister, Trouble> {
-    let asked = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
-    let history = client.secrets().history(asked).await.map_err(Trouble::call("look at a secret's versions"))?;
-    let kept = history.versions;
-    let items = kept.iter().map(|kept| v1::GetManyItem { path: path.to_owned(), version: kept.version }).collect();
-    let request = v1::GetManyRequest { environment: environment.to_owned(), items };
-    let answers = client.secrets().get_many(request).await;
-    let answers = answers.map_err(Trouble::call("read a secret's versions"))?;
-    let versions = kept.into_iter().zip(answers.results).map(|(kept, result)| {
-        let held = match result.result {
-            Some(v1::get_many_result::Result::Found(found)) => Held::Value(outcome::name_of(found.value.as_ref())),
-            _ if kept.state() != v1::VersionState::Live => Held::Hidden,
-            Some(v1::get_many_result::Result::Refused(refused)) => Held::Unreadable(refused.message),
-            None => Held::Unreadable("it was not answered".to_owned()),
-        };
-        FinalVersion { version: kept.version, held }
-    });
-    let secret = history.secret.unwrap_or_default();
-    let (newest, versions_kept) = (secret.newest_version, u64::from(secret.max_versions));
-    Ok(FinalRegister { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
-}
-
-/// Where the nodes stand, at one record: asked until they agree or the time is up. What they last said is judged.
-pub(crate) async fn standings(nodes: &[(u64, Client)]) -> Result<Vec<Standing>, Trouble> {
-    let deadline = Instant::now() + SETTLE;
-    loop {
-        let standings = stand(nodes).await;
-        let equal = standings.as_ref().is_ok_and(|standings| chaos_history::replicas_are_equal(standings).is_kept());
-        if equal || Instant::now() > deadline {
-            return standings;
-        }
-        tokio::time::sleep(ASK_AGAIN).await;
-    }
-}
-
-/// Each question is itself a record, so nodes are compared at the lowest record that one of them named; states do not move with
-/// questions, so their digests are compared as they are.
-async fn stand(nodes: &[(u64, Client)]) -> Result<Vec<Standing>, Trouble> {
-    let mut statuses = Vec::new();
-    for (node, client) in nodes {
-        let status = client.with_timeout(CALL).cluster().status(v1::StatusRequest {}).await;
-        statuses.push((*node, client, status.map_err(Trouble::call("ask a node where it stands"))?));
-    }
-    let lowest = statuses.iter().map(|(_, _, status)| status.seq).min().unwrap_or(0);
-    let mut standings = Vec::new();
-    for (node, client, status) in statuses {
-        let request = v1::ExportRequest { from_seq: lowest, to_seq: lowest };
-        let mut records = client.audit().export(request).await.map_err(Trouble::call("read one record"))?;
-        let record = records.next().await.and_then(Result::ok);
-        let record = record.ok_or_else(|| Trouble::unusable(format!("node {node}"), format!("it has no record {lowest}")))?;
-        standings.push(Standing { node, seq: lowest, chain: hex(&record.chain), digest: hex(&status.state_digest) });
-    }
-    Ok(standings)
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// One node's journal, checked link by link.
+/// One node's journal.
 pub(crate) struct Journal {
     pub(crate) node: u64,
-    pub(crate) first_seq: u64,
-    pub(crate) records: Vec<Record>,
-    /// How many there were, where they are not kept.
+    /// How many records it has, also where they are not kept.
     pub(crate) records_total: usize,
-    /// What does not fit.
-    pub(crate) flaw: Option<String>,
-}
-
-/// Exports a node's journal from `from_seq` (or the first that it holds) and recomputes its chain up to its head.
-pub(crate) async fn journal(node: u64, client: &Client, from_seq: u64) -> Result<Journal, Trouble> {
-    let client = client.with_timeout(CALL);
-    let head = client.audit().head(v1::HeadRequest {}).await.map_err(Trouble::call("ask for the head of a journal"))?;
-    let first_seq = head.first_seq.max(from_seq);
-    let cluster: [u8; 16] = head.cluster_id.as_ref().try_into().unwrap_or_default();
-    let request = v1::ExportRequest { from_seq: first_seq, to_seq: head.seq };
-    let mut leaves = client.audit().export(request).await.map_err(Trouble::call("export a journal"))?;
-    let mut link = (first_seq == 1).then(|| chain::genesis(&cluster));
-    let mut journal = Journal { node, first_seq, records: Vec::new(), records_total: 0, flaw: None };
-    while let Some(exported) = leaves.next().await {
-        let exported = exported.map_err(Trouble::call("export a journal"))?;
-        let given = exported.chain.as_ref().try_into().unwrap_or_default();
-        let computed = link.map_or(given, |link| chain::next(&link, &exported.leaf));
-        if computed != given && journal.flaw.is_none() {
-            journal.flaw = Some(format!("record {} does not have the link that its place gives it", exported.seq));
-        }
-        link = Some(given);
-        match Leaf::decode(&exported.leaf) {
-            Ok(leaf) => journal.records.push(Record::of(&leaf)),
-            Err(error) => journal.flaw = Some(format!("record {}: {error}", exported.seq)),
-        }
-    }
-    let last = journal.records.last().map_or(0, |record| record.seq);
-    if last != head.seq || link.is_none_or(|link| link.as_slice() != head.chain) {
-        journal.flaw.get_or_insert(format!("it ends at record {last}, its head is at {}, or their links differ", head.seq));
-    }
-    Ok(journal)
+    pub(crate) read: evidence::Journal,
 }

@@ -83,12 +83,12 @@ fn of_something(mut verdict: Verdict) -> Verdict {
 
 /// The longest of the journals: a node that joined late, or was rebuilt, holds the end only.
 fn whole_journal(journals: &[Journal]) -> &[chaos_history::Record] {
-    journals.iter().min_by_key(|journal| journal.first_seq).map_or(&[], |journal| journal.records.as_slice())
+    journals.iter().min_by_key(|journal| journal.read.first_seq).map_or(&[], |journal| journal.read.records.as_slice())
 }
 
 fn journals_verify(journals: &[Journal]) -> Verdict {
     let flaws: Vec<String> =
-        journals.iter().filter_map(|journal| Some(format!("node {}: {}", journal.node, journal.flaw.as_ref()?))).collect();
+        journals.iter().filter_map(|journal| Some(format!("node {}: {}", journal.node, journal.read.flaw.as_ref()?))).collect();
     let mut verdict = said("every node's journal verifies, link by link, to its head", &flaws);
     verdict.looked_at = journals.iter().map(|journal| journal.records_total).sum();
     verdict
@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn a_journal_with_a_flaw_is_named() {
-        let journal = Journal { node: 2, first_seq: 1, records: Vec::new(), records_total: 0, flaw: Some("record 7 …".into()) };
+        let read = chaos_rig::evidence::Journal { first_seq: 1, records: Vec::new(), flaw: Some("record 7 …".into()) };
+        let journal = Journal { node: 2, records_total: 0, read };
         let verdict = journals_verify(&[journal]);
         assert!(!verdict.is_kept() && verdict.findings[0].what.starts_with("node 2: record 7"));
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use chaos_history::Operation;
+use chaos_rig::evidence;
 use proto_client::Client;
 
 use crate::{
@@ -339,16 +340,17 @@ async fn read_back(
     }
     let secrets = ending::final_secrets(client, keys, recorder).await?;
     let nodes = nodes_of(client, stage).await?;
-    let standings = ending::standings(&nodes).await?;
-    let mut journals = Vec::new();
+    let clients: Vec<Client> = nodes.iter().map(|(_, client)| client.clone()).collect();
+    let standings = evidence::standings(&clients).await?;
+    let mut journals: Vec<Journal> = Vec::new();
     for (node, client) in &nodes {
-        let mut journal = ending::journal(*node, client, from_seq).await?;
-        journal.records_total = journal.records.len();
+        let mut read = evidence::journal(client, from_seq).await?;
+        let records_total = read.records.len();
         // One whole journal is held against the history; of the others the chain is enough.
-        if journals.iter().any(|other: &Journal| other.first_seq <= journal.first_seq) {
-            journal.records = Vec::new();
+        if journals.iter().any(|other| other.read.first_seq <= read.first_seq) {
+            read.records = Vec::new();
         }
-        journals.push(journal);
+        journals.push(Journal { node: *node, records_total, read });
     }
     let verified = match stage {
         Some(stage) => verify_by_command(stage).await,

@@ -44,6 +44,9 @@ pub(crate) enum Trouble {
         /// What came of it.
         why: String,
     },
+    /// A node could not be run or asked.
+    #[error(transparent)]
+    Rig(#[from] chaos_rig::RigError),
     /// Somebody asked the run to stop.
     #[error("interrupted; what was started has been stopped")]
     Interrupted,

@@ -1,12 +1,13 @@
 //! Three `holdfastd server` processes from a fresh kit, and ways to end them.
 
+use chaos_rig::{Server, Signal, last_lines, node_arguments};
 use futures::future::join_all;
 use node::kit::{self, NodePlan};
 use proto::v1;
-use proto_client::{Client, ClientConfig, Token};
+use proto_client::{Client, Token};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
@@ -17,7 +18,7 @@ pub const READY: Duration = Duration::from_secs(60);
 pub const PATIENT: [&str; 2] = ["replication.election_min_ms=4000", "replication.election_max_ms=6000"];
 
 /// A node fills segments with zeros before it needs them, and reads the newest whenever it starts. The usual ones have 16 MiB.
-const SHORT_SEGMENTS: [&str; 2] = ["--set", "storage.segment_bytes=1048576"];
+const SHORT_SEGMENTS: &str = "storage.segment_bytes=1048576";
 
 /// What runs a node where nothing else is said.
 const SERVER: [&str; 2] = ["holdfastd", "server"];
@@ -27,7 +28,7 @@ pub struct ProcessCluster {
     kit: PathBuf,
     plans: Vec<NodePlan>,
     homes: Vec<PathBuf>,
-    children: Vec<Option<Child>>,
+    children: Vec<Option<Server>>,
     settings: Vec<Vec<String>>,
     programs: Vec<Vec<String>>,
     variables: Vec<(String, String)>,
@@ -162,13 +163,10 @@ impl ProcessCluster {
     }
 
     /// Which of the nodes have ended by themselves; they can be started again.
-    ///
-    /// # Panics
-    /// When a child cannot be asked.
     pub fn ended(&mut self) -> Vec<usize> {
         let mut ended = Vec::new();
         for (node, slot) in self.children.iter_mut().enumerate() {
-            if slot.as_mut().is_some_and(|child| child.try_wait().expect("a child of ours can be asked").is_some()) {
+            if slot.as_mut().is_some_and(|child| child.ended().is_some()) {
                 *slot = None;
                 ended.push(node);
             }
@@ -281,7 +279,6 @@ impl ProcessCluster {
     /// # Panics
     /// When the program cannot be run.
     pub fn start(&mut self, node: usize) {
-        let log = File::options().create(true).append(true).open(self.log(node)).expect("the kit takes a log");
         let (program, arguments) = self.programs[node].split_first().expect("a node has a program");
         let mut command = match self.open_files {
             None => Command::new(binary(program)),
@@ -291,15 +288,12 @@ impl ProcessCluster {
                 shell
             }
         };
-        command.current_dir(self.home(node)).args(arguments).arg("--config").arg(self.home(node).join("holdfast.toml"));
         // What a test sets comes later, and counts.
-        command.args(SHORT_SEGMENTS);
-        for setting in &self.settings[node] {
-            command.arg("--set").arg(setting);
-        }
+        let settings = [SHORT_SEGMENTS].into_iter().chain(self.settings[node].iter().map(String::as_str));
+        command.current_dir(self.home(node)).args(arguments).args(node_arguments(&self.home(node), settings));
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("the server can be run");
-        self.children[node] = Some(child);
+        let server = Server::start(format!("node {}", node + 1), command, &self.log(node));
+        self.children[node] = Some(server.expect("the server can be run"));
     }
 
     /// Starts all nodes that are not running.
@@ -317,8 +311,7 @@ impl ProcessCluster {
     /// When the node is not running.
     pub fn kill(&mut self, node: usize) {
         let mut child = self.children[node].take().expect("only a running node is killed");
-        child.kill().expect("a child of ours can be killed");
-        child.wait().expect("a killed child ends");
+        child.blocking_kill().expect("a killed child ends");
     }
 
     /// `kill -9` of every running node, all signals before the first wait.
@@ -326,13 +319,11 @@ impl ProcessCluster {
     /// # Panics
     /// When a child cannot be waited for.
     pub fn kill_all(&mut self) {
-        for child in self.children.iter_mut().flatten() {
-            let _ = child.kill();
+        for child in self.children.iter().flatten() {
+            child.signal(Signal::KILL);
         }
-        for child in &mut self.children {
-            if let Some(mut child) = child.take() {
-                child.wait().expect("a killed child ends");
-            }
+        for mut child in self.children.iter_mut().filter_map(Option::take) {
+            child.blocking_kill().expect("a killed child ends");
         }
     }
 
@@ -340,12 +331,9 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the node is not running.
-    #[allow(unsafe_code)]
     pub fn signal(&self, node: usize, signal: i32) {
         let child = self.children[node].as_ref().expect("only a running node is sent a signal");
-        let id = i32::try_from(child.id()).expect("process ids are small");
-        // SAFETY: the call reads two integers; the process is a child of ours that has not been waited for.
-        unsafe { libc::kill(id, signal) };
+        child.signal(Signal::from_named_raw(signal).expect("the signal has a name"));
     }
 
     /// Waits until a node ended by itself; its exit code.
@@ -353,18 +341,10 @@ impl ProcessCluster {
     /// # Panics
     /// When it is not running or runs on.
     pub fn wait_ended(&mut self, node: usize, patience: Duration) -> Option<i32> {
-        let deadline = Instant::now() + patience;
-        loop {
-            let child = self.children[node].as_mut().expect("only a running node ends");
-            if let Some(status) = child.try_wait().expect("a child of ours can be waited for") {
-                self.children[node] = None;
-                return status.code();
-            }
-            if Instant::now() > deadline {
-                panic!("node {} did not end within {patience:?}{}", node + 1, self.log_tails());
-            }
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let ended = self.children[node].as_mut().expect("only a running node ends").blocking_ends_within(patience);
+        let status = ended.unwrap_or_else(|error| panic!("{error}{}", self.log_tails()));
+        self.children[node] = None;
+        status.code()
     }
 
     /// A client of all nodes, or of one, with the first token.
@@ -386,9 +366,8 @@ impl ProcessCluster {
     }
 
     async fn client_of(&self, plans: impl Iterator<Item = &NodePlan>) -> Client {
-        let mut config = ClientConfig::new(plans.map(|plan| format!("https://{}", plan.client)));
-        config.ca_pem = Some(std::fs::read(self.kit.join("ca.pem")).expect("a kit has an authority"));
-        config.token = Some(self.root_token());
+        let addresses = plans.map(|plan| plan.client.clone());
+        let mut config = chaos_rig::kit::client_config(&self.kit, addresses).expect("the kit is whole");
         config.timeout = Duration::from_secs(20);
         Client::connect(config).await.expect("a kit's settings can be used")
     }
@@ -399,8 +378,7 @@ impl ProcessCluster {
     /// When the kit is not whole.
     #[must_use]
     pub fn root_token(&self) -> Token {
-        let text = std::fs::read_to_string(self.kit.join("root-token")).expect("a kit has a first token");
-        Token::parse(text).expect("a kit's token is one")
+        chaos_rig::kit::root_token(&self.kit).expect("a kit has a first token")
     }
 
     /// Waits until every running node answers and knows the same leader; that leader's position.
@@ -434,18 +412,17 @@ impl ProcessCluster {
     /// The last lines that every node logged, for a test that fails.
     #[must_use]
     pub fn log_tails(&self) -> String {
-        let tail = |node| {
-            let log = std::fs::read_to_string(self.log(node)).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().rev().take(30).collect();
-            format!("\n--- node {}\n{}", node + 1, lines.into_iter().rev().collect::<Vec<_>>().join("\n"))
-        };
+        let tail = |node| format!("\n--- node {}\n{}", node + 1, last_lines(&self.log(node), 30));
         (0..self.plans.len()).map(tail).collect()
     }
 }
 
 impl Drop for ProcessCluster {
     fn drop(&mut self) {
-        self.kill_all();
+        // All end at once. Each is waited for when it is dropped, and none panics while a failed test unwinds.
+        for child in self.children.iter().flatten() {
+            child.signal(Signal::KILL);
+        }
     }
 }
 

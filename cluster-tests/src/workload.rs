@@ -1,6 +1,7 @@
 //! Writers and readers that remember what they were told, to hold the cluster to it afterwards.
 
 use chaos_history::{Call, Expect, Operation, Outcome};
+use chaos_rig::evidence::text;
 use proto::v1;
 use proto_client::Client;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -116,14 +117,6 @@ impl Workload {
     }
 }
 
-/// What a value of the workload says.
-pub(crate) fn text(answer: v1::GetResponse) -> String {
-    match answer.value.and_then(|value| value.kind) {
-        Some(v1::value::Kind::Bytes(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
-        _ => String::new(),
-    }
-}
-
 fn now_ns() -> u64 {
     u64::try_from(ORIGIN.elapsed().as_nanos()).unwrap_or(u64::MAX)
 }
@@ -180,7 +173,7 @@ async fn read(client: Client, reader: usize, stop: Arc<AtomicBool>, history: Arc
         match client.with_request_id(tried.request).secrets().get(get).await {
             Ok(answer) => {
                 let version = answer.version.as_ref().map_or(0, |version| version.version);
-                let outcome = Outcome::Found { version, value: text(answer) };
+                let outcome = Outcome::Found { version, value: text(answer.value.as_ref()) };
                 history().reads.push(Operation { returned_ns: now_ns(), outcome, ..tried });
             }
             // A secret that nobody has written yet is answered: it is not there.

@@ -1,4 +1,4 @@
-//! Whether everything that was acknowledged is there at the end.
+//! Whether everything that was acknowledged is there at the end, and nothing that nobody put.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,6 +60,34 @@ pub fn nothing_acknowledged_is_lost(operations: &[Operation], secrets: &[FinalRe
         };
         if let Some(what) = lost {
             verdict.violated(Finding::new(what, [operation.clone()]));
+        }
+    }
+    verdict
+}
+
+/// Every version that is kept at the end, and not hidden, holds a value that somebody put to that secret. No secret has more versions than
+/// puts were tried. The history has to begin before these secrets did.
+#[must_use]
+pub fn nothing_is_made_up(operations: &[Operation], secrets: &[FinalRegister]) -> Verdict {
+    let mut verdict = Verdict::of("what is there at the end was put by somebody", secrets.len());
+    let mut puts: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
+    for operation in operations {
+        if let Call::Put { value, .. } = &operation.call {
+            puts.entry(&operation.key).or_default().push(value);
+        }
+    }
+    for FinalRegister { key, newest, versions, .. } in secrets {
+        let put = puts.get(key.as_str()).map_or(&[][..], Vec::as_slice);
+        if *newest > put.len() as u64 {
+            verdict.violated(Finding::new(format!("{key}: v{newest} is the newest, and {} puts were tried", put.len()), []));
+        }
+        for FinalVersion { version, held } in versions {
+            let what = match held {
+                Held::Value(found) if !put.contains(&found) => format!("{key}: v{version} holds {found}, which nobody put there"),
+                Held::Unreadable(why) => format!("{key}: v{version} cannot be read: {why}"),
+                _ => continue,
+            };
+            verdict.violated(Finding::new(what, []));
         }
     }
     verdict

@@ -10,6 +10,7 @@
 //! | no answer is older than what had been acknowledged before it was asked for | [`never_stale`] |
 //! | a request is done once, however often it was sent | [`exactly_once`] |
 //! | what was acknowledged is there at the end | [`nothing_acknowledged_is_lost`] |
+//! | what is there at the end was put by somebody | [`nothing_is_made_up`] |
 //! | no value was revealed without its record | [`nothing_revealed_without_record`] |
 //! | the journal is the history | [`journal_is_the_history`] |
 //! | nodes at the same record stand at the same chain and state | [`replicas_are_equal`] |
@@ -30,7 +31,7 @@ mod stale;
 mod verdict;
 
 pub use crate::{
-    acknowledged::{FinalRegister, FinalVersion, Held, nothing_acknowledged_is_lost},
+    acknowledged::{FinalRegister, FinalVersion, Held, nothing_acknowledged_is_lost, nothing_is_made_up},
     exactly_once::exactly_once,
     journal::{Record, RecordOutcome, RecordedOperation, journal_is_the_history, nothing_revealed_without_record},
     linearizable::{BUDGET_DEFAULT, linearizable},

@@ -5,13 +5,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chaos_rig::evidence::hex;
 use futures::StreamExt;
 use proto_client::v1;
 use serde::Deserialize;
 
 use super::{Blow, Scene};
 use crate::{
-    ending::hex,
     shell,
     stage::{Stage, means::command_line},
     trouble::Trouble,

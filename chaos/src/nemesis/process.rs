@@ -6,10 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chaos_rig::Signal;
 use proto_client::v1;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use rustix::process::Signal;
 
 use super::{Blow, Scene, scene::Back, staging};
 use crate::{stage::node::Node, trouble::Trouble};

@@ -9,14 +9,13 @@ pub(crate) mod wire;
 
 use std::{
     collections::BTreeMap,
-    net::TcpListener,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::{Duration, Instant},
 };
 
-use proto_client::{Client, ClientConfig, Token, v1};
-use rustix::process::Signal;
+use chaos_rig::{Signal, kit, ports};
+use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
     shell,
@@ -109,7 +108,7 @@ impl Stage {
         for id in 1..=count {
             places.push(self.place(id).await?);
         }
-        self.make_kit(&places, false).await?;
+        self.make_kit(&places, &[]).await?;
         for place in places {
             self.furnish(place).await?;
         }
@@ -137,10 +136,10 @@ impl Stage {
         };
         Ok(Place {
             id,
-            zone: format!("zone-{id}"),
+            zone: kit::zone(id),
             client,
             peer,
-            home: self.kit.join(format!("node{id}")),
+            home: kit::home(&self.kit, id),
             log: self.directory.join(format!("node{id}.log")),
             namespace,
             binary: self.binary.clone(),
@@ -161,16 +160,9 @@ impl Stage {
         Ok(namespace)
     }
 
-    async fn make_kit(&self, places: &[Place], add: bool) -> Result<(), Trouble> {
-        let mut arguments = vec!["kit".to_owned(), "--out".to_owned(), self.kit.display().to_string()];
-        if add {
-            arguments.push("--add".to_owned());
-        }
-        for Place { id, zone, client, peer, .. } in places {
-            arguments.push("--node".to_owned());
-            arguments.push(format!("id={id},zone={zone},client={client},peer={peer}"));
-        }
-        shell::run(&self.binary.display().to_string(), arguments).await.map(drop)
+    async fn make_kit(&self, places: &[Place], options: &[&str]) -> Result<(), Trouble> {
+        let nodes: Vec<_> = places.iter().map(|place| (place.id, (place.client.clone(), place.peer.clone()))).collect();
+        Ok(kit::lay_out(&self.binary, &self.kit, options, nodes).await?)
     }
 
     /// Gives a node its disk, with what the kit laid out for it.
@@ -202,7 +194,7 @@ impl Stage {
     /// Lays out and starts one more node, which the cluster still has to be told of. Ids are never used twice.
     pub(crate) async fn add_node(&self, id: u64) -> Result<(SharedNode, Place), Trouble> {
         let place = self.place(id).await?;
-        self.make_kit(std::slice::from_ref(&place), true).await?;
+        self.make_kit(std::slice::from_ref(&place), &["--add"]).await?;
         let node = self.furnish(place.clone()).await?;
         node.lock().await.start()?;
         Ok((node, place))
@@ -248,7 +240,7 @@ impl Stage {
 
     /// The directory with the cluster's seal, and what opens it.
     pub(crate) fn seal(&self) -> PathBuf {
-        self.kit.join("node1")
+        kit::home(&self.kit, 1)
     }
 
     /// Where everything of it lies, the logs of all its nodes among it.
@@ -283,14 +275,7 @@ impl Stage {
 
     /// How to talk to the nodes at these addresses.
     pub(crate) fn settings_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, Trouble> {
-        let endpoints = addresses.into_iter().map(|address| format!("https://{address}"));
-        let read = |name: &str| {
-            let path = self.kit.join(name);
-            std::fs::read(&path).map_err(Trouble::io("read", &path))
-        };
-        let token = String::from_utf8_lossy(&read("root-token")?).into_owned();
-        let token = Token::parse(token).map_err(|error| Trouble::unusable("the kit's token", error))?;
-        Ok(ClientConfig { ca_pem: Some(read("ca.pem")?), token: Some(token), ..ClientConfig::new(endpoints) })
+        Ok(kit::client_config(&self.kit, addresses)?)
     }
 
     /// A client of all nodes, or of one.
@@ -402,16 +387,6 @@ pub(crate) async fn mend(node: &mut Node, disk: &LoopDisk) -> Result<(), Trouble
     Ok(())
 }
 
-/// A free port on loopback, below the range that the system takes for outgoing connections: node after node gets the next one.
 fn free_address() -> Result<String, Trouble> {
-    use std::sync::atomic::{AtomicU16, Ordering};
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let start = u16::try_from(std::process::id() % 9_000).unwrap_or(0);
-    for _ in 0..1_000 {
-        let address = format!("127.0.0.1:{}", 13_000 + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % 18_000);
-        if TcpListener::bind(&address).is_ok() {
-            return Ok(address);
-        }
-    }
-    Err(Trouble::unusable("loopback", "no port is free"))
+    Ok(format!("127.0.0.1:{}", ports::free()?))
 }

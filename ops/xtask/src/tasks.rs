@@ -6,7 +6,7 @@ use crate::{manual, workspace::Workspace};
 
 /// Crates whose tests start no cluster and write little to a disk.
 const QUICK: &[&str] =
-    &["proto", "proto-record", "proto-text", "node-domain-tests", "chaos-history", "chaos", "ops-cli", "ops-xtask"];
+    &["proto", "proto-record", "proto-text", "node-domain-tests", "chaos-history", "chaos-rig", "chaos", "ops-cli", "ops-xtask"];
 /// Crates with golden files that a quick test writes.
 const GOLDEN: &[&str] = &["proto", "node-domain-tests", "ops-cli"];
 /// Fewer random worlds than `ops/test.sh` walks through.

@@ -1,6 +1,8 @@
 //! What must be there at the end, and be alike everywhere.
 
-use chaos_history::{FinalRegister, FinalVersion, Held, Judgement, Standing, nothing_acknowledged_is_lost, replicas_are_equal};
+use chaos_history::{
+    FinalRegister, FinalVersion, Held, Judgement, Standing, nothing_acknowledged_is_lost, nothing_is_made_up, replicas_are_equal,
+};
 
 use crate::script::history;
 
@@ -52,6 +54,18 @@ fn what_was_replaced_and_dropped_or_hidden_or_never_acknowledged_is_no_loss() {
     let doubtful = history("0 10 put k a -> v1\n20 30 delete k -> unknown");
     let verdict = nothing_acknowledged_is_lost(&doubtful, &[secret("k", 1, &[(1, Held::Hidden)])]);
     assert!(verdict.is_kept(), "{verdict}");
+}
+
+#[test]
+fn a_version_that_nobody_put_is_found_and_one_that_was_never_acknowledged_is_none() {
+    let told = history("0 10 put k a -> v1\n20 30 put k b -> unknown\n40 50 put other c -> v1");
+    let found = |newest, versions: &[(u64, Held)]| -> Vec<String> {
+        nothing_is_made_up(&told, &[secret("k", newest, versions)]).findings.into_iter().map(|finding| finding.what).collect()
+    };
+    assert_eq!(found(2, &[(1, Held::Hidden), (2, value("b"))]), [""; 0]);
+    assert_eq!(found(2, &[(1, value("a")), (2, value("c"))]), ["k: v2 holds c, which nobody put there"]);
+    assert_eq!(found(3, &[(2, value("b")), (3, value("b"))]), ["k: v3 is the newest, and 2 puts were tried"]);
+    assert_eq!(found(2, &[(2, Held::Unreadable("no key".into()))]), ["k: v2 cannot be read: no key"]);
 }
 
 fn standing(node: u64, seq: u64, chain: &str, digest: &str) -> Standing {

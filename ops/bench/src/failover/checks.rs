@@ -1,14 +1,12 @@
 //! What must hold after every fault: nothing that anybody was told is lost, doubled or older than what was told before, and every node
 //! has the same journal.
 
-use std::collections::HashMap;
-
-use futures::StreamExt;
-use proto_client::{Client, v1};
-use proto_record::{
-    chain,
-    leaf::{Leaf, Outcome},
+use chaos_history::{
+    Verdict, exactly_once, journal_is_the_history, never_stale, nothing_acknowledged_is_lost, nothing_is_made_up,
+    nothing_revealed_without_record, replicas_are_equal,
 };
+use chaos_rig::evidence::{self, Journal};
+use proto_client::v1;
 use serde::Serialize;
 
 use super::{
@@ -18,8 +16,6 @@ use super::{
 };
 use crate::{fault::Fault, say};
 
-/// The number of a read in a leaf.
-const SECRET_READ: u16 = 12;
 const PAGE: u32 = 10_000;
 /// Complaints that are shown; all are counted.
 const SHOWN: usize = 10;
@@ -38,131 +34,44 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    fn complain(&mut self, what: impl FnOnce() -> String) {
-        self.broken += 1;
-        if self.complaints.len() < SHOWN {
-            self.complaints.push(what());
-        }
+    fn add(&mut self, count: usize, complaints: impl Iterator<Item = String>) {
+        self.broken += count as u64;
+        self.complaints.extend(complaints.take(SHOWN - self.complaints.len()));
     }
-}
 
-/// What one node's journal says, by request: how often something was done, and the version.
-#[derive(Default)]
-struct Journalled {
-    writes: HashMap<[u8; 16], (u32, u64)>,
-    reads: HashMap<[u8; 16], u64>,
+    fn judged(&mut self, verdict: Verdict) {
+        self.add(verdict.findings_total, verdict.findings.into_iter().map(|finding| finding.what));
+    }
+
+    fn judged_at(&mut self, node: usize, verdict: Verdict) {
+        self.add(verdict.findings_total, verdict.findings.iter().map(|finding| format!("node {node}: {}", finding.what)));
+    }
 }
 
 /// Checks everything.
 pub(super) async fn all(stage: &Stage, told: &Told) -> Result<Findings, Fault> {
-    let mut findings = Findings::default();
-    let heads = heads(stage).await?;
-    let common = heads.iter().map(|head| head.seq).min().unwrap_or(0);
-    findings.records = common;
-    let mut ends = Vec::new();
-    for (node, (client, head)) in stage.each().iter().zip(&heads).enumerate() {
-        say(&format!("reading the journal of node {}: {common} records", node + 1));
-        let (journalled, end) = read(client, head, common, &mut findings, node).await?;
-        ends.push(end);
-        writes_are_journalled_once(told, &journalled, node, &mut findings);
-        reads_are_journalled(told, &journalled, node, &mut findings);
+    let operations = &told.operations;
+    let standings = evidence::standings(stage.each()).await?;
+    let mut findings = Findings { records: standings.first().map_or(0, |standing| standing.seq), ..Findings::default() };
+    findings.judged(replicas_are_equal(&standings));
+    for (node, client) in (1..).zip(stage.each()) {
+        say(&format!("reading the journal of node {node}: {} records", findings.records));
+        let Journal { first_seq, records, flaw } = evidence::journal(client, 1).await?;
+        let flaw = flaw.or_else(|| (first_seq != 1).then(|| format!("its journal begins at record {first_seq}")));
+        findings.add(flaw.iter().len(), flaw.iter().map(|flaw| format!("node {node}: {flaw}")));
+        findings.judged_at(node, exactly_once(operations, &records));
+        findings.judged_at(node, nothing_revealed_without_record(operations, &records));
+        findings.judged_at(node, journal_is_the_history(operations, &records));
     }
-    if ends.windows(2).any(|pair| pair[0] != pair[1]) {
-        findings.complain(|| format!("the chains of the nodes differ at record {common}"));
+    findings.judged(never_stale(operations));
+    let mut secrets = Vec::new();
+    for writer in (0..told.written.len()).filter(|writer| told.written[*writer] > 0) {
+        secrets.push(evidence::secret(stage.client(), ENVIRONMENT, &path_of(writer), evidence::text).await?);
     }
-    reads_are_not_stale(told, &mut findings);
-    versions_stand(stage, told, &mut findings).await?;
+    findings.judged(nothing_acknowledged_is_lost(operations, &secrets));
+    findings.judged(nothing_is_made_up(operations, &secrets));
     findings.secrets = count_seeds(stage).await?;
     Ok(findings)
-}
-
-async fn heads(stage: &Stage) -> Result<Vec<v1::HeadResponse>, Fault> {
-    let mut heads = Vec::new();
-    for client in stage.each() {
-        heads.push(client.audit().head(v1::HeadRequest {}).await.map_err(Fault::cluster("ask for the head of the journal"))?);
-    }
-    Ok(heads)
-}
-
-/// Reads a journal to record `to`, and checks each link; gives its last one.
-async fn read(
-    client: &Client,
-    head: &v1::HeadResponse,
-    to: u64,
-    findings: &mut Findings,
-    node: usize,
-) -> Result<(Journalled, Vec<u8>), Fault> {
-    const DOING: &str = "export the journal";
-    let cluster: [u8; 16] = head.cluster_id.as_ref().try_into().map_err(Fault::cluster(DOING))?;
-    let mut journalled = Journalled::default();
-    let mut link = chain::genesis(&cluster);
-    let mut next = 1;
-    let export = v1::ExportRequest { from_seq: 1, to_seq: to };
-    let mut records = client.audit().export(export).await.map_err(Fault::cluster(DOING))?;
-    while let Some(record) = records.next().await {
-        let record = record.map_err(Fault::cluster(DOING))?;
-        link = chain::next(&link, &record.leaf);
-        if record.seq != next || record.chain != link.as_slice() {
-            findings.complain(|| format!("node {}: record {} does not follow record {}", node + 1, record.seq, next - 1));
-        }
-        next += 1;
-        let leaf = Leaf::decode(&record.leaf).map_err(Fault::cluster(DOING))?;
-        if leaf.outcome != Outcome::Done || leaf.secret == 0 {
-            continue;
-        }
-        if leaf.operation == SECRET_READ {
-            journalled.reads.insert(leaf.request, leaf.version);
-        } else {
-            let entry = journalled.writes.entry(leaf.request).or_default();
-            *entry = (entry.0 + 1, leaf.version);
-        }
-    }
-    if next != to + 1 {
-        findings.complain(|| format!("node {}: the journal ends at record {}, not at {to}", node + 1, next - 1));
-    }
-    Ok((journalled, link.to_vec()))
-}
-
-fn writes_are_journalled_once(told: &Told, journalled: &Journalled, node: usize, findings: &mut Findings) {
-    for write in &told.writes {
-        let found = journalled.writes.get(write.request.as_bytes());
-        if found != Some(&(1, write.version)) {
-            findings.complain(|| format!("node {}: write {} was told v{}: {found:?}", node + 1, write.request, write.version));
-        }
-    }
-}
-
-fn reads_are_journalled(told: &Told, journalled: &Journalled, node: usize, findings: &mut Findings) {
-    for read in &told.reads {
-        let found = journalled.reads.get(read.request.as_bytes());
-        if found != Some(&read.version) {
-            findings.complain(|| format!("node {}: read {} was told v{}: {found:?}", node + 1, read.request, read.version));
-        }
-    }
-}
-
-fn reads_are_not_stale(told: &Told, findings: &mut Findings) {
-    for read in told.reads.iter().filter(|read| read.version < read.floor) {
-        findings.complain(|| {
-            format!("node {} answered v{} to a read that began after v{} was known", read.node + 1, read.version, read.floor)
-        });
-    }
-}
-
-/// Every writer's secret stands at the newest version that was told, or at one that was tried and never told.
-async fn versions_stand(stage: &Stage, told: &Told, findings: &mut Findings) -> Result<(), Fault> {
-    for (writer, tried) in told.tried.iter().enumerate() {
-        let versions = || told.writes.iter().filter(move |write| write.writer == writer).map(|write| write.version);
-        let newest_told = versions().max().unwrap_or(0);
-        let request = v1::HistoryRequest { environment: ENVIRONMENT.to_owned(), path: path_of(writer) };
-        let history = stage.client().secrets().history(request).await.map_err(Fault::cluster("read a history"))?;
-        let newest = history.secret.map_or(0, |secret| secret.newest_version);
-        if newest < newest_told || newest > *tried {
-            findings
-                .complain(|| format!("writer {writer}: v{newest_told} was told, {tried} were tried, v{newest} is the newest"));
-        }
-    }
-    Ok(())
 }
 
 async fn count_seeds(stage: &Stage) -> Result<u64, Fault> {

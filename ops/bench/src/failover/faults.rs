@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use chaos_rig::Signal;
 use proto_client::v1;
-use rustix::process::Signal;
 use tokio::time::Instant;
 
 use super::{Kind, gaps, stage::Stage, traffic::Load};

@@ -41,11 +41,10 @@ fn longest_silence(answers: impl Iterator<Item = Duration>, from: Duration, to: 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use uuid::Uuid;
 
     fn write(writer: usize, began_ms: u64, ended_ms: u64) -> Write {
         let (began, ended) = (Duration::from_millis(began_ms), Duration::from_millis(ended_ms));
-        Write { writer, request: Uuid::nil(), version: 1, began, ended }
+        Write { writer, began, ended }
     }
 
     #[test]

@@ -1,63 +1,47 @@
 //! What callers were told, and when.
 
 use std::{
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
+use chaos_history::{Call, Operation, Outcome};
 use uuid::Uuid;
 
-/// A write that was acknowledged.
+/// A write that was acknowledged. Times count from the beginning of the drill.
 #[derive(Clone, Debug)]
 pub(super) struct Write {
     pub(super) writer: usize,
-    pub(super) request: Uuid,
-    pub(super) version: u64,
-    /// Since the drill began.
     pub(super) began: Duration,
     pub(super) ended: Duration,
 }
 
-/// A read that was answered.
-#[derive(Clone, Debug)]
-pub(super) struct Read {
-    /// The node that answered, by position.
-    pub(super) node: usize,
-    pub(super) request: Uuid,
-    pub(super) version: u64,
-    /// The newest version that anybody had been told of when the read began: an older answer would be stale.
-    pub(super) floor: u64,
-}
-
-/// Everything that was told, in the order of the answers.
+/// Everything that was told.
 #[derive(Debug, Default)]
 pub(super) struct Told {
-    pub(super) writes: Vec<Write>,
-    pub(super) reads: Vec<Read>,
-    /// Writes that were tried, for each writer.
-    pub(super) tried: Vec<u64>,
+    /// All writes and the reads that were answered, in the order in which they ended.
+    pub(super) operations: Vec<Operation>,
+    /// Writes that were acknowledged, for each writer.
+    pub(super) written: Vec<u64>,
+    /// Reads that were answered, for each node.
+    pub(super) read: Vec<u64>,
     /// Calls of writers that ended without an acknowledgement, after all retries.
     pub(super) writes_failed: u64,
     /// Calls of readers that their one node did not answer in time.
     pub(super) reads_failed: u64,
 }
 
-/// A history in the making.
+/// A history in the making. Writers are its first clients, readers the others.
 pub(super) struct History {
     origin: Instant,
+    writers: usize,
     told: Mutex<Told>,
-    /// The newest version that anybody was told of, for each writer's secret.
-    newest: Vec<AtomicU64>,
 }
 
 impl History {
-    pub(super) fn new(writers: usize) -> History {
-        let told = Told { tried: vec![0; writers], ..Told::default() };
-        let newest = (0..writers).map(|_| AtomicU64::new(0)).collect();
-        History { origin: Instant::now(), told: Mutex::new(told), newest }
+    pub(super) fn new(writers: usize, nodes: usize) -> History {
+        let told = Told { written: vec![0; writers], read: vec![0; nodes], ..Told::default() };
+        History { origin: Instant::now(), writers, told: Mutex::new(told) }
     }
 
     /// Since the drill began.
@@ -65,47 +49,66 @@ impl History {
         self.origin.elapsed()
     }
 
+    fn now_ns(&self) -> u64 {
+        u64::try_from(self.now().as_nanos()).unwrap_or(u64::MAX)
+    }
+
     pub(super) fn writers(&self) -> usize {
-        self.newest.len()
+        self.writers
     }
 
-    pub(super) fn trying(&self, writer: usize) {
-        self.told().tried[writer] += 1;
+    /// Whether a writer's secret is there.
+    pub(super) fn has_written(&self, writer: usize) -> bool {
+        self.told().written[writer] > 0
     }
 
-    pub(super) fn acknowledged(&self, writer: usize, request: Uuid, version: u64, began: Duration) {
+    /// An operation that begins now.
+    pub(super) fn begin(&self, client: usize, key: String, call: Call) -> Operation {
+        Operation {
+            client: client as u32,
+            request: Uuid::now_v7(),
+            record: None,
+            called_ns: self.now_ns(),
+            returned_ns: u64::MAX,
+            key,
+            call,
+            outcome: Outcome::Unknown,
+            words: String::new(),
+        }
+    }
+
+    /// A write has ended: with the version that it made, or without an acknowledgement.
+    pub(super) fn write_ended(&self, write: Operation, version: Option<u64>) {
         let mut told = self.told();
-        let ended = self.now();
-        told.writes.push(Write { writer, request, version, began, ended });
-        drop(told);
-        self.newest[writer].fetch_max(version, Ordering::SeqCst);
+        match version {
+            Some(_) => told.written[write.client as usize] += 1,
+            None => told.writes_failed += 1,
+        }
+        let outcome = version.map_or(Outcome::Unknown, |version| Outcome::Written { version });
+        told.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..write });
     }
 
-    /// The version below which a read that begins now must not answer.
-    pub(super) fn floor(&self, writer: usize) -> u64 {
-        self.newest[writer].load(Ordering::SeqCst)
-    }
-
-    /// A read of `writer`'s secret that began when the newest known version was `floor`.
-    pub(super) fn answered(&self, writer: usize, read: Read) {
-        // Whoever reads later must not see less than this one saw.
-        self.newest[writer].fetch_max(read.version, Ordering::SeqCst);
-        self.told().reads.push(read);
-    }
-
-    pub(super) fn write_failed(&self) {
-        self.told().writes_failed += 1;
+    /// A node has answered a read.
+    pub(super) fn answered(&self, read: Operation, node: usize, outcome: Outcome) {
+        let mut told = self.told();
+        told.read[node] += 1;
+        told.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..read });
     }
 
     pub(super) fn read_failed(&self) {
         self.told().reads_failed += 1;
     }
 
-    /// Answers to writes from `since` on: when each began and ended, and whose it was.
+    /// The writes that were acknowledged from `since` on.
     pub(super) fn writes_since(&self, since: Duration) -> Vec<Write> {
-        let told = self.told();
-        let from = told.writes.partition_point(|write| write.ended < since);
-        told.writes[from..].to_vec()
+        let operations = &self.told().operations;
+        let from = operations.partition_point(|operation| Duration::from_nanos(operation.returned_ns) < since);
+        let write = |write: &Operation| Write {
+            writer: write.client as usize,
+            began: Duration::from_nanos(write.called_ns),
+            ended: Duration::from_nanos(write.returned_ns),
+        };
+        operations[from..].iter().filter(|operation| operation.changed_version().is_some()).map(write).collect()
     }
 
     pub(super) fn take(&self) -> Told {

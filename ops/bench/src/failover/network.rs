@@ -64,14 +64,14 @@ impl Network {
     }
 
     /// `program` as it is run for a node. The process keeps its id: `ip` replaces itself by it.
-    pub(super) fn command(&self, node: usize, program: &Path) -> Command {
+    pub(super) fn command(&self, node: usize, program: &Path) -> std::process::Command {
         match self {
             Network::Namespaces { .. } => {
-                let mut command = Command::new("ip");
+                let mut command = std::process::Command::new("ip");
                 command.args(["netns", "exec", &space(node)]).arg(program);
                 command
             }
-            Network::Loopback { .. } => Command::new(program),
+            Network::Loopback { .. } => std::process::Command::new(program),
         }
     }
 

@@ -111,16 +111,15 @@ impl Report {
         told: &Told,
         findings: Findings,
     ) -> Report {
-        let by_node = (0..stage.nodes()).map(|node| told.reads.iter().filter(|read| read.node == node).count() as u64);
         Report {
             network: plan.network,
             setting: stage.description(),
             secrets: plan.secrets,
             faults: figures.iter().map(Row::of).collect(),
             skipped,
-            writes_acknowledged: told.writes.len() as u64,
+            writes_acknowledged: told.written.iter().sum(),
             writes_failed: told.writes_failed,
-            reads_answered_by_node: by_node.collect(),
+            reads_answered_by_node: told.read.clone(),
             reads_failed: told.reads_failed,
             secrets_lost: plan.secrets.saturating_sub(findings.secrets),
             findings,

@@ -1,22 +1,20 @@
 //! The cluster that is drilled: three servers, started from a new kit, each of which can be killed, paused and started again.
 
 use std::{
-    fs::File,
     path::{Path, PathBuf},
-    process::Stdio,
     time::Duration,
 };
 
+use chaos_rig::{Server, Signal, kit, node_arguments};
 use futures::{TryStreamExt, stream};
 use proto_client::{Client, ClientConfig, ClientError, v1};
-use rustix::process::{Pid, Signal, kill_process};
-use tokio::{process::Child, time::Instant};
+use tokio::time::Instant;
 
 use super::{FailoverPlan, Net, network::Network, traffic::ENVIRONMENT};
 use crate::{
     fault::Fault,
     say,
-    stage::{Processes, cluster, settings},
+    stage::{Processes, settings},
 };
 
 const NODES: usize = 3;
@@ -44,7 +42,7 @@ pub(super) struct Stage {
     directory: PathBuf,
     config: ClientConfig,
     /// By position; none while it is dead.
-    children: Vec<Option<Child>>,
+    servers: Vec<Option<Server>>,
     /// One for each node.
     clients: Vec<Client>,
     /// One of all.
@@ -61,15 +59,15 @@ impl Stage {
             Net::Loopback => Network::of_loopback(NODES)?,
         };
         let addresses: Vec<_> = (0..NODES).map(|node| network.addresses(node)).collect();
-        cluster::make_kit(&server, &directory.join("kit"), &addresses).await?;
+        kit::lay_out(&server, &directory.join("kit"), &[], (1..).zip(addresses)).await?;
         let config = settings::read(&directory.join("kit/client.toml"))?;
         let client = connect(config.clone()).await?;
         let mut clients = Vec::new();
         for (_, alone) in client.each_node() {
             clients.push(alone);
         }
-        let children = (0..NODES).map(|_| None).collect();
-        let mut stage = Stage { network, server, directory, config, children, clients, client };
+        let servers = (0..NODES).map(|_| None).collect();
+        let mut stage = Stage { network, server, directory, config, servers, clients, client };
         for node in 0..NODES {
             stage.start(node)?;
         }
@@ -137,7 +135,7 @@ impl Stage {
     pub(super) async fn settle(&mut self) -> Result<Led, Fault> {
         let deadline = Instant::now() + READY;
         loop {
-            self.all_run()?;
+            self.servers.iter_mut().flatten().try_for_each(Server::runs)?;
             let mut named = Vec::new();
             let mut why = String::new();
             for client in &self.clients {
@@ -158,46 +156,21 @@ impl Stage {
 
     /// Starts a node that does not run.
     pub(super) fn start(&mut self, node: usize) -> Result<(), Fault> {
-        let id = node + 1;
-        let log = self.log(node);
-        let file = File::options().create(true).append(true).open(&log).map_err(Fault::io("make", &log))?;
+        let id = node as u64 + 1;
         let mut command = self.network.command(node, &self.server);
-        command.args(["server", "--set", "log.level=info", "--config"]);
-        command.arg(self.directory.join(format!("kit/node{id}/holdfast.toml")));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).kill_on_drop(true);
-        let child = command.spawn().map_err(|error| Fault::Process { what: format!("node {id}"), why: error.to_string() })?;
-        self.children[node] = Some(child);
+        command.arg("server").args(node_arguments(&kit::home(&self.directory.join("kit"), id), ["log.level=info"]));
+        self.servers[node] = Some(Server::start(format!("node {id}"), command, &self.directory.join(format!("node{id}.log")))?);
         Ok(())
     }
 
     /// `kill -9`, and waits until it is gone.
     pub(super) async fn kill(&mut self, node: usize) -> Result<(), Fault> {
-        let what = || format!("node {}", node + 1);
-        let mut child = self.children[node].take().ok_or_else(|| Fault::Unexpected(format!("{} does not run", what())))?;
-        child.kill().await.map_err(|error| Fault::Process { what: what(), why: error.to_string() })
+        Ok(self.servers[node].take().ok_or_else(|| does_not_run(node))?.kill().await?)
     }
 
     /// Sends a signal to a node.
     pub(super) fn signal(&self, node: usize, signal: Signal) -> Result<(), Fault> {
-        let what = || format!("node {}", node + 1);
-        let id = self.children[node].as_ref().and_then(Child::id).and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-        let id = id.ok_or_else(|| Fault::Unexpected(format!("{} does not run", what())))?;
-        kill_process(id, signal).map_err(|error| Fault::Process { what: what(), why: error.to_string() })
-    }
-
-    fn log(&self, node: usize) -> PathBuf {
-        self.directory.join(format!("node{}.log", node + 1))
-    }
-
-    /// Complains when a node has ended by itself.
-    fn all_run(&mut self) -> Result<(), Fault> {
-        for node in 0..NODES {
-            let ended = self.children[node].as_mut().map(Child::try_wait);
-            if let Some(Ok(Some(status))) = ended {
-                return Err(Fault::ended(format!("node {}", node + 1), status, Some(&self.log(node))));
-            }
-        }
-        Ok(())
+        self.servers[node].as_ref().filter(|server| server.signal(signal)).map(drop).ok_or_else(|| does_not_run(node))
     }
 
     async fn sow(&self, secrets: u64) -> Result<(), Fault> {
@@ -211,6 +184,10 @@ impl Stage {
         let sown = stream::iter(puts).try_buffer_unordered(SOWN_AT_ONCE).try_for_each(|()| futures::future::ready(Ok(()))).await;
         sown.map_err(Fault::cluster("put the secrets"))
     }
+}
+
+fn does_not_run(node: usize) -> Fault {
+    Fault::Unexpected(format!("node {} does not run", node + 1))
 }
 
 async fn connect(config: ClientConfig) -> Result<Client, Fault> {

@@ -8,12 +8,13 @@ use std::{
     time::Duration,
 };
 
+use chaos_history::{Call, Expect, Outcome};
+use chaos_rig::evidence;
 use proto_client::{Client, v1};
 use tokio::task::JoinSet;
-use uuid::Uuid;
 
 use super::{
-    history::{History, Read, Told},
+    history::{History, Told},
     stage::Stage,
 };
 use crate::fault::Fault;
@@ -41,7 +42,7 @@ impl Load {
     /// Starts them. Writers use all nodes, each beginning with another; a reader uses one.
     pub(super) async fn start(stage: &Stage, writers: u64, readers: u64) -> Result<Load, Fault> {
         let (writers, readers) = (writers as usize, readers as usize);
-        let (stop, history) = (Arc::new(AtomicBool::new(false)), Arc::new(History::new(writers)));
+        let (stop, history) = (Arc::new(AtomicBool::new(false)), Arc::new(History::new(writers, stage.nodes())));
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
             let client = stage.client_from(writer).await?;
@@ -71,20 +72,16 @@ async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Ar
     let mut turn = 0_u64;
     while !stop.load(Ordering::Relaxed) {
         turn += 1;
-        let request = Uuid::now_v7();
-        history.trying(writer);
-        let value = v1::value::Kind::Bytes(format!("writer {writer}, write {turn}").into_bytes().into());
+        let text = format!("writer {writer}, write {turn}");
         let put = v1::PutRequest {
             environment: ENVIRONMENT.to_owned(),
             path: path_of(writer),
-            value: Some(v1::Value { kind: Some(value) }),
+            value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(text.clone().into_bytes().into())) }),
             ..v1::PutRequest::default()
         };
-        let began = history.now();
-        match client.with_request_id(request).secrets().put(put).await {
-            Ok(done) => history.acknowledged(writer, request, done.version, began),
-            Err(_) => history.write_failed(),
-        }
+        let write = history.begin(writer, path_of(writer), Call::Put { value: text, expect: Expect::Anything });
+        let done = client.with_request_id(write.request).secrets().put(put).await;
+        history.write_ended(write, done.ok().map(|done| done.version));
         tokio::time::sleep(PAUSE).await;
     }
 }
@@ -94,14 +91,13 @@ async fn read(client: Client, node: usize, reader: usize, stop: Arc<AtomicBool>,
     while !stop.load(Ordering::Relaxed) {
         turn += 1;
         let writer = turn % history.writers();
-        let floor = history.floor(writer);
-        if floor > 0 {
-            let request = Uuid::now_v7();
+        if history.has_written(writer) {
             let get = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: path_of(writer), version: 0 };
-            match client.with_request_id(request).secrets().get(get).await {
+            let read = history.begin(history.writers() + reader, path_of(writer), Call::Get);
+            match client.with_request_id(read.request).secrets().get(get).await {
                 Ok(answer) => {
                     let version = answer.version.map_or(0, |version| version.version);
-                    history.answered(writer, Read { node, request, version, floor });
+                    history.answered(read, node, Outcome::Found { version, value: evidence::text(answer.value.as_ref()) });
                 }
                 Err(_) => history.read_failed(),
             }

@@ -1,8 +1,6 @@
 //! The program of another system.
 
-use std::path::Path;
-
-use tokio::process::Command;
+use std::{path::Path, process::Command};
 
 use crate::fault::Fault;
 

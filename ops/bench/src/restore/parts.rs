@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use chaos_rig::{kit, last_lines};
 use proto_client::{Client, ClientConfig, v1};
 use serde::Deserialize;
 use tokio::{process::Command, time::Instant};
@@ -17,7 +18,7 @@ use crate::{
     stage::{Ports, Processes, cluster, settings, sow_many},
 };
 
-const NODES: u64 = 3;
+const NODES: u64 = cluster::NODES as u64;
 /// Numbers of the new nodes start behind those of the old ones.
 const FIRST_NEW: u64 = NODES + 1;
 pub(super) const ENVIRONMENT: &str = "production";
@@ -107,7 +108,8 @@ impl Parts {
         let peak = watch_to_end(&mut child).await.map_err(failed)?;
         let ended = child.wait().await.map_err(failed)?;
         if !ended.success() {
-            return Err(Fault::ended(what(), ended, Some(&complaints)));
+            let why = format!("it ended ({ended}): {}", last_lines(&complaints, 3).replace('\n', " / "));
+            return Err(Fault::Process { what: what(), why });
         }
         Ok((std::fs::read(&said).map_err(Fault::io("read", &said))?, peak))
     }
@@ -137,14 +139,9 @@ impl Parts {
 
     /// A kit for three new nodes around the seal of the old ones.
     pub(super) async fn lay_out_anew(&self) -> Result<(), Fault> {
-        let (out, seal) = (self.new_kit().display().to_string(), self.old().join("node1").display().to_string());
-        let nodes: Vec<String> = (FIRST_NEW..)
-            .zip(Ports::free().addresses(NODES as usize)?)
-            .map(|(id, (client, peer))| format!("id={id},zone=zone-{id},client={client},peer={peer}"))
-            .collect();
-        let mut arguments = vec!["kit", "--out", &out, "--around", &seal];
-        arguments.extend(nodes.iter().flat_map(|node| ["--node", node]));
-        self.run(&self.server, &self.old(), &arguments).await.map(drop)
+        let seal = kit::home(&self.old(), 1).display().to_string();
+        let nodes = (FIRST_NEW..).zip(Ports::free().addresses(cluster::NODES)?);
+        Ok(kit::lay_out(&self.server, &self.new_kit(), &["--around", &seal], nodes).await?)
     }
 
     /// Restores the first of the new nodes; the peak of that.
@@ -158,13 +155,7 @@ impl Parts {
     }
 
     pub(super) fn start_anew(&self, processes: &mut Processes) -> Result<(), Fault> {
-        for id in FIRST_NEW..FIRST_NEW + NODES {
-            let mut command = Command::new(&self.server);
-            command.args(["server", "--set", "log.level=info", "--config"]);
-            command.arg(self.new_kit().join(format!("node{id}/holdfast.toml")));
-            processes.start_server(format!("holdfastd of node {id}"), command, self.directory.join(format!("node{id}.log")))?;
-        }
-        Ok(())
+        cluster::start_nodes(&self.server, &self.new_kit(), FIRST_NEW, "log.level=info", processes)
     }
 
     /// A client of the new cluster.

@@ -2,10 +2,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::Stdio,
     time::Duration,
 };
 
+use chaos_rig::{kit, node_arguments};
 use proto_client::{Client, ClientConfig, v1};
 use tokio::process::Command;
 
@@ -37,21 +37,27 @@ pub(crate) async fn start_at(
     directory: &Path,
     processes: &mut Processes,
 ) -> Result<ClientConfig, Fault> {
-    make_kit(binary, &directory.join("kit"), &ports.addresses(NODES)?).await?;
+    kit::lay_out(binary, &directory.join("kit"), &[], (1..).zip(ports.addresses(NODES)?)).await?;
     run(binary, directory, processes).await
 }
 
 /// Starts the nodes of the cluster that was made in `directory`, and waits until each has answered.
 pub(crate) async fn run(binary: &Path, directory: &Path, processes: &mut Processes) -> Result<ClientConfig, Fault> {
     let kit = directory.join("kit");
-    for id in 1..=NODES {
-        let mut command = Command::new(binary);
-        command.args(["server", "--set", "log.level=warn", "--config"]).arg(kit.join(format!("node{id}/holdfast.toml")));
-        processes.start_server(format!("{BINARY} of node {id}"), command, directory.join(format!("node{id}.log")))?;
-    }
+    start_nodes(binary, &kit, 1, "log.level=warn", processes)?;
     let config = settings::read(&kit.join("client.toml"))?;
     ready(&config, processes).await?;
     Ok(config)
+}
+
+/// Starts the nodes of a kit, whose ids count from `first`, with one setting. Their logs lie beside the kit.
+pub(crate) fn start_nodes(binary: &Path, kit: &Path, first: u64, setting: &str, processes: &mut Processes) -> Result<(), Fault> {
+    for id in (first..).take(NODES) {
+        let mut command = std::process::Command::new(binary);
+        command.arg("server").args(node_arguments(&kit::home(kit, id), [setting]));
+        processes.start_server(format!("{BINARY} of node {id}"), command, &kit.with_file_name(format!("node{id}.log")))?;
+    }
+    Ok(())
 }
 
 /// The server of the same build, beside this executable; made if it is not there.
@@ -76,21 +82,6 @@ async fn build(wanted: &Path) -> Result<(), Fault> {
     command.args(["build", "--release", "--package", "node"]).current_dir(&workspace).kill_on_drop(true);
     let status = command.status().await.map_err(Fault::io("run cargo in", &workspace))?;
     if status.success() { Ok(()) } else { Err(Fault::Process { what: "cargo build".into(), why: status.to_string() }) }
-}
-
-/// Makes the kit of a cluster whose nodes are reached at these addresses: for clients, and for each other.
-pub(crate) async fn make_kit(binary: &Path, kit: &Path, addresses: &[(String, String)]) -> Result<(), Fault> {
-    let mut command = Command::new(binary);
-    command.arg("kit").arg("--out").arg(kit);
-    for (at, (client, peer)) in addresses.iter().enumerate() {
-        let id = at + 1;
-        command.arg("--node").arg(format!("id={id},zone=zone-{id},client={client},peer={peer}"));
-    }
-    let made = command.stdin(Stdio::null()).kill_on_drop(true).output().await.map_err(Fault::io("run", binary))?;
-    if made.status.success() {
-        return Ok(());
-    }
-    Err(Fault::Process { what: format!("{BINARY} kit"), why: String::from_utf8_lossy(&made.stderr).trim().to_owned() })
 }
 
 /// Asks every node for a record until it is made.

@@ -1,6 +1,6 @@
 //! Where the servers of a run listen on this machine: at one port after another, or at whichever are free.
 
-use std::{io, net::TcpListener, ops::RangeInclusive, path::Path};
+use std::ops::RangeInclusive;
 
 use crate::fault::Fault;
 
@@ -24,7 +24,7 @@ impl Ports {
     /// So many more.
     pub(crate) fn take(&mut self, count: usize) -> Result<Vec<u16>, Fault> {
         let Some(left) = &mut self.left else {
-            return free(count).map_err(Fault::io("find free ports on", Path::new("127.0.0.1")));
+            return (0..count).map(|_| Ok(chaos_rig::ports::free()?)).collect();
         };
         let ports: Vec<u16> = left.by_ref().take(count).collect();
         if ports.len() < count {
@@ -38,10 +38,4 @@ impl Ports {
         let local = |port: u16| format!("127.0.0.1:{port}");
         Ok(self.take(2 * nodes)?.chunks(2).map(|pair| (local(pair[0]), local(pair[1]))).collect())
     }
-}
-
-/// Ports that were free just now: held all at once, so that none is named twice.
-fn free(count: usize) -> io::Result<Vec<u16>> {
-    let held = (0..count).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<Result<Vec<_>, _>>()?;
-    held.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use chaos_rig::{Server, Signal};
 use tempfile::TempDir;
 use tokio::{
     process::{Child, Command},
@@ -18,22 +19,16 @@ use crate::fault::Fault;
 /// How long servers may take until they answer, with a million secrets too, and the wait between two questions.
 const READY: Duration = Duration::from_secs(300);
 const ASKED_AGAIN: Duration = Duration::from_millis(50);
-/// How long a child that was killed may take to be gone.
+/// How long a helper that was killed may take to be gone.
 const GONE: Duration = Duration::from_secs(5);
 
 /// Children and the directory that they write to.
 #[derive(Default)]
 pub(crate) struct Processes {
-    children: Vec<Started>,
+    servers: Vec<Server>,
+    /// With what each is called.
+    helpers: Vec<(String, Child)>,
     directory: Option<TempDir>,
-}
-
-struct Started {
-    what: String,
-    server: bool,
-    /// Where it complains, if that is a file.
-    log: Option<PathBuf>,
-    child: Child,
 }
 
 impl Processes {
@@ -46,25 +41,16 @@ impl Processes {
     }
 
     /// Starts a server that complains to `log`.
-    pub(crate) fn start_server(&mut self, what: String, mut command: Command, log: PathBuf) -> Result<(), Fault> {
-        let file = std::fs::File::create(&log).map_err(Fault::io("make", &log))?;
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file);
-        self.start(what, command, true, Some(log))?;
+    pub(crate) fn start_server(&mut self, what: String, command: std::process::Command, log: &Path) -> Result<(), Fault> {
+        self.servers.push(Server::start(what, command, log)?);
         Ok(())
     }
 
     /// Starts a process that ends with its standard input, and lends it for a conversation.
     pub(crate) fn start_helper(&mut self, what: String, mut command: Command) -> Result<&mut Child, Fault> {
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        self.start(what, command, false, None)
-    }
-
-    fn start(&mut self, what: String, mut command: Command, server: bool, log: Option<PathBuf>) -> Result<&mut Child, Fault> {
-        let spawned = command.kill_on_drop(true).spawn();
+        let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn();
         let child = spawned.map_err(|error| Fault::Process { what: what.clone(), why: error.to_string() })?;
-        self.children.push(Started { what, server, log, child });
-        let started = self.children.last_mut().ok_or_else(|| Fault::Unexpected("a child was pushed and is not there".into()))?;
-        Ok(&mut started.child)
+        Ok(&mut self.helpers.push_mut((what, child)).1)
     }
 
     /// Leaves the directory where it is when the processes are cleared, and says where.
@@ -74,26 +60,29 @@ impl Processes {
 
     /// The ids of the servers.
     pub(crate) fn servers(&self) -> Vec<u32> {
-        self.children.iter().filter(|started| started.server).filter_map(|started| started.child.id()).collect()
+        self.servers.iter().map(Server::id).collect()
     }
 
     /// Kills the servers, and waits until they are gone.
     pub(crate) async fn end_servers(&mut self) {
-        for started in self.children.iter_mut().filter(|started| started.server) {
-            // One that is gone already is what was wanted.
-            let _ = started.child.kill().await;
+        for server in &self.servers {
+            server.signal(Signal::KILL);
         }
-        self.children.retain(|started| !started.server);
+        for mut server in self.servers.drain(..) {
+            if let Err(error) = server.kill().await {
+                crate::say(&error.to_string());
+            }
+        }
     }
 
     /// Complains when one of them has ended by itself.
     pub(crate) fn all_run(&mut self) -> Result<(), Fault> {
-        for started in &mut self.children {
-            if let Ok(Some(status)) = started.child.try_wait() {
-                return Err(Fault::ended(started.what.clone(), status, started.log.as_deref()));
+        for (what, child) in &mut self.helpers {
+            if let Ok(Some(status)) = child.try_wait() {
+                return Err(Fault::Process { what: what.clone(), why: format!("it ended ({status})") });
             }
         }
-        Ok(())
+        Ok(self.servers.iter_mut().try_for_each(Server::runs)?)
     }
 
     /// Asks until there is an answer, as long as all of them run.
@@ -118,12 +107,10 @@ impl Processes {
 
     /// Ends them all, waits until they are gone, and removes the directory.
     pub(crate) async fn clear(mut self) {
-        for started in &mut self.children {
+        self.end_servers().await;
+        for (_, helper) in &mut self.helpers {
             // One that is gone already is what was wanted.
-            let _ = started.child.start_kill();
-        }
-        for started in &mut self.children {
-            let _ = tokio::time::timeout(GONE, started.child.wait()).await;
+            let _ = tokio::time::timeout(GONE, helper.kill()).await;
         }
         if let Some(directory) = self.directory.take() {
             let path = directory.path().to_owned();

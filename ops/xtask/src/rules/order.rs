@@ -20,6 +20,7 @@ const ORDERED: &[&str] = &[
     "proto/client/src/",
     "proto/record/src/",
     "chaos/history/src/",
+    "chaos/rig/src/",
 ];
 
 /// Which module uses which, each with a place where it does.

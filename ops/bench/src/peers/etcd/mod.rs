@@ -131,7 +131,7 @@ fn start_members(
         }
         command.args(["--peer-client-cert-auth", "--logger", "zap", "--log-level", "error"]);
         command.args(["--quota-backend-bytes", &QUOTA_BYTES.to_string()]);
-        processes.start_server(format!("etcd's {}", name(at)), command, directory.join(format!("{}.log", name(at))))?;
+        processes.start_server(format!("etcd's {}", name(at)), command, &directory.join(format!("{}.log", name(at))))?;
     }
     Ok(())
 }

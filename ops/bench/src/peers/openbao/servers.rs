@@ -71,7 +71,7 @@ pub(super) fn start(
         let config = directory.join(format!("{name}.hcl"));
         std::fs::write(&config, settings(directory, addresses, at)).map_err(Fault::io("write", &config))?;
         command.arg("server").arg("-config").arg(&config);
-        processes.start_server(format!("OpenBao's {name}"), command, directory.join(format!("{name}.log")))?;
+        processes.start_server(format!("OpenBao's {name}"), command, &directory.join(format!("{name}.log")))?;
     }
     Ok(())
 }
