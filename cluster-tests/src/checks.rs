@@ -50,7 +50,9 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
     }
-    all_nodes_agree(&clients).await;
+    if clients.len() > 1 {
+        all_nodes_agree(&clients).await;
+    }
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
     let secrets = final_secrets(&clients[0], history).await;
     is_kept(&nothing_acknowledged_is_lost(&operations, &secrets));
