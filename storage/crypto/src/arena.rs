@@ -16,8 +16,8 @@ use memmap2::{Advice, MmapMut};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use zeroize::Zeroize as _;
 
-use crate::key::KEY_BYTES;
-
+/// Bytes in a key.
+pub const KEY_BYTES: usize = 32;
 /// Bytes that are mapped at once: four pages, 512 keys.
 const CHUNK_BYTES: usize = 16 * 1024;
 const KEYS_PER_CHUNK: usize = CHUNK_BYTES / KEY_BYTES;

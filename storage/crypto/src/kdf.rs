@@ -9,7 +9,7 @@ use crate::{
     entropy::{self, Entropy},
     hex_field,
     key::{KEY_BYTES, Key},
-    seal_file::SealFileError,
+    seal_refusal::SealFileError,
     sealed::Binding,
     secret_bytes::SecretBytes,
 };

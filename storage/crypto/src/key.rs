@@ -5,10 +5,8 @@ use std::fmt;
 use subtle::ConstantTimeEq as _;
 use zeroize::{Zeroize as _, Zeroizing};
 
+pub use crate::arena::KEY_BYTES;
 use crate::{arena::Slot, entropy::Entropy};
-
-/// Bytes in a key.
-pub const KEY_BYTES: usize = 32;
 
 const CHECK_CONTEXT: &str = "holdfast/v1/key check value";
 

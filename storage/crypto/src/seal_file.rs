@@ -4,9 +4,6 @@
 //! the ring itself is bound to it: a changed cluster id, generation or key-derivation cost makes the file refuse to open, rather than
 //! weaken it.
 
-mod refusal;
-mod with;
-
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,14 +13,15 @@ use crate::{
     ring::Ring,
     seal_key::SealKey,
     sealed::{self, Binding, OpenError, Purpose},
-    shamir::ShareSet,
+    share::ShareSet,
 };
 
-pub use refusal::SealFileError;
-pub use with::{KMS_CIPHERTEXT_BYTES_MAX, KMS_TEXT_BYTES_MAX, KmsReference, SealKind, SealedWith};
+pub use crate::{
+    seal_kind::SealKind,
+    seal_refusal::{FORMAT, SealFileError},
+    sealed_with::{KMS_CIPHERTEXT_BYTES_MAX, KMS_TEXT_BYTES_MAX, KmsReference, SealedWith},
+};
 
-/// The format of `seal.json` that this release reads and writes.
-pub const FORMAT: u32 = 2;
 /// Largest seal file that is read, in bytes: a full ring in hexadecimal and the longest reference to a service are a third of it.
 pub const SEAL_FILE_BYTES_MAX: usize = 64 * 1024;
 

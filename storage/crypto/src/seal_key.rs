@@ -8,11 +8,13 @@ use crate::{
     kdf::Kdf,
     key::{KEY_BYTES, Key},
     ring::Ring,
-    seal_file::{KmsReference, SealFileError, SealKind, SealedWith},
+    seal_kind::SealKind,
+    seal_refusal::SealFileError,
     sealed::{self, Binding, OpenError, Purpose},
+    sealed_with::{KmsReference, SealedWith},
     secret_bytes::SecretBytes,
-    shamir::{self, ShareError, Shares},
-    share::Share,
+    shamir::{self, Shares},
+    share::{Share, ShareError},
 };
 
 /// Between members: one sealed blob for each version of the root key that the giver holds, so that the taker opens the newest that both do.

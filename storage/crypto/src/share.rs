@@ -7,6 +7,8 @@
 //! The alphabet has no i, l, o and u; i and l are read as 1 and o as 0, capitals as small letters, and hyphens and white space between
 //! the characters are skipped. The checksum finds what was mistyped; it is no proof of origin.
 
+mod set;
+
 use std::sync::LazyLock;
 
 use data_encoding::{BitOrder, Encoding, Specification, Translate};
@@ -15,8 +17,10 @@ use zeroize::Zeroizing;
 use crate::{
     hex,
     key::{KEY_BYTES, Key, derive_into},
-    shamir::{ShareError, ShareSet},
 };
+
+pub(crate) use set::check_shape;
+pub use set::{SHARES_MAX, ShareError, ShareSet};
 
 const FAMILY: &str = "hfs";
 const PREFIX: &str = "hfs1-";

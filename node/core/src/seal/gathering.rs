@@ -6,7 +6,8 @@ use crate::network::{Network, network};
 use std::collections::{BTreeMap, BTreeSet};
 use storage_crypto::Share;
 use storage_crypto::seal_key::SealKey;
-use storage_crypto::shamir::{ShareError, ShareSet, Shares};
+use storage_crypto::shamir::Shares;
+use storage_crypto::share::{ShareError, ShareSet};
 use zeroize::Zeroizing;
 
 /// Whether a text is a share of this set at all: its form and its checksum. It costs next to nothing.

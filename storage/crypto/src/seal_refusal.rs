@@ -1,7 +1,9 @@
-//! Why a seal key or a seal file was refused.
+//! Why a seal key or a seal file was refused, and the format that a file must have.
 
-use super::{FORMAT, SealKind};
-use crate::shamir::ShareError;
+use crate::{seal_kind::SealKind, share::ShareError};
+
+/// The format of `seal.json` that this release reads and writes.
+pub const FORMAT: u32 = 2;
 
 /// Why a seal key or a seal file was refused.
 #[derive(Debug, thiserror::Error)]

@@ -2,53 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::SealFileError;
-use crate::{hex_field, kdf::Kdf, sealed::Binding, shamir::ShareSet};
+use crate::{hex_field, kdf::Kdf, seal_kind::SealKind, seal_refusal::SealFileError, sealed::Binding, share::ShareSet};
 
 /// Longest text in a reference to a key management service, in bytes.
 pub const KMS_TEXT_BYTES_MAX: usize = 2048;
 /// Longest ciphertext of a key management service, in bytes (AWS KMS: 6144).
 pub const KMS_CIPHERTEXT_BYTES_MAX: usize = 8192;
-
-/// The kinds of seal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum SealKind {
-    /// 64 hexadecimal digits in a file that the server may read: for restarts that nobody attends.
-    KeyFile,
-    /// A passphrase that one person knows.
-    Passphrase,
-    /// Shares in several hands.
-    Shamir,
-    /// A seal key that AWS KMS encrypted.
-    AwsKms,
-}
-
-impl SealKind {
-    /// The name in `seal.json` and in settings.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            SealKind::KeyFile => "key-file",
-            SealKind::Passphrase => "passphrase",
-            SealKind::Shamir => "shamir",
-            SealKind::AwsKms => "aws-kms",
-        }
-    }
-
-    /// The kind of this name.
-    #[must_use]
-    pub fn parse(name: &str) -> Option<SealKind> {
-        let all = [SealKind::KeyFile, SealKind::Passphrase, SealKind::Shamir, SealKind::AwsKms];
-        all.into_iter().find(|kind| kind.name() == name)
-    }
-}
-
-impl std::fmt::Display for SealKind {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str(self.name())
-    }
-}
 
 /// Where a seal key comes from, with what is needed to come by it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +34,7 @@ impl SealedWith {
         }
     }
 
-    pub(super) fn check(&self) -> Result<(), SealFileError> {
+    pub(crate) fn check(&self) -> Result<(), SealFileError> {
         match self {
             SealedWith::KeyFile => Ok(()),
             SealedWith::Passphrase(kdf) => kdf.check(),
@@ -85,14 +44,14 @@ impl SealedWith {
     }
 
     /// Old costs may open an old seal, not make a new one.
-    pub(super) fn check_for_new_seal(&self) -> Result<(), SealFileError> {
+    pub(crate) fn check_for_new_seal(&self) -> Result<(), SealFileError> {
         match self {
             SealedWith::Passphrase(kdf) => kdf.check_for_new_seal(),
             other => other.check(),
         }
     }
 
-    pub(super) fn bind(&self, binding: Binding) -> Binding {
+    pub(crate) fn bind(&self, binding: Binding) -> Binding {
         let binding = binding.bytes(self.kind().name().as_bytes());
         match self {
             SealedWith::KeyFile => binding,
