@@ -1,27 +1,39 @@
 //! What to do next when a command has failed: the way on for what the command is about.
 
-use clap::CommandFactory;
+use clap::Subcommand;
 
-use crate::{cli::Cli, exit::Exit};
+use crate::{
+    commands::Command,
+    exit::{Exit, Failure},
+};
 
 /// Commands that are about secrets.
 const SECRETS: [&str; 10] = ["secret", "get", "put", "ls", "rm", "run", "import", "export", "watch", "wrap"];
 
+/// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
+pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
+    failure.or_next(|exit, why| match exit {
+        Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
+        _ => of_missing(why).or_else(|| of_many_logins(why)).unwrap_or_else(|| after(exit, noun)),
+    })
+}
+
 /// Whether `holdfast NOUN list` shows what there is. Secrets have commands of their own for that.
 fn is_listed(noun: &str) -> bool {
     let has_list = |noun: &clap::Command| noun.find_subcommand("list").is_some();
-    !SECRETS.contains(&noun) && Cli::command().find_subcommand(noun).is_some_and(has_list)
+    !SECRETS.contains(&noun)
+        && Command::augment_subcommands(clap::Command::new("holdfast")).find_subcommand(noun).is_some_and(has_list)
 }
 
 /// What helps where something is missing that another command lists than the one that failed: `policy nope does not exist`.
-pub(crate) fn of_missing(why: &str) -> Option<String> {
+fn of_missing(why: &str) -> Option<String> {
     let thing = why.split(' ').next().filter(|_| why.contains("does not exist"))?;
     let thing = if thing == "environment" { "env" } else { thing };
     is_listed(thing).then(|| format!("`holdfast {thing} list` shows what there is"))
 }
 
 /// What helps a machine that has as many logins as it may have.
-pub(crate) fn of_many_logins(why: &str) -> Option<String> {
+fn of_many_logins(why: &str) -> Option<String> {
     let (name, _) = why.strip_prefix("machine/").filter(|_| why.contains("tokens of logins"))?.split_once(' ')?;
     Some(format!(
         "`holdfast machine grant {name} --policy …` ends all its logins; let each run end its own by `token revoke --self`"
@@ -29,38 +41,26 @@ pub(crate) fn of_many_logins(why: &str) -> Option<String> {
 }
 
 /// What usually helps after this exit code of `holdfast NOUN …`; the noun is empty where it is not known.
-pub(crate) fn after(exit: Exit, noun: &str) -> String {
+fn after(exit: Exit, noun: &str) -> String {
     match exit {
         Exit::NotFound if SECRETS.contains(&noun) => "`holdfast ls` shows what there is; -e names another environment".to_owned(),
         Exit::NotFound | Exit::Conflict if is_listed(noun) => format!("`holdfast {noun} list` shows what there is"),
         Exit::NotFound | Exit::Conflict if noun == "rotate" => {
             "`holdfast rotate schedules` shows what is on a schedule, and `rotate status` how far each secret is".to_owned()
         }
-        Exit::NotFound => "check the name".to_owned(),
-        Exit::Denied => "`holdfast token lookup` shows the policies of this token; ask for one that allows it".to_owned(),
         Exit::NotAuthenticated if noun == "login" => {
             "check the name, the password and the code; too many wrong ones lock a user for a while".to_owned()
         }
         Exit::NotAuthenticated if noun == "unwrap" => "ask for another, and say that this one did not open".to_owned(),
-        Exit::NotAuthenticated => "`holdfast login` gets a token; or set HOLDFAST_TOKEN, or give --token-file".to_owned(),
         Exit::Conflict | Exit::Partial if noun == "import" => {
             "--overwrite adds a version where there is a secret already, --skip-existing leaves those as they are".to_owned()
         }
-        Exit::Partial => "mend what failed, and ask again for that".to_owned(),
         Exit::Conflict if SECRETS.contains(&noun) => {
             "`holdfast secret history PATH` shows its versions; then ask again with what you expect".to_owned()
         }
         Exit::Conflict if noun == "cluster" => "`holdfast cluster status` shows the members; then ask again".to_owned(),
-        Exit::Conflict => "look at what there is now, then ask again".to_owned(),
-        Exit::Unavailable => {
-            "`holdfast cluster health` shows which nodes answer and what ails them; --addr names others".to_owned()
-        }
-        Exit::Usage if noun.is_empty() => "`holdfast --help` shows what there is".to_owned(),
-        Exit::Usage => format!("`holdfast {noun} --help` shows what it takes"),
-        Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle".to_owned(),
-        Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
-            "look for the request id in the journal: `holdfast audit query --request ID`".to_owned()
-        }
+        Exit::Usage if !noun.is_empty() => format!("`holdfast {noun} --help` shows what it takes"),
+        _ => exit.advice().to_owned(),
     }
 }
 

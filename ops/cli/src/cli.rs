@@ -4,6 +4,7 @@ use std::{
     any::TypeId,
     ffi::{OsStr, OsString},
     path::PathBuf,
+    process::ExitCode,
 };
 
 use clap::{
@@ -14,10 +15,10 @@ use proto_text::at_home;
 use storage_backup::bare_value;
 
 use crate::{
+    advice,
     commands::{self, Command, cluster, operator},
-    completion,
-    exit::Failure,
-    foreign,
+    exit::{Exit, Failure},
+    foreign, output,
     settings::{Bare, Globals, Session},
 };
 
@@ -43,9 +44,9 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// The tree with its short names and with what completes its arguments.
+/// The tree with its short names.
 pub(crate) fn command() -> clap::Command {
-    completion::taught(as_people_write(Cli::command()).mut_subcommands(|noun| noun.mut_subcommands(shortened)))
+    as_people_write(Cli::command()).mut_subcommands(|noun| noun.mut_subcommands(shortened))
 }
 
 /// Files and folders may begin with `~`: a shell does not put the home directory there behind `=`, and a folder called `~` is hard to remove.
@@ -93,11 +94,34 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     Ok((Cli::from_arg_matches(&matches)?, noun))
 }
 
+/// Says what is wrong with the arguments, or shows the help that was asked for.
+pub(crate) fn explain(error: &clap::Error) -> ExitCode {
+    if error.use_stderr() {
+        output::to_stderr(in_plain_words(error.render().ansi().to_string()).trim_end());
+    } else {
+        // Its reader may have gone.
+        let _ = error.print();
+    }
+    ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8))
+}
+
+/// What the parser of numbers says is for programmers.
+fn in_plain_words(text: String) -> String {
+    [
+        ("invalid digit found in string", "write a whole number"),
+        ("cannot parse integer from empty string", "write a whole number"),
+        ("number too large to fit in target type", "the number is too large"),
+        ("number too small to fit in target type", "the number is too small"),
+    ]
+    .iter()
+    .fold(text, |text, (theirs, ours)| text.replace(theirs, ours))
+}
+
 /// Does what the command line asks for; `noun` is what it is about.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
-    let session = session(&cli).map_err(|failure| failure.of_command(noun, String::new))?;
-    let done = commands::dispatch(cli.command, &session).await;
-    done.map_err(|failure| failure.of_command(noun, || session.token_advice()))
+    let session = session(&cli).map_err(|failure| advice::given(failure, noun, String::new))?;
+    let done = commands::dispatch(cli.command, &session, command).await;
+    done.map_err(|failure| advice::given(failure, noun, || session.token_advice()))
 }
 
 fn session(cli: &Cli) -> Result<Session, Failure> {

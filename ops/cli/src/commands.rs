@@ -154,8 +154,8 @@ pub(crate) enum Command {
     ExitCodes,
 }
 
-/// Does what the command says.
-pub(crate) async fn dispatch(command: Command, session: &Session) -> Result<(), Failure> {
+/// Does what the command says. `tree` gives the whole command line, for the manual.
+pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> clap::Command) -> Result<(), Failure> {
     match command {
         Command::Get(command) => command.run(session).await,
         Command::Put(command) => command.run(session).await,
@@ -193,7 +193,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session) -> Result<(), 
         Command::Key(command) => command.run(session).await,
         Command::Operator(command) => command.run(session).await,
         Command::Completion(command) => command.run(session),
-        Command::Man(command) => command.run(session),
+        Command::Man(command) => command.run(session, tree()),
         Command::Version => program::version(session),
         Command::ExitCodes => session.out.text(&format!("{}\n", exit::TABLE)),
     }

@@ -15,11 +15,10 @@ use proto_client::{Client, v1};
 
 use crate::{
     cli,
+    commands::program::COMPLETING,
     settings::{Globals, Session},
 };
 
-/// Set by the script of a shell while it asks.
-pub(crate) const VARIABLE: &str = "HOLDFAST_COMPLETE";
 /// The longest that a shell waits for an answer.
 const PATIENCE: Duration = Duration::from_millis(1500);
 /// Most candidates that are offered.
@@ -27,11 +26,11 @@ const CANDIDATES_MAX: u32 = 200;
 
 /// Answers a shell that asks, and ends; does nothing where none does.
 pub(crate) fn answer() {
-    CompleteEnv::with_factory(cli::command).var(VARIABLE).bin("holdfast").complete();
+    CompleteEnv::with_factory(|| taught(cli::command())).var(COMPLETING).bin("holdfast").complete();
 }
 
 /// The tree, each argument with what completes it.
-pub(crate) fn taught(root: clap::Command) -> clap::Command {
+fn taught(root: clap::Command) -> clap::Command {
     let root = root.mut_args(|argument| argument_of("", argument));
     root.mut_subcommands(|noun| {
         let name = noun.get_name().to_owned();

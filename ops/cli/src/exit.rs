@@ -1,11 +1,9 @@
 //! How the program ends: exit codes, and errors in three lines: what failed, why, what to do next.
 
-use std::{fmt, io, process::ExitCode};
+use std::{fmt, io};
 
 use proto_client::{ClientError, ConfigError};
 use tonic::Code;
-
-use crate::{advice, output};
 
 /// What a script may rely on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +57,23 @@ impl Exit {
             _ => Exit::Unexpected,
         }
     }
+
+    /// What usually helps, whatever the command was about.
+    pub(crate) fn advice(self) -> &'static str {
+        match self {
+            Exit::NotFound => "check the name",
+            Exit::Denied => "`holdfast token lookup` shows the policies of this token; ask for one that allows it",
+            Exit::NotAuthenticated => "`holdfast login` gets a token; or set HOLDFAST_TOKEN, or give --token-file",
+            Exit::Partial => "mend what failed, and ask again for that",
+            Exit::Conflict => "look at what there is now, then ask again",
+            Exit::Unavailable => "`holdfast cluster health` shows which nodes answer and what ails them; --addr names others",
+            Exit::Usage => "`holdfast --help` shows what there is",
+            Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
+            Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
+                "look for the request id in the journal: `holdfast audit query --request ID`"
+            }
+        }
+    }
 }
 
 /// Why a command did not do all that was asked.
@@ -105,15 +120,9 @@ impl Failure {
         self
     }
 
-    /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that.
-    pub(crate) fn of_command(mut self, noun: &str, token: impl FnOnce() -> String) -> Failure {
-        let usual = || match self.exit {
-            Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
-            exit => advice::of_missing(&self.why)
-                .or_else(|| advice::of_many_logins(&self.why))
-                .unwrap_or_else(|| advice::after(exit, noun)),
-        };
-        self.next = Some(self.next.take().unwrap_or_else(usual));
+    /// Where nothing better is known, `advice` says what helps. It gets the exit code and the reason.
+    pub(crate) fn or_next(mut self, advice: impl FnOnce(Exit, &str) -> String) -> Failure {
+        self.next = Some(self.next.take().unwrap_or_else(|| advice(self.exit, &self.why)));
         self
     }
 }
@@ -145,7 +154,7 @@ impl fmt::Display for Failure {
         if formatter.alternate() {
             return write!(formatter, "{}: {}", self.what, self.why);
         }
-        let next = self.next.clone().unwrap_or_else(|| advice::after(self.exit, ""));
+        let next = self.next.as_deref().unwrap_or(self.exit.advice());
         write!(formatter, "error: {}\n  why: {}\n next: {next}", self.what, self.why)
     }
 }
@@ -194,29 +203,6 @@ impl Failure {
             None => failure,
         }
     }
-}
-
-/// Says what is wrong with the arguments, or shows the help that was asked for.
-pub(crate) fn arguments(error: &clap::Error) -> ExitCode {
-    if error.use_stderr() {
-        output::to_stderr(in_plain_words(error.render().ansi().to_string()).trim_end());
-    } else {
-        // Its reader may have gone.
-        let _ = error.print();
-    }
-    ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8))
-}
-
-/// What the parser of numbers says is for programmers.
-fn in_plain_words(text: String) -> String {
-    [
-        ("invalid digit found in string", "write a whole number"),
-        ("cannot parse integer from empty string", "write a whole number"),
-        ("number too large to fit in target type", "the number is too large"),
-        ("number too small to fit in target type", "the number is too small"),
-    ]
-    .iter()
-    .fold(text, |text, (theirs, ours)| text.replace(theirs, ours))
 }
 
 /// A refusal of one item among many, as a failure of its own.

@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     storage_backup::keep_scratch_on_disk();
     let (cli, noun) = match cli::parse(arguments) {
         Ok(parsed) => parsed,
-        Err(error) => return exit::arguments(&error),
+        Err(error) => return cli::explain(&error),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let ran = match runtime {

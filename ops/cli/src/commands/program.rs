@@ -6,7 +6,10 @@ use clap::Args;
 use clap_complete::env::Shells;
 use serde_json::json;
 
-use crate::{cli, completion, exit::Failure, settings::Session};
+use crate::{exit::Failure, settings::Session};
+
+/// Set by the script of a shell while it asks for completions.
+pub(crate) const COMPLETING: &str = "HOLDFAST_COMPLETE";
 
 const COMPLETION_EXAMPLES: &str = "\
 Examples:
@@ -29,7 +32,7 @@ impl Completion {
         let mut script = Vec::new();
         let shells = Shells::builtins();
         let shell = shells.completer(&self.shell.to_string()).expect("every shell that can be named can be completed");
-        shell.write_registration(completion::VARIABLE, "holdfast", "holdfast", "holdfast", &mut script)?;
+        shell.write_registration(COMPLETING, "holdfast", "holdfast", "holdfast", &mut script)?;
         session.out.raw(&script)
     }
 }
@@ -43,8 +46,8 @@ pub(crate) struct Man {
 }
 
 impl Man {
-    pub(crate) fn run(self, session: &Session) -> Result<(), Failure> {
-        let written = clap_mangen::generate_to(cli::command(), &self.folder);
+    pub(crate) fn run(self, session: &Session, tree: clap::Command) -> Result<(), Failure> {
+        let written = clap_mangen::generate_to(tree, &self.folder);
         written.map_err(|error| Failure::io(format!("cannot write the manual to {}", self.folder.display()), &error))?;
         session.out.note(&format!("the manual is in {}", self.folder.display()));
         Ok(())
