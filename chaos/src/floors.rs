@@ -4,7 +4,7 @@ use std::{collections::HashSet, time::Duration};
 
 use chaos_history::{Operation, Outcome};
 
-use crate::{ending::JUDGE, nemesis::Strike, run::Order};
+use crate::{ending::JUDGE, nemesis::Strike, order::Order};
 
 /// Of the calls that a plan wants answered, one in so many is a change that was acknowledged, at least, …
 const CHANGES: u64 = 20;
@@ -93,7 +93,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        nemesis::Kind,
+        kind::Kind,
         plan::{Plan, Span},
     };
 

@@ -10,10 +10,11 @@ use chaos_history::{
 use crate::{
     ending::{ALIVE, Journal},
     floors::Answered,
+    kind::Skipped,
     nemesis::{Strike, Trial},
+    order::Order,
     plan::FaultPlan,
-    report::Skipped,
-    run::{End, Order},
+    played::End,
 };
 
 /// Everything that was seen.
@@ -148,7 +149,7 @@ fn said(promise: &str, findings: &[String]) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{nemesis::Kind, plan::Plan};
+    use crate::{kind::Kind, plan::Plan};
 
     fn order() -> Order {
         Order::of_plan("smoke", Plan::find("smoke").unwrap())

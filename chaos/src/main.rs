@@ -10,9 +10,12 @@
 mod ending;
 mod floors;
 mod judgement;
+mod kind;
 mod logs;
 mod nemesis;
+mod order;
 mod plan;
+mod played;
 mod profile;
 mod recorder;
 mod report;
@@ -34,9 +37,10 @@ use clap::{Args, Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    nemesis::{Hooks, Kind},
+    kind::Kind,
+    nemesis::Hooks,
+    order::{ENVIRONMENT, Order},
     plan::{BUILT_IN, Plan, Span},
-    run::{ENVIRONMENT, Order},
     stage::means::Means,
     trouble::Trouble,
 };

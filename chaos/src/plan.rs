@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{nemesis::Kind, trouble::Trouble};
+use crate::{kind::Kind, trouble::Trouble};
 
 /// Plans that come with the program, by name.
 pub(crate) const BUILT_IN: &[(&str, &str)] = &[

@@ -2,27 +2,29 @@
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
-use chaos_history::Operation;
 use chaos_rig::evidence;
 use proto_client::Client;
 
 use crate::{
     ending::{self, Journal},
     judgement::{self, Seen},
+    kind::Skipped,
     logs,
-    nemesis::{self, Hooks, Members, Owed, Scene, Strike, Trial},
+    nemesis::{self, Members, Owed, Scene, Strike},
+    order::Order,
     plan::{FaultPlan, Plan, Span},
+    played::{End, Played},
     profile,
     recorder::{self, Recorder},
-    report::{self, Report, Skipped},
+    report::{self, Report},
     say, shell,
     stage::{
         Stage,
-        cpu::{Busy, Window},
+        cpu::Window,
         means::{Means, Need, command_line},
     },
     trouble::Trouble,
@@ -34,50 +36,6 @@ use crate::{
 const WARM_UP: Duration = Duration::from_secs(2);
 /// … and after the last.
 const COOL_DOWN: Duration = Duration::from_secs(3);
-/// Where clients work unless the command line says otherwise.
-pub(crate) const ENVIRONMENT: &str = "development";
-
-/// What the command line asks for.
-#[derive(Clone, Debug)]
-pub(crate) struct Order {
-    pub(crate) plan: Plan,
-    pub(crate) name: String,
-    pub(crate) seed: u64,
-    pub(crate) lasts: Duration,
-    pub(crate) out: PathBuf,
-    /// Leave the nodes' disks and logs where they are.
-    pub(crate) keep: bool,
-    /// A fault that can not strike here fails the run.
-    pub(crate) strict: bool,
-    /// The server to run, and how the command line named it.
-    pub(crate) binary: PathBuf,
-    pub(crate) named_binary: Option<PathBuf>,
-    pub(crate) environment: String,
-    /// Somebody else's cluster, by its settings.
-    pub(crate) attach: Option<PathBuf>,
-    pub(crate) hooks: Hooks,
-}
-
-#[cfg(test)]
-impl Order {
-    /// Nothing but a plan, by seed 7.
-    pub(crate) fn of_plan(name: &str, plan: Plan) -> Order {
-        Order {
-            lasts: plan.lasts.0,
-            plan,
-            name: name.to_owned(),
-            seed: 7,
-            out: PathBuf::new(),
-            keep: false,
-            strict: false,
-            binary: PathBuf::new(),
-            named_binary: None,
-            environment: ENVIRONMENT.to_owned(),
-            attach: None,
-            hooks: Hooks::default(),
-        }
-    }
-}
 
 /// What is to be undone on every way out, as far as the run came.
 #[derive(Default)]
@@ -197,24 +155,6 @@ async fn start_stage(order: &Order, means: &Means, set: &mut Option<Arc<Stage>>)
     Ok(stage)
 }
 
-/// Everything that a run saw.
-pub(crate) struct Played {
-    pub(crate) began: jiff::Timestamp,
-    pub(crate) took_ms: u64,
-    pub(crate) operations: Vec<Operation>,
-    pub(crate) strikes: Vec<Strike>,
-    pub(crate) deaths: Vec<String>,
-    trials: Vec<Trial>,
-    /// Answers that count as unknown, because the power of all nodes was failing.
-    pub(crate) doubted: u64,
-    /// How busy our own nodes were.
-    pub(crate) busy: Option<Busy>,
-    pub(crate) healed_at_ms: u64,
-    alive_after_ms: Option<u64>,
-    /// What the cluster held at the end; or why nobody could read it.
-    end: Result<End, String>,
-}
-
 async fn play(
     order: &Order,
     faults: &[FaultPlan],
@@ -319,15 +259,6 @@ async fn strike(order: &Order, faults: &[FaultPlan], scene: &Arc<Scene>) -> Vec<
     nemesis::conduct(scene, faults, order.plan.hands, order.plan.rest.0, order.lasts, order.seed, told).await
 }
 
-/// What the cluster holds when everything is quiet.
-pub(crate) struct End {
-    pub(crate) secrets: Vec<chaos_history::FinalRegister>,
-    pub(crate) standings: Vec<chaos_history::Standing>,
-    pub(crate) journals: Vec<Journal>,
-    /// What `holdfast audit verify` makes of the journals, where that program is at hand.
-    pub(crate) verified: Option<Result<String, String>>,
-}
-
 async fn read_back(
     client: &Client,
     keys: &Keys,
@@ -412,13 +343,6 @@ pub(crate) fn server_binary(named: Option<&Path>) -> Result<PathBuf, Trouble> {
     let path = named.map_or_else(|| own.with_file_name("holdfastd"), Path::to_owned);
     let why = "build it beside this program (cargo build --workspace --bins), or name it with --holdfastd";
     path.canonicalize().map_err(|_| Trouble::unusable(format!("server {}", path.display()), why))
-}
-
-/// Deaths that the watch saw, shared with its task.
-pub(crate) type Deaths = Arc<Mutex<Vec<String>>>;
-
-pub(crate) fn take(deaths: &Deaths) -> Vec<String> {
-    std::mem::take(&mut *deaths.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -10,7 +10,6 @@ use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
     recorder::Recorder,
-    run::{Deaths, take},
     say,
     stage::{self, Stage},
 };
@@ -18,6 +17,9 @@ use crate::{
 const LOOK: Duration = Duration::from_millis(500);
 /// A node that ends again within this time has not come back: it is not told once more, and is left alone for as long.
 const COME_BACK: Duration = Duration::from_secs(5);
+
+/// Deaths that the watch saw, shared with its task.
+type Deaths = Arc<Mutex<Vec<String>>>;
 
 /// The running watch.
 pub(crate) struct Watch {
@@ -48,7 +50,7 @@ impl Watch {
         // It may have ended with the runtime.
         let _ = self.stop.send(());
         let _ = self.task.await;
-        take(&self.deaths)
+        std::mem::take(&mut *self.deaths.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 

@@ -12,9 +12,11 @@ use chaos_history::{Operation, Outcome, Verdict, operations_of};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    nemesis::{Kind, Strike},
+    kind::{Kind, Skipped},
+    nemesis::Strike,
+    order::Order,
     plan::{FaultPlan, Plan, Span},
-    run::{Order, Played},
+    played::Played,
     stage::cpu::Busy,
     trouble::Trouble,
 };
@@ -60,13 +62,6 @@ pub(crate) struct Report {
     /// Operations by what they were and what came of them.
     pub(crate) operations: BTreeMap<String, BTreeMap<String, u64>>,
     pub(crate) verdicts: Vec<Verdict>,
-}
-
-/// A fault that can not strike here.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Skipped {
-    pub(crate) kind: Kind,
-    pub(crate) why: String,
 }
 
 /// How often a fault struck.

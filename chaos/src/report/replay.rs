@@ -2,8 +2,8 @@
 
 use crate::{
     nemesis::{START, STOP},
+    order::{ENVIRONMENT, Order},
     plan::Span,
-    run::{ENVIRONMENT, Order},
 };
 
 /// Where a shell finds the commands that stop and start a node. What they hold is not shown: there may be a token in it.

@@ -7,6 +7,7 @@
 //! # This crate never
 //! retries: an error is counted, shown, and makes the run fail. It ends only processes that it started.
 
+mod arguments;
 mod failover;
 mod fault;
 mod measure;
@@ -25,9 +26,10 @@ use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
+    arguments::{Arguments, Other},
     fault::Fault,
     outcome::{report, showing::show, summary::Summary},
-    plan::{Arguments, Other, Plan},
+    plan::Plan,
     stage::{Processes, Stage, echo},
 };
 

@@ -2,13 +2,8 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, ValueEnum};
 use serde::Serialize;
-
-use crate::{
-    failover::FailoverPlan, peers::PeersPlan, protocols::ProtocolsPlan, restore::RestorePlan, scale::ScalePlan,
-    strangers::StrangersPlan,
-};
 
 /// Secrets in one `GetMany`.
 pub(crate) const MANY: usize = 32;
@@ -24,54 +19,6 @@ pub(crate) const RULES: usize = 20;
 const POLICIES_MAX: u64 = 255;
 /// Calls under way at once that `--in-flight` may ask for.
 const IN_FLIGHT_MAX: u64 = 4096;
-
-#[derive(Parser)]
-#[command(name = "ops-bench", version, about = "Measures a cluster of three beside the raw disk and a bare echo", after_help = EXAMPLES)]
-pub(crate) struct Arguments {
-    #[command(subcommand)]
-    pub(crate) other: Option<Other>,
-    #[command(flatten)]
-    pub(crate) plan: Plan,
-}
-
-const EXAMPLES: &str = "Examples:
-  ops-bench                                          everything, about two minutes
-  ops-bench --seconds 10 --json figures.json         longer slots, and the figures for a machine
-  ops-bench --only reads,echo --in-flight 64         one comparison
-  ops-bench --only reads --policies 0                how much of a read is authorization: compare with 200
-  ops-bench failover --secrets 1000 --rounds 3       the leader lost in every way that loopback allows
-  ops-bench restore --secrets 20000                  everything lost, and brought back
-  ops-bench scale --secrets 100000                   how memory, start and p99 grow with a cluster
-  ops-bench strangers --seconds 30                   what callers without a token cost
-  ops-bench protocols                                what a read costs over HTTP, beside gRPC
-  ops-bench peers --only reads --foreign-max 20      Holdfast beside OpenBao and etcd, on a machine that has other work
-  ops-bench --attach kit/client.toml                 a cluster that runs already";
-
-#[derive(Subcommand)]
-pub(crate) enum Other {
-    /// Take the leader away again and again, and measure how long nobody is answered
-    Failover(FailoverPlan),
-    /// Lose a whole cluster, bring it back from a snapshot, and measure time and memory
-    Restore(RestorePlan),
-    /// Fill a cluster with secrets, policies, tokens and connections, and measure how memory, start and p99 grow
-    Scale(ScalePlan),
-    /// Have strangers do what they can for five minutes, and measure what callers with a token notice
-    Strangers(StrangersPlan),
-    /// Measure a read over plain HTTP beside the same read over gRPC
-    Protocols(ProtocolsPlan),
-    /// Measure Holdfast beside OpenBao and etcd at the same work
-    Peers(PeersPlan),
-    /// The bare echo server, as a process of its own
-    #[command(hide = true)]
-    Echo {
-        /// Where it listens; 0: at a free port
-        #[arg(long, default_value_t = 0)]
-        port: u16,
-    },
-    /// The strangers, as a process of their own
-    #[command(hide = true)]
-    Crowd,
-}
 
 /// A run.
 #[derive(Args, Clone, Debug)]
@@ -176,7 +123,10 @@ impl Work {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
+    use crate::arguments::Arguments;
 
     fn plan(words: &[&str]) -> Plan {
         Arguments::try_parse_from([&["ops-bench"], words].concat()).unwrap().plan

@@ -100,8 +100,8 @@ mod tests {
 
     use super::*;
     use crate::{
+        arguments::{Arguments, Other},
         measure::{Slot, Spent, tally::Tally},
-        plan::{Arguments, Other},
     };
 
     fn slot(way: Way, cpu: f64) -> Slot<Way> {
