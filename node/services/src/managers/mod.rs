@@ -35,7 +35,7 @@ pub struct Areas {
 }
 
 impl Areas {
-    /// Starts the managers of all areas; they end at `stop`.
+    /// Starts the managers of areas; they end at `stop`. That of the archive is in `node-core`, beside the files that it moves.
     pub fn start(self, tasks: &mut JoinSet<Result<(), String>>, stop: &CancellationToken) {
         let Areas { engine, replica, clock, outgoing, pulse } = self;
         until(stop, tasks, Ender::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone()).run());

@@ -69,11 +69,11 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         ]),
     ),
     ("ops-cli", Some(&["proto", "proto-client", "proto-record", "proto-text", "storage-backup", "storage-crypto"])),
-    ("ops-bench", Some(&["proto-client", "storage-crypto", "storage", "chaos-history", "chaos-rig"])),
     ("ops-xtask", Some(&[])),
     ("chaos-history", Some(&["proto-record"])),
     ("chaos-rig", Some(&["proto-client", "proto-record", "chaos-history"])),
     ("chaos", Some(&["proto-client", "chaos-history", "chaos-rig"])),
+    ("ops-bench", Some(&["proto-client", "storage-crypto", "storage", "chaos-history", "chaos-rig"])),
     ("cluster-tests", None),
 ];
 

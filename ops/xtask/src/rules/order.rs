@@ -5,29 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
-/// Crates that are held to it, by the folder of their sources.
-const ORDERED: &[&str] = &[
-    "node/src/",
-    "node/core/src/",
-    "node/services/src/",
-    "node/doors/src/",
-    "node/domain/src/",
-    "node/kms/src/",
-    "node/adapters/src/",
-    "raft/src/",
-    "storage/src/",
-    "storage/backup/src/",
-    "proto/client/src/",
-    "proto/record/src/",
-    "chaos/history/src/",
-    "chaos/rig/src/",
-];
-
 /// Which module uses which, each with a place where it does.
 type Uses<'a> = BTreeMap<String, BTreeMap<String, (&'a str, usize)>>;
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
-    ORDERED.iter().flat_map(|folder| check_crate(workspace.product_sources(), folder)).collect()
+    let crates = workspace.files.iter().filter_map(|file| file.strip_suffix("/Cargo.toml"));
+    crates.flat_map(|folder| check_crate(workspace.product_sources(), &format!("{folder}/src/"))).collect()
 }
 
 fn check_crate<'a>(sources: impl Iterator<Item = &'a Source>, folder: &str) -> Vec<Finding> {
@@ -38,7 +21,7 @@ fn check_crate<'a>(sources: impl Iterator<Item = &'a Source>, folder: &str) -> V
         let module = module(path);
         // What a file may name is a module only where there is one.
         let used = uses.entry(module.clone()).or_default();
-        for (name, line) in named(source) {
+        for (name, line) in named(source, height(path)) {
             let name = exported.get(&name).cloned().unwrap_or(name);
             if name != module {
                 used.entry(name).or_insert((&source.path, line));
@@ -81,17 +64,23 @@ fn exported(lib: &Source) -> BTreeMap<String, String> {
     exported
 }
 
-/// Modules that a file names as `crate::name` or in `crate::{…}`, outside its tests.
-fn named(source: &Source) -> Vec<(String, usize)> {
+/// How many modules lie between the root of its crate and the items of a file: 1 in `engine.rs` and `engine/mod.rs`, 2 in `engine/fold.rs`.
+fn height(path: &str) -> usize {
+    path.trim_end_matches("/mod.rs").split('/').count()
+}
+
+/// Modules that a file names from the root of its crate, outside its tests: as `crate::name`, in `crate::{…}`, or behind as many
+/// `super` as lead there.
+fn named(source: &Source, height: usize) -> Vec<(String, usize)> {
     let tokens = &source.tokens;
-    let is_path = |at: usize| {
-        tokens[at].text == "crate" && tokens.get(at + 1..at + 3).is_some_and(|next| next.iter().all(|t| t.text == ":"))
-    };
+    let words: Vec<&str> = tokens.iter().map(|token| token.text.as_str()).collect();
+    let roots = [vec!["crate", ":", ":"], ["super", ":", ":"].repeat(height)];
+    let behind_root = |at: usize| roots.iter().find(|root| words[at..].starts_with(root)).map(|root| at + root.len());
     let mut found = Vec::new();
-    for at in (0..tokens.len()).filter(|at| is_path(*at) && !source.is_test_line(tokens[*at].line)) {
+    for at in (0..tokens.len()).filter_map(behind_root).filter(|at| !source.is_test_line(tokens[at - 1].line)) {
         let mut depth = 0;
         let mut begins = true;
-        for token in &tokens[at + 3..] {
+        for token in &tokens[at..] {
             match token.text.as_str() {
                 "{" => (depth, begins) = (depth + 1, depth == 0),
                 "}" => depth -= 1,
@@ -133,8 +122,10 @@ mod tests {
     use crate::source::source;
 
     fn circles(files: &[(&str, &str)]) -> Vec<String> {
-        let sources: Vec<Source> = files.iter().map(|(name, text)| source(&format!("node/src/{name}.rs"), text)).collect();
-        check_crate(sources.iter(), "node/src/").iter().map(ToString::to_string).collect()
+        let sources = files.iter().map(|(name, text)| source(&format!("node/new/src/{name}.rs"), text)).collect();
+        let mut workspace = Workspace::of(sources);
+        workspace.files.push("node/new/Cargo.toml".to_owned());
+        check(&workspace).iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -158,6 +149,15 @@ mod tests {
         ]);
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("a → b → a"), "{found:?}");
+    }
+
+    #[test]
+    fn super_names_a_module_of_the_crate_where_it_leads_to_the_root() {
+        let with = |file, text| circles(&[("a", "use crate::b::X;"), (file, text)]).len();
+        assert_eq!(with("b", "use super::a::Y;"), 1);
+        assert_eq!(with("b/mod", "use super::{a::Y};"), 1);
+        assert_eq!(with("b/inner", "use super::super::a::Y;"), 1);
+        assert_eq!(with("b/inner", "use super::a::Y;"), 0, "that is b::a");
     }
 
     #[test]
