@@ -32,6 +32,8 @@ fi
 
 # Each thing is built once here: what a second build would reuse only fills the disk.
 export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+# Whole clusters run here, so each crate is optimized across its parts. That is what Cargo means by `false`; the profile says `off`.
+export CARGO_PROFILE_DEV_LTO=false
 # Each crate is linted as it is built. Cargo has to see the arguments of clippy, too: otherwise it takes them for changed, and each of its
 # commands builds all crates again.
 export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings

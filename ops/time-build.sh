@@ -58,7 +58,9 @@ for revision in "${revisions[@]}"; do
     # The first revisions have no quick tests.
     if [ -f ops/xtask/src/tasks.rs ]; then
         timed 'cargo xtask test, the first time' cargo xtask test
-        echo '// one more line' >> node/domain/src/decide/policies.rs
+        # Code, not a comment: after a comment the compiler has nothing to optimize again.
+        sed -i 's/already", limits::ROLES_MAX)/already", limits::ROLES_MAX.max(1))/' node/domain/src/decide/policies.rs
+        ! git diff --quiet || fail 'the line that is changed is not there'
         timed 'cargo xtask test, after a change' cargo xtask test
     fi
     cd "$origin"

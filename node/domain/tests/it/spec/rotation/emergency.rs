@@ -210,7 +210,7 @@ fn rotations_that_do_not_end_leave_room_for_an_emergency() {
     let mut world = given([done(ask(put_connection(None))), done(ask(all)), added("db/a", 1)]);
     for number in 0..node_domain::limits::UNFINISHED_RUNS_MAX {
         let at: &'static str = format!("db/{number}").leak();
-        world.establish_all([put(at), begin(at, "drawn")]);
+        world = world.when_unchecked("root", put(at)).when_unchecked("nobody", begin(at, "drawn"));
     }
     let refused = world.when("nobody", begin("db/a", "drawn")).then_refuses("1000 rotations are under way there already");
     refused.when("root", emergency("db/a")).then_is_done().when("nobody", begin("db/a", "drawn")).then_is_done();
