@@ -188,7 +188,7 @@ mod tests {
 
     /// A threshold, a number of shares, a seed, and an order in which the shares turn up.
     fn splits() -> impl Strategy<Value = (u8, u8, u64, Vec<usize>)> {
-        (2..=SHARES_MAX).prop_flat_map(|shares| {
+        (2..=crate::share::SHARES_MAX).prop_flat_map(|shares| {
             let order = Just((0..usize::from(shares)).collect::<Vec<_>>()).prop_shuffle();
             (2..=shares, Just(shares), any::<u64>(), order)
         })

@@ -232,8 +232,8 @@ mod tests {
 
     use super::*;
     use crate::{
+        arguments::Arguments,
         measure::{Spent, tally::Tally},
-        plan::Arguments,
     };
 
     fn slot(work: Work, in_flight: usize, count: u64, took_us: u64) -> Slot {

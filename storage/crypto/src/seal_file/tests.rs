@@ -1,10 +1,5 @@
 use super::*;
-use crate::{
-    entropy::SeededEntropy,
-    key::Key,
-    secret_bytes::SecretBytes,
-    shamir::{ShareError, Shares},
-};
+use crate::{entropy::SeededEntropy, key::Key, secret_bytes::SecretBytes, shamir::Shares, share::ShareError};
 
 const CLUSTER: [u8; 16] = [7; 16];
 const KEY_TEXT: &str = "00112233445566778899aabbccddeeff00112233445566778899AABBCCDDEEFF";
