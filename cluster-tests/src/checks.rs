@@ -38,7 +38,10 @@ async fn final_secrets(client: &Client, history: &History) -> Vec<FinalRegister>
 /// # Panics
 /// When they do not within a minute.
 pub async fn all_nodes_agree(clients: &[Client]) {
-    is_kept(&replicas_are_equal(&evidence::standings(clients).await.expect("each node tells where it stands")));
+    // The judge wants two nodes to compare, and a cluster may have one.
+    if clients.len() > 1 {
+        is_kept(&replicas_are_equal(&evidence::standings(clients).await.expect("each node tells where it stands")));
+    }
 }
 
 /// Everything that must hold of a cluster at rest, whatever was done to it: asked of every node.
@@ -50,9 +53,7 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
     }
-    if clients.len() > 1 {
-        all_nodes_agree(&clients).await;
-    }
+    all_nodes_agree(&clients).await;
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
     let secrets = final_secrets(&clients[0], history).await;
     is_kept(&nothing_acknowledged_is_lost(&operations, &secrets));
