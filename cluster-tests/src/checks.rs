@@ -18,7 +18,7 @@ pub async fn the_journal_verifies(client: &Client) -> Vec<Record> {
     let journal = evidence::journal(client, 1).await.expect("a node exports its journal");
     assert_eq!(journal.first_seq, 1, "the journal is whole");
     assert_eq!(journal.flaw, None);
-    // Without operations, it judges numbers and stamps alone.
+    // With no operations, this checks only that numbers have no gap and that stamps increase.
     is_kept(&journal_is_the_history(&[], &journal.records));
     journal.records
 }

@@ -1,4 +1,4 @@
-//! Whether everything that was acknowledged is there at the end, and nothing that nobody put.
+//! Compares the secrets at the end with the history: no acknowledged write is lost, and each stored value comes from a put.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,7 @@ pub fn nothing_acknowledged_is_lost(operations: &[Operation], secrets: &[FinalRe
     verdict
 }
 
-/// Every version that is kept at the end, and not hidden, holds a value that somebody put to that secret. No secret has more versions than
+/// Every version that is kept at the end, and not hidden, holds the value of a put to that secret. No secret has more versions than
 /// puts were tried. The history has to begin before these secrets did.
 #[must_use]
 pub fn nothing_is_made_up(operations: &[Operation], secrets: &[FinalRegister]) -> Verdict {

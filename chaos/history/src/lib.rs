@@ -10,7 +10,7 @@
 //! | no answer is older than what had been acknowledged before it was asked for | [`never_stale`] |
 //! | a request is done once, however often it was sent | [`exactly_once`] |
 //! | what was acknowledged is there at the end | [`nothing_acknowledged_is_lost`] |
-//! | what is there at the end was put by somebody | [`nothing_is_made_up`] |
+//! | each value that is stored at the end comes from a put of the history | [`nothing_is_made_up`] |
 //! | no value was revealed without its record | [`nothing_revealed_without_record`] |
 //! | the journal is the history | [`journal_is_the_history`] |
 //! | nodes at the same record stand at the same chain and state | [`replicas_are_equal`] |

@@ -130,7 +130,7 @@ struct Walk {
     journal: Journal,
     /// The number that the next record has to have.
     next: u64,
-    /// The link before it. Nobody knows it at the start of a journal that begins later than the cluster.
+    /// The link of the previous record. `None` before the first record that is read, unless that is record 1.
     link: Option<chain::Link>,
 }
 

@@ -35,7 +35,7 @@ mod tests {
     fn no_port_is_given_twice_and_none_that_is_taken() {
         let first = free().unwrap();
         let next = FIRST + (first - FIRST + 1) % COUNT;
-        // Where this fails, somebody else holds the port, which serves as well.
+        // Takes the port that `free` would try next. Another process may hold it already.
         let held = TcpListener::bind(("127.0.0.1", next));
         let ports: BTreeSet<u16> = (0..50).map(|_| free().unwrap()).collect();
         assert_eq!(ports.len(), 50);

@@ -74,7 +74,7 @@ impl Server {
         self.end
     }
 
-    /// Complains where it has ended, with the last lines of its log.
+    /// Checks that the process still runs. The error has the last lines of its log.
     ///
     /// # Errors
     /// When it has ended.
@@ -139,7 +139,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Nobody is left to be told that a disk holds it back.
+        // This fails only when a hung disk keeps the process alive, and `drop` cannot return an error.
         let _ = self.blocking_kill();
     }
 }
