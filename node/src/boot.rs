@@ -37,7 +37,7 @@ use node_services::api::Services;
 use node_services::api::seal::SealService;
 use node_services::health::Health;
 use node_services::health::port::Board;
-use node_services::managers::{self, Managed};
+use node_services::tasks::Managed;
 use raft::transport::grpc::{GrpcTransport, PeerChannels, PeerListener, PeerTrust};
 use raft::{Replica, Role};
 use std::sync::{Arc, Weak};
@@ -170,7 +170,7 @@ impl Node {
         let (peers, engine) = (Peers::new(replica.clone(), channels), door.engine.clone());
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
-        managers::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
+        node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
         tasks::keep_time_and_places(greetings, &clock, &mut others, &stop_peers);
         let health = parts::open_health((&config, &clock), &opened, &door, &replica, &certificates);
         let silence = Arc::<Silence>::default();

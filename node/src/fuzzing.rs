@@ -11,7 +11,7 @@ use node_domain::ids::{BadName, IdentityName, Stamp};
 use node_domain::policy::Rule;
 use node_services::api::{policy_rules, value_rules};
 use node_services::authn::{certificate, jwt, key_sets};
-use node_services::managers::alerts::target::Target;
+use node_services::tasks::alerts::target::Target;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use std::collections::BTreeMap;

@@ -6,13 +6,14 @@ use node_core::config::{Config, VaultConfig};
 use node_doors::inside::Inside;
 use node_doors::vault::{self, Vault};
 use node_doors::{Doors, http};
+use node_services::api::Services;
 use node_services::api::seal::SealService;
-use node_services::api::{Door, Services};
 use node_services::connections::Doorway;
 use node_services::connections::calls::Received;
 use node_services::files;
 use node_services::health::Health;
 use node_services::health::port::Board;
+use node_services::request::ServiceContext;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -41,7 +42,7 @@ const WINDOW_BYTES: u32 = 4 << 20;
 /// How the port for clients is served.
 pub(crate) struct Serving {
     pub(crate) routes: Routes,
-    pub(crate) door: Arc<Door>,
+    pub(crate) door: Arc<ServiceContext>,
     pub(crate) health: Arc<Health>,
     /// Health for callers of plain HTTP.
     pub(crate) board: Board,

@@ -16,10 +16,9 @@
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::ids::TokenHash;
-use node_services::api::Door;
-use node_services::api::door::{Call, OneAddress, Shown};
 use node_services::api::secrets::SecretsService;
 use node_services::connections::{Visitor, calls};
+use node_services::request::{Call, OneAddress, ServiceContext, Shown};
 use node_services::traces::TRACEPARENT;
 use proto::v1;
 use std::convert::Infallible;
@@ -51,11 +50,11 @@ pub(crate) use client;
 pub struct Inside {
     routes: Routes,
     /// `None` on a node that is not unsealed.
-    door: Option<Arc<Door>>,
+    door: Option<Arc<ServiceContext>>,
 }
 
 impl Inside {
-    pub fn new(routes: Routes, door: Option<Arc<Door>>) -> Inside {
+    pub fn new(routes: Routes, door: Option<Arc<ServiceContext>>) -> Inside {
         Inside { routes: routes.prepare(), door }
     }
 

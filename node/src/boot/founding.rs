@@ -5,7 +5,7 @@ use node_core::bootstrap::Bootstrap;
 use node_core::config::Config;
 use node_core::opening::Local;
 use node_domain::Command;
-use node_services::api::door::Door;
+use node_services::request::ServiceContext;
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(super) fn found_if_new(
     ambient: &Ambient,
     local: &Local,
     replica: &Replica,
-    door: &Arc<Door>,
+    door: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) -> Result<(), BootError> {
@@ -41,7 +41,7 @@ pub(super) fn found_if_new(
     Ok(())
 }
 
-async fn found(replica: &Replica, door: &Door, bootstrap: Bootstrap) -> Result<(), String> {
+async fn found(replica: &Replica, door: &ServiceContext, bootstrap: Bootstrap) -> Result<(), String> {
     match replica.initialize(bootstrap.members).await {
         // A node that stopped halfway goes on from here.
         Ok(()) | Err(raft::MembershipError::AlreadyFounded) => {}

@@ -6,8 +6,8 @@ use node_core::opening::Opened;
 use node_core::repair::records::RecordRepair;
 use node_core::repair::scrub::{self, Holdings};
 use node_core::repair::{self, address_book, checks};
-use node_services::api::door::Door;
-use node_services::managers::until;
+use node_services::request::ServiceContext;
+use node_services::tasks::until;
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) fn start(
     config: &Config,
     ambient: &Ambient,
-    (opened, door): (&Opened, &Door),
+    (opened, door): (&Opened, &ServiceContext),
     replica: &Replica,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,

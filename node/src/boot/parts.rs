@@ -20,15 +20,15 @@ use node_core::repair::service::repair_service;
 use node_core::repair::values::ValueRepair;
 use node_core::seal::peers::{Holdings, keys_service};
 use node_core::strangers::threads;
-use node_services::api::door::Door;
-use node_services::api::identity::opening::Openings;
-use node_services::api::refusals::Refusals;
-use node_services::api::streams::Streams;
-use node_services::api::throttle::Throttle;
 use node_services::authn::Authn;
 use node_services::health::{Health, Watched};
 use node_services::outgoing::Outgoing;
 use node_services::pki::Lists;
+use node_services::request::ServiceContext;
+use node_services::request::UnwrapLocks;
+use node_services::request::refusals::Refusals;
+use node_services::request::streams::Streams;
+use node_services::request::throttle::Throttle;
 use node_services::traces::Traces;
 use raft::Replica;
 use raft::timeline::LogPayloads;
@@ -83,7 +83,7 @@ pub(super) fn open_door(
     opened: &Opened,
     (conduit, peers): (Conduit, RepairPeers),
     gate: &Gate,
-) -> Arc<Door> {
+) -> Arc<ServiceContext> {
     let engine = Arc::new(Engine {
         node_id: local.owner.node,
         conduit,
@@ -94,7 +94,7 @@ pub(super) fn open_door(
     });
     let (place, files) = (Arc::new(Place::new(config.backup.to.clone())), (ambient.disk.clone(), config.node.data.clone()));
     let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config.journal.keep_ms);
-    Arc::new(Door {
+    Arc::new(ServiceContext {
         archive: Arc::new(archive),
         mending: Arc::new(ValueRepair {
             engine: engine.clone(),
@@ -110,7 +110,7 @@ pub(super) fn open_door(
         throttle: Throttle::new(&config.limits),
         streams: Streams::new(&config.limits),
         refusals: Refusals::default(),
-        openings: Openings::default(),
+        unwrap_locks: UnwrapLocks::default(),
         traces: Traces::new(&config.telemetry),
         gate: gate.clone(),
         lists: Lists::default(),
@@ -121,7 +121,7 @@ pub(super) fn open_door(
 pub(super) fn open_health(
     (config, clock): (&Config, &Arc<AgreedClock>),
     opened: &Opened,
-    door: &Door,
+    door: &ServiceContext,
     replica: &Replica,
     certificates: &Arc<Certificates>,
 ) -> Arc<Health> {

@@ -15,11 +15,10 @@ use node_core::journal_index;
 use node_core::leadership;
 use node_core::lost_log;
 use node_core::members::{self, greetings::Greetings, silence::Silence};
-use node_services::api::door::Door;
-use node_services::api::refusals;
 use node_services::counted;
 use node_services::health::Health;
-use node_services::managers::{self, Areas, concerns, until};
+use node_services::request::{ServiceContext, refusals};
+use node_services::tasks::{Areas, concerns, snapshots, until};
 use raft::Replica;
 use raft::transport::Acknowledged;
 use std::sync::{Arc, Weak};
@@ -86,8 +85,8 @@ pub(super) fn save_by_itself(
     stop: &CancellationToken,
 ) {
     let (saving, replica, clock) = (saving.clone(), replica.clone(), ambient.clock.clone());
-    let manager = managers::snapshots::Snapshots { saving, replica, clock, config: config.backup.clone() };
-    until(stop, tasks, managers::snapshots::run(manager));
+    let manager = snapshots::Snapshots { saving, replica, clock, config: config.backup.clone() };
+    until(stop, tasks, snapshots::run(manager));
 }
 
 /// Tells the others where this node is, and goes by their time.
@@ -116,7 +115,7 @@ pub(super) fn watch_concerns(
 pub(super) fn start_managers(
     ambient: &Ambient,
     replica: &Replica,
-    door: &Arc<Door>,
+    door: &Arc<ServiceContext>,
     (health, silence): (&Arc<Health>, &Arc<Silence>),
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
@@ -142,7 +141,7 @@ pub(super) fn start_managers(
 pub(super) fn keep_certificates(
     certificates: &Arc<Certificates>,
     ambient: &Ambient,
-    door: &Arc<Door>,
+    door: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {

@@ -13,8 +13,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use body::Refused;
 use node_core::status::problem;
-use node_services::api::Door;
 use node_services::health::port::{self, Board};
+use node_services::request::ServiceContext;
 use proto::v1;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,11 +32,11 @@ const HINDERED: [Code; 4] = [Code::Unavailable, Code::DeadlineExceeded, Code::Ca
 pub struct Plain {
     routes: Router,
     /// `None` on a node that is not unsealed.
-    door: Option<Arc<Door>>,
+    door: Option<Arc<ServiceContext>>,
 }
 
 /// What a running node answers, with what other doors add.
-pub fn running(inside: Inside, board: Board, door: Arc<Door>, others: Router) -> Plain {
+pub fn running(inside: Inside, board: Board, door: Arc<ServiceContext>, others: Router) -> Plain {
     let (shown, judge) = (board.clone(), door.clone());
     let metrics = get(move |asker: Asker| metrics(asker, judge, shown));
     let metrics = Router::new().route("/metrics", metrics).with_state(inside.clone());
@@ -53,7 +53,7 @@ pub fn sealed(inside: Inside, board: Board, others: Router) -> Plain {
 }
 
 impl Plain {
-    fn new(routes: Router, door: Option<Arc<Door>>) -> Plain {
+    fn new(routes: Router, door: Option<Arc<ServiceContext>>) -> Plain {
         // With a state, the handlers become services now and not for each request.
         Plain { routes: routes.method_not_allowed_fallback(wrong_method).with_state(()), door }
     }
@@ -92,7 +92,7 @@ async fn wrong_method(method: Method, uri: Uri) -> Response<tonic::body::Body> {
 
 /// Numbers for whoever may see the cluster. They are wanted most where nobody can record who looks, or too much is asked: then this node
 /// judges alone.
-async fn metrics(asker: Asker, door: Arc<Door>, board: Board) -> Result<Response, Refused> {
+async fn metrics(asker: Asker, door: Arc<ServiceContext>, board: Board) -> Result<Response, Refused> {
     let mut looking = Request::new(v1::StatusRequest {});
     looking.set_timeout(RECORD_PATIENCE);
     match client!(asker, cluster_client::ClusterClient).status(looking).await {

@@ -42,9 +42,9 @@ use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
 use node_domain::policy::{Asking, Capability, Verdict};
-use node_services::api::door::{self, Shown};
+use node_services::api::convert;
 use node_services::api::seal::SealService;
-use node_services::api::{Door, convert};
+use node_services::request::{self, ServiceContext, Shown};
 use proto::v1;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ const LOOK: Duration = Duration::from_millis(25);
 #[derive(Clone)]
 pub struct Vault {
     inside: Inside,
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     seal: SealService,
     attempts: Arc<Attempts>,
     counters: Arc<quotas::Counters>,
@@ -74,7 +74,7 @@ pub struct Vault {
 }
 
 impl Vault {
-    pub fn new(inside: Inside, door: Arc<Door>, seal: SealService, takes_strangers_shares: bool) -> Vault {
+    pub fn new(inside: Inside, door: Arc<ServiceContext>, seal: SealService, takes_strangers_shares: bool) -> Vault {
         door.authn.learn_own_keys(identity::key_set);
         let (attempts, counters, parsed_quotas, policies) = Default::default();
         Vault { inside, door, seal, attempts, counters, parsed_quotas, policies, since: Instant::now(), takes_strangers_shares }
@@ -172,10 +172,10 @@ impl Vault {
     }
 
     /// What this door asks of the node itself, in the name of whoever has the token.
-    fn asked_by<T>(&self, call: &Call, token: &str, message: T) -> door::Call<T> {
+    fn asked_by<T>(&self, call: &Call, token: &str, message: T) -> request::Call<T> {
         let (_, address) = call.introduction();
         let credential = (!token.is_empty()).then(|| self.door.sealing.token_hash(token.trim()));
-        door::Call::by(Shown { credential, ..Shown::default() }, address, message)
+        request::Call::by(Shown { credential, ..Shown::default() }, address, message)
     }
 
     /// Refuses whoever may not do this, before anything is done that leads to it. No environment is the system.

@@ -1,8 +1,8 @@
 //! The service of tokens.
 
-use crate::api::door::{Call, Done, Reply};
+use crate::api::convert;
 use crate::api::identity::check_ttl;
-use crate::api::{Door, convert, served};
+use crate::request::{Call, Done, Reply, ServiceContext, served};
 use node_core::engine::sealing::new_token;
 use node_core::journal_index::{Whose, last_uses};
 use node_core::status::Refused;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// The service of tokens, behind the door.
-pub(crate) struct TokensService(pub(crate) Arc<Door>);
+pub(crate) struct TokensService(pub(crate) Arc<ServiceContext>);
 
 impl TokensService {
     async fn add_last_uses(&self, tokens: &mut [v1::Token]) {
@@ -100,7 +100,7 @@ impl TokensService {
 /// Makes a token. `text` is random, unless somebody with the policy `root` has chosen it. `note` has what only some tokens have,
 /// such as metadata.
 pub async fn make_token(
-    door: &Door,
+    door: &ServiceContext,
     call: Call<v1::CreateTokenRequest>,
     text: Zeroizing<String>,
     note: Option<TokenNote>,

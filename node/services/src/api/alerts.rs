@@ -1,8 +1,8 @@
 //! The service of alerts.
 
-use crate::api::door::{Call, Reply};
-use crate::api::{Door, convert, served};
-use crate::managers::alerts::Target;
+use crate::api::convert;
+use crate::request::{Call, Reply, ServiceContext, served};
+use crate::tasks::alerts::Target;
 use node_core::status::Refused;
 use node_domain::guard::{Alert, GuardCommand, Outbox, Severity, Sink, SinkWish};
 use node_domain::ids::SinkName;
@@ -12,7 +12,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct AlertsService(pub(crate) Arc<Door>);
+pub(crate) struct AlertsService(pub(crate) Arc<ServiceContext>);
 
 /// Alerts shown where nothing else is said.
 const SHOWN_DEFAULT: usize = 100;

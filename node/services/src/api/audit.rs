@@ -4,10 +4,9 @@ mod counts;
 mod filter;
 mod older;
 
-use crate::api::door::{Call, Caller, Door, Reply};
-use crate::api::served;
-use crate::api::streams::OpenStream;
 use crate::api::watch::{READ_RECORDS, unread};
+use crate::request::streams::OpenStream;
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use bytes::Bytes;
 use filter::Filter;
 use node_core::archive::PastSearch;
@@ -33,7 +32,7 @@ const QUEUE_MAX: usize = 256;
 type Records<T> = ReceiverStream<Reply<T>>;
 
 /// The service, behind the door.
-pub(crate) struct AuditService(pub(crate) Arc<Door>);
+pub(crate) struct AuditService(pub(crate) Arc<ServiceContext>);
 
 impl AuditService {
     fn command(operation: Operation, subject: &str) -> Command {
@@ -135,7 +134,7 @@ where
 
 /// Sends what is found on this node's disk and in the backup store, in the order that was asked for.
 async fn query(
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     (caller, filter): (Caller, Filter),
     head: u64,
     (sender, _open): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
@@ -155,7 +154,7 @@ async fn query(
 
 /// The answer to a query on its way out.
 struct Answer {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     /// How many more records it may have.
     left: usize,
@@ -228,7 +227,7 @@ async fn read_range(reading: &mut Reading, from: u64, to: u64) -> Result<Vec<Sto
 }
 
 async fn tail(
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     from: u64,
     (sender, _open): (mpsc::Sender<Reply<v1::AuditRecord>>, OpenStream),
@@ -256,13 +255,13 @@ async fn tail(
     }
 }
 
-fn check_still_allowed(door: &Door, caller: &Caller) -> Result<(), Refused> {
+fn check_still_allowed(door: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
     let view = door.view();
     check_allowed(&view, caller, caller.token(&view))
 }
 
 /// As `check_still_allowed`, for an answer that ends: the use of a token that it was asked with counts for all of it.
-fn check_answer_allowed(door: &Door, caller: &Caller) -> Result<(), Refused> {
+fn check_answer_allowed(door: &ServiceContext, caller: &Caller) -> Result<(), Refused> {
     let view = door.view();
     check_allowed(&view, caller, caller.token_of_answer(&view))
 }
@@ -273,7 +272,7 @@ fn check_allowed(view: &View, caller: &Caller, token: Result<&Token, Rejection>)
 }
 
 async fn export(
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     range: std::ops::RangeInclusive<u64>,
     (sender, _open): (mpsc::Sender<Reply<v1::ExportedRecord>>, OpenStream),

@@ -1,8 +1,7 @@
 //! The service of the cluster: where it stands, and who belongs to it.
 
-use crate::api::door::{Call, Caller, Door, Reply};
-use crate::api::served;
 use crate::health::Health;
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::leadership;
 use node_core::members::silence::Silence;
 use node_core::members::{self, placement};
@@ -25,7 +24,7 @@ const TOLD_MAX: Duration = Duration::from_secs(5);
 
 /// The service, behind the door.
 pub(crate) struct ClusterService {
-    pub(crate) door: Arc<Door>,
+    pub(crate) door: Arc<ServiceContext>,
     pub(crate) replica: Replica,
     pub(crate) health: Arc<Health>,
     pub(crate) silence: Arc<Silence>,

@@ -1,6 +1,6 @@
 //! Between the contract and the domain: parsing what came in, showing what goes out. Every text is checked here.
 
-use crate::api::door::Asked;
+use crate::request::Asked;
 use bytes::Bytes;
 use ipnet::IpNet;
 use node_domain::Rejection;
@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 macro_rules! asked {
     ($($message:ty: $subject:ident $(in $folder:expr)?),* $(,)?) => {
-        $(impl $crate::api::door::Asked for $message {
+        $(impl $crate::request::Asked for $message {
             fn environment(&self) -> &str { &self.environment }
             fn subject(&self) -> &str { &self.$subject }
             $(fn recorded_subject(&self, _operation: node_domain::operation::Operation) -> String {
@@ -38,7 +38,7 @@ asked! {
 
 macro_rules! asked_of_system {
     ($($message:ty $(: $subject:ident)?),* $(,)?) => {
-        $(impl $crate::api::door::Asked for $message {
+        $(impl $crate::request::Asked for $message {
             $(fn subject(&self) -> &str { &self.$subject })?
         })*
     };

@@ -1,7 +1,7 @@
 //! The service of environments.
 
-use crate::api::door::{Call, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::engine::View;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
 use node_domain::operation::{EMERGENCIES_LEVEL, Operation};
@@ -12,7 +12,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct EnvironmentsService(pub(crate) Arc<Door>);
+pub(crate) struct EnvironmentsService(pub(crate) Arc<ServiceContext>);
 
 served! {
     environments_server::Environments for EnvironmentsService {

@@ -1,8 +1,8 @@
 //! The service of keys: of environments, of the system, of the cluster.
 
-use crate::api::door::{Call, Caller, Done, Reply};
+use crate::api::convert;
 use crate::api::seal::SealService;
-use crate::api::{Door, convert, served};
+use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::seal::Rotation;
 use node_core::seal::rekey::texts;
 use node_core::status::{Code, Refused};
@@ -15,7 +15,7 @@ use storage_crypto::seal_file::SealKind;
 
 /// The service, behind the door.
 pub(crate) struct KeysService {
-    pub(crate) door: Arc<Door>,
+    pub(crate) door: Arc<ServiceContext>,
     pub(crate) rotation: Arc<Rotation>,
     pub(crate) seal: SealService,
 }
@@ -24,14 +24,14 @@ impl KeysService {
     async fn submit(
         &self,
         caller: &Caller,
-        asked: &(dyn crate::api::door::Asked + Sync),
+        asked: &(dyn crate::request::Asked + Sync),
         command: Result<KeysCommand, Rejection>,
     ) -> Result<Done, Refused> {
         self.door.submit(caller, asked, command.map(|command| Command::Keys(Box::new(command)))).await
     }
 
     /// That somebody may do what the nodes then do among themselves, in the journal before they begin.
-    async fn permit(&self, caller: &Caller, asked: &(dyn crate::api::door::Asked + Sync), subject: &str) -> Result<(), Refused> {
+    async fn permit(&self, caller: &Caller, asked: &(dyn crate::request::Asked + Sync), subject: &str) -> Result<(), Refused> {
         let command = KeysCommand::Ask { operation: caller.operation, subject: subject.to_owned() };
         self.submit(caller, asked, Ok(command)).await.map(drop)
     }
@@ -40,7 +40,7 @@ impl KeysService {
     async fn permit_root(
         &self,
         caller: &Caller,
-        asked: &(dyn crate::api::door::Asked + Sync),
+        asked: &(dyn crate::request::Asked + Sync),
         subject: &str,
     ) -> Result<(), Refused> {
         let command = KeysCommand::AskAsRoot { operation: caller.operation, subject: subject.to_owned() };

@@ -3,9 +3,9 @@
 mod making;
 mod shown;
 
-use crate::api::door::{Asked, Call, Done, Reply};
+use crate::api::convert;
 use crate::api::listing::page_size;
-use crate::api::{Door, convert, served};
+use crate::request::{Asked, Call, Done, Reply, ServiceContext, served};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
 use node_domain::ids::{ConnectionName, EnvironmentName, IdentityName, LeaseName, PrincipalName, Stamp};
@@ -15,10 +15,10 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service of roles and credentials, behind the door.
-pub(crate) struct CredentialsService(pub(crate) Arc<Door>);
+pub(crate) struct CredentialsService(pub(crate) Arc<ServiceContext>);
 
 /// The service of leases, behind the door.
-pub(crate) struct LeasesService(pub(crate) Arc<Door>);
+pub(crate) struct LeasesService(pub(crate) Arc<ServiceContext>);
 
 /// How long a lease lasts where nobody says it, and how long with renewals, in milliseconds.
 const TTL_MS: u64 = 60 * 60 * 1000;

@@ -1,17 +1,12 @@
-//! The services: each call is parsed, brought to its outcome by the door, and answered from the view that holds it.
-//!
-//! Handlers know no protocol. They take a [`Call`](call::Call), and give a [`Reply`](call::Reply); `grpc` stands in front of them.
+//! The built-in services. Each handler parses its call, submits it through the [`ServiceContext`], and answers from the view that holds
+//! the outcome. New features are in `node-areas`.
 
 pub mod access;
 pub(crate) mod alerts;
 pub(crate) mod audit;
-pub(crate) mod call;
-pub(crate) mod caller;
 pub(crate) mod cluster;
 pub mod convert;
-pub mod door;
 pub(crate) mod environments;
-pub(crate) mod grpc;
 pub mod identity;
 pub(crate) mod keys;
 pub(crate) mod leases;
@@ -21,7 +16,6 @@ pub(crate) mod policies;
 pub mod policy_rules;
 pub(crate) mod promotions;
 pub(crate) mod reading;
-pub mod refusals;
 pub(crate) mod restoring;
 pub mod rotation;
 pub mod seal;
@@ -29,18 +23,14 @@ pub mod secrets;
 pub(crate) mod simulation;
 pub(crate) mod snapshots;
 pub(crate) mod ssh;
-pub mod streams;
-pub mod throttle;
 pub mod transit;
 pub mod value_rules;
 pub(crate) mod watch;
 pub(crate) mod writing;
 
-pub use door::Door;
-pub(crate) use grpc::{gated, served, sized};
-
 use crate::health::Health;
-use grpc::Routes;
+use crate::request::grpc::Routes;
+use crate::request::{ServiceContext, gated, sized};
 use node_core::backups::Saving;
 use node_core::members::silence::Silence;
 use node_core::seal::Rotation;
@@ -50,7 +40,7 @@ use std::sync::Arc;
 
 /// What clients are served with.
 pub struct Services {
-    pub door: Arc<Door>,
+    pub door: Arc<ServiceContext>,
     pub replica: Replica,
     pub seal: seal::SealService,
     pub rotation: Arc<Rotation>,
@@ -82,7 +72,7 @@ macro_rules! services {
 }
 
 /// The services of all areas.
-fn of_areas(door: &Arc<Door>) -> Routes {
+fn of_areas(door: &Arc<ServiceContext>) -> Routes {
     services! { door;
         secrets_server::SecretsServer: secrets::SecretsService,
         environments_server::EnvironmentsServer: environments::EnvironmentsService,

@@ -1,7 +1,7 @@
 //! The services of policies and roles.
 
-use crate::api::door::{Call, Reply};
-use crate::api::{Door, convert, policy_rules, served, simulation};
+use crate::api::{convert, policy_rules, simulation};
+use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
 use node_domain::operation::Operation;
@@ -13,10 +13,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The service of policies, behind the door.
-pub(crate) struct PoliciesService(pub(crate) Arc<Door>);
+pub(crate) struct PoliciesService(pub(crate) Arc<ServiceContext>);
 
 /// The service of roles, behind the door.
-pub(crate) struct RolesService(pub(crate) Arc<Door>);
+pub(crate) struct RolesService(pub(crate) Arc<ServiceContext>);
 
 served! {
     policies_server::Policies for PoliciesService {

@@ -3,9 +3,9 @@
 mod compare;
 mod show;
 
-use crate::api::door::{Asked, Call, Caller, Done, Reply};
-use crate::api::writing::{Holding, TRIES};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::api::writing::Holding;
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
 use compare::difference;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// The service, behind the door.
-pub(crate) struct PromotionsService(pub(crate) Arc<Door>);
+pub(crate) struct PromotionsService(pub(crate) Arc<ServiceContext>);
 
 /// What a promotion takes where its values come from: it reads them.
 const AT_SOURCE: [Capability; 2] = [Capability::Promote, Capability::Read];
@@ -126,7 +126,7 @@ fn show(caller: &Caller, done: &Done, id: u64) -> Reply<v1::Promotion> {
     Ok(show::promotion((state, asking.as_ref()), plan, done.index))
 }
 
-impl Door {
+impl ServiceContext {
     async fn parse_plan(&self, caller: &Caller, message: &v1::PlanPromotionRequest) -> Result<Command, Rejection> {
         self.check_known(caller).await?;
         let (from, _) = self.environment(caller, &message.from).await?;

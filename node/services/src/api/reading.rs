@@ -1,8 +1,8 @@
 //! Opening values after the record of who asked has committed, one by one, many at once, and over a stream.
 
 use crate::api::convert;
-use crate::api::door::{Caller, Door, Reply};
 use crate::api::writing::sealing;
+use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
 use node_core::engine::values::ValueKey;
 use node_core::status::{Code, Refused};
@@ -21,7 +21,7 @@ use storage_crypto::secret_bytes::SecretBytes;
 /// Plaintext that one answer may hold.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
-impl Door {
+impl ServiceContext {
     pub async fn get(&self, caller: &Caller, message: &v1::GetRequest) -> Reply<v1::GetResponse> {
         self.read_from(caller, message).await.map(|(answer, _)| answer)
     }
@@ -130,7 +130,7 @@ impl From<Rejection> for Unopened {
     }
 }
 
-impl Door {
+impl ServiceContext {
     async fn open_here(
         &self,
         view: &Arc<View>,

@@ -2,7 +2,7 @@
 
 pub(crate) mod in_place;
 
-use crate::api::door::{Asked, Caller, Door, Reply};
+use crate::request::{Asked, Caller, Reply, ServiceContext};
 use in_place::{Change, InPlace, Scope, bring_back, changes};
 use node_core::backups::Saving;
 use node_core::restore::{Point, look_back};
@@ -36,7 +36,11 @@ impl Asked for v1::RestoreInPlaceRequest {
 pub(crate) type Told = mpsc::Sender<Reply<v1::RestoreInPlaceEvent>>;
 
 /// What the request asks for, once it is on the journal that it was asked.
-pub(crate) async fn permitted(door: &Door, caller: &Caller, message: &v1::RestoreInPlaceRequest) -> Result<InPlace, Refused> {
+pub(crate) async fn permitted(
+    door: &ServiceContext,
+    caller: &Caller,
+    message: &v1::RestoreInPlaceRequest,
+) -> Result<InPlace, Refused> {
     let wish = parse(message);
     let command = wish.clone().map(|wish| {
         let subject = wish.scope.as_str().to_owned();
@@ -58,7 +62,7 @@ fn parse(message: &v1::RestoreInPlaceRequest) -> Result<InPlace, Rejection> {
 
 /// Compares, tells the differences, and writes what comes back unless it is a dry run.
 pub(crate) async fn restore(
-    door: &Arc<Door>,
+    door: &Arc<ServiceContext>,
     saving: &Saving,
     caller: &Caller,
     (message, wish): (&v1::RestoreInPlaceRequest, &InPlace),
@@ -98,7 +102,7 @@ pub(crate) async fn restore(
 }
 
 /// What differs, as far as it is there for the caller.
-fn seen(door: &Door, caller: &Caller, wish: &InPlace, then: &State) -> Result<Vec<Change>, Refused> {
+fn seen(door: &ServiceContext, caller: &Caller, wish: &InPlace, then: &State) -> Result<Vec<Change>, Refused> {
     let view = door.view();
     let token = caller.token_of_answer(&view)?;
     let (asking, environment) = (caller.asking(&view, token), &wish.environment);

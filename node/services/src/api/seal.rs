@@ -1,7 +1,6 @@
 //! The service of a node's seal, in every phase.
 
-use crate::api::door::{Call, Caller, Reply};
-use crate::api::{Door, served};
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::sealing::new_token;
 use node_core::network::Network;
 use node_core::seal::SealDesk;
@@ -29,7 +28,7 @@ const RECORD_PATIENCE: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub struct SealService {
     pub desk: Arc<SealDesk>,
-    pub door: Option<Arc<Door>>,
+    pub door: Option<Arc<ServiceContext>>,
 }
 
 impl SealService {
@@ -137,7 +136,7 @@ impl SealService {
 }
 
 impl SealService {
-    async fn record_and_seal(&self, door: &Door, call: Call<v1::SealRequest>) -> Result<(), Refused> {
+    async fn record_and_seal(&self, door: &ServiceContext, call: Call<v1::SealRequest>) -> Result<(), Refused> {
         let (mut caller, message) = door.receive_change(call, Operation::SealSeal);
         let command = Command::Keys(Box::new(KeysCommand::SealNode { node: door.node_id }));
         // The record first, as long as there is time left to do without: a node that has forgotten its keys cannot say so any more.
@@ -154,7 +153,7 @@ impl SealService {
     /// that the token is to have.
     pub async fn mint_root(
         &self,
-        door: &Door,
+        door: &ServiceContext,
         call: Call<v1::RootTokenRequest>,
         text: Zeroizing<String>,
     ) -> Reply<v1::RootTokenResponse> {
@@ -186,7 +185,7 @@ impl SealService {
     }
 
     /// Nobody can record it: whoever may seal this node, as far as it knows, does so all the same, and it is noted for the journal.
-    async fn note_alone(&self, door: &Door, caller: &Caller, lost: &Refused) -> Result<(), Refused> {
+    async fn note_alone(&self, door: &ServiceContext, caller: &Caller, lost: &Refused) -> Result<(), Refused> {
         let view = door.view();
         let now = view.state.stamp().max(door.authn.clock.now());
         let token = view.state.authenticate(caller.ask.credential.as_ref(), caller.ask.address, now)?;

@@ -1,8 +1,8 @@
 //! The service of secrets.
 
-use crate::api::door::{Asked, Call, Caller, Done, Door, Reply};
-use crate::api::grpc::Messages;
-use crate::api::{convert, listing, reading, served, watch, writing};
+use crate::api::{convert, listing, reading, watch};
+use crate::request::grpc::Messages;
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
 use futures::{Stream, StreamExt};
 use node_core::status::{Code, Refused};
 use node_domain::folder::Folder;
@@ -28,7 +28,7 @@ const STREAM_GROUPS_MAX: usize = 8;
 type Reads = Pin<Box<dyn Stream<Item = Reply<v1::GetStreamResponse>> + Send>>;
 
 /// The service, behind the door.
-pub struct SecretsService(pub Arc<Door>);
+pub struct SecretsService(pub Arc<ServiceContext>);
 
 /// The version that was added, and what becomes of it.
 fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply<v1::PutResponse> {
@@ -154,7 +154,7 @@ impl SecretsService {
     async fn patch(&self, call: Call<v1::PatchRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretPatch);
         // Without an expectation of the caller's own, what was merged into a version that was not the newest is merged again.
-        let mut tries = if message.expect.is_some() { 1 } else { writing::TRIES };
+        let mut tries = if message.expect.is_some() { 1 } else { TRIES };
         loop {
             tries -= 1;
             let command = self.0.parse_patch(&caller, &message).await;
@@ -308,7 +308,11 @@ impl SecretsService {
 }
 
 /// Decides the reads of one group together and opens what may be seen.
-async fn answer_group(door: Arc<Door>, caller: Caller, group: Vec<v1::GetStreamRequest>) -> Vec<Reply<v1::GetStreamResponse>> {
+async fn answer_group(
+    door: Arc<ServiceContext>,
+    caller: Caller,
+    group: Vec<v1::GetStreamRequest>,
+) -> Vec<Reply<v1::GetStreamResponse>> {
     let mut by_environment: BTreeMap<String, (Vec<u64>, Vec<v1::GetManyItem>)> = BTreeMap::new();
     for v1::GetStreamRequest { id, get } in group {
         let get = get.unwrap_or_default();
@@ -334,7 +338,7 @@ async fn answer_group(door: Arc<Door>, caller: Caller, group: Vec<v1::GetStreamR
     answers
 }
 
-async fn one_by_one(door: &Door, caller: &Caller, message: &v1::GetManyRequest) -> Vec<v1::GetManyResult> {
+async fn one_by_one(door: &ServiceContext, caller: &Caller, message: &v1::GetManyRequest) -> Vec<v1::GetManyResult> {
     let gets = message.items.iter().map(|item| v1::GetRequest {
         environment: message.environment.clone(),
         path: item.path.clone(),

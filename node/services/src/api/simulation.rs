@@ -1,8 +1,7 @@
 //! Replaying the newest records of this node's journal under a policy that is only proposed.
 
-use crate::api::Door;
-use crate::api::door::Reply;
 use crate::api::watch::READ_RECORDS;
+use crate::request::{Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Event;
 use node_domain::ids::{Accessor, Stamp};
@@ -18,7 +17,7 @@ use storage::journal::StoredRecord;
 const RECORDS_DEFAULT: usize = 1_000;
 
 /// Replays the `last` records up to `to_seq`.
-pub(crate) async fn run(door: &Door, mut replay: Replay, to_seq: u64, last: u32) -> Reply<v1::SimulatePolicyResponse> {
+pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, last: u32) -> Reply<v1::SimulatePolicyResponse> {
     let wanted = if last == 0 { RECORDS_DEFAULT } else { last as usize };
     if wanted > limits::REPLAYED_RECORDS_MAX {
         return Err(Refused::invalid_argument(format!("at most {} records are replayed at once", limits::REPLAYED_RECORDS_MAX)));

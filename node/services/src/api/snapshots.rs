@@ -1,8 +1,8 @@
 //! The service of snapshots: made and sent to whoever asks, or put where the node's settings say.
 
 use crate::api::convert::asked_of_system;
-use crate::api::door::{Call, Caller, Door, Reply};
-use crate::api::{restoring, served};
+use crate::api::restoring;
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use bytes::Bytes;
 use node_core::backups::{After, BackupError, Made, Saving, TO_CALLER, saved};
 use node_core::status::Refused;
@@ -29,7 +29,7 @@ asked_of_system! {
 
 /// The service, behind the door.
 pub(crate) struct SnapshotsService {
-    pub(crate) door: Arc<Door>,
+    pub(crate) door: Arc<ServiceContext>,
     pub(crate) saving: Arc<Saving>,
 }
 
@@ -152,7 +152,7 @@ impl SnapshotsService {
 
 impl SnapshotsService {
     /// That somebody may do it, in the journal before it begins.
-    async fn permit(&self, caller: &Caller, asked: &(dyn crate::api::door::Asked + Sync), subject: &str) -> Result<(), Refused> {
+    async fn permit(&self, caller: &Caller, asked: &(dyn crate::request::Asked + Sync), subject: &str) -> Result<(), Refused> {
         let ask = RecoveryCommand::Ask { operation: caller.operation, subject: subject.to_owned() };
         let command = Command::Recovery(Box::new(ask));
         self.door.submit(caller, asked, Ok(command)).await.map(drop)

@@ -1,7 +1,7 @@
 //! The service of rules for values.
 
-use crate::api::door::{Call, Caller, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::View;
 use node_core::engine::rules::check_rule;
 use node_core::status::Refused;
@@ -16,7 +16,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct ValueRulesService(pub(crate) Arc<Door>);
+pub(crate) struct ValueRulesService(pub(crate) Arc<ServiceContext>);
 
 /// Findings shown of one check.
 const FINDINGS_MAX: usize = 1000;
@@ -169,13 +169,13 @@ fn findings(view: &View, home: &Environment, secret: &Secret) -> Vec<v1::ValueFi
     findings
 }
 
-impl crate::api::door::Asked for v1::PutValueRuleRequest {
+impl crate::request::Asked for v1::PutValueRuleRequest {
     fn subject(&self) -> &str {
         self.rule.as_ref().map_or("", |rule| &rule.name)
     }
 }
 
-impl crate::api::door::Asked for v1::CheckValueRulesRequest {
+impl crate::request::Asked for v1::CheckValueRulesRequest {
     fn environment(&self) -> &str {
         &self.environment
     }

@@ -1,7 +1,7 @@
 //! Changes since an index and as they happen: read from the journal, so a watch misses nothing and repeats nothing.
 
-use crate::api::door::{Caller, Door, Reply};
-use crate::api::streams::OpenStream;
+use crate::request::streams::OpenStream;
+use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::Event;
@@ -31,7 +31,7 @@ const PROGRESS: Duration = Duration::from_secs(10);
 
 /// Follows the journal after the record that is asked for, or where none is, after the watch's own.
 pub(crate) fn changes(
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     (environment, folder): (EnvironmentName, Folder),
     (asked, own): (u64, u64),
@@ -63,7 +63,7 @@ fn progress(index: u64) -> v1::WatchEvent {
 }
 
 struct Watch {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     environment: EnvironmentName,
     folder: Folder,
@@ -154,7 +154,7 @@ fn change(event: &Event) -> Option<(&'static str, Vec<u64>)> {
     })
 }
 
-impl Door {
+impl ServiceContext {
     /// Records from the journal, off the async threads.
     pub(crate) async fn read_journal(&self, from: u64, count: usize) -> Result<Vec<StoredRecord>, Refused> {
         let journal = self.journal.clone();

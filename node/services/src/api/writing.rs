@@ -1,7 +1,7 @@
 //! Commands that carry a sealed value: the plaintext ends here.
 
 use crate::api::convert;
-use crate::api::door::{Caller, Door};
+use crate::request::{Caller, ServiceContext};
 use node_core::engine::View;
 use node_core::engine::rules::Candidate;
 use node_core::engine::sealing::SealingError;
@@ -18,10 +18,7 @@ use prost::Message;
 use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 
-/// How often a change that rests on what this node has seen is tried again when the leader has seen more.
-pub(crate) const TRIES: usize = 5;
-
-impl Door {
+impl ServiceContext {
     pub(crate) async fn parse_put(&self, caller: &Caller, message: &v1::PutRequest) -> Result<Command, Rejection> {
         self.check_known(caller).await?;
         let path = convert::path(&message.path)?;

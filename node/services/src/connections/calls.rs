@@ -4,8 +4,7 @@ use super::answers::{Answering, displaced};
 use super::messages::{Arriving, Come, Kind, refused};
 use super::pieces::in_pieces;
 use super::{Introduction, Visitor};
-use crate::api::Door;
-use crate::api::door::Shown;
+use crate::request::{ServiceContext, Shown};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Map};
 use node_core::status::problem;
@@ -88,7 +87,7 @@ pub fn introduces(path: &str) -> bool {
 /// What the calls at one port have in common.
 struct Desk {
     /// Where tokens are looked up; `None` on a node that is not unsealed.
-    door: Option<Arc<Door>>,
+    door: Option<Arc<ServiceContext>>,
     calls: Arc<Places>,
     /// For those that take much.
     streams: Arc<Places>,
@@ -105,7 +104,7 @@ pub struct Received<S> {
 }
 
 impl<S> Received<S> {
-    pub fn new(services: S, door: Option<Arc<Door>>) -> Received<S> {
+    pub fn new(services: S, door: Option<Arc<ServiceContext>>) -> Received<S> {
         let answers = Mutex::new(Shares::new(ANSWERS, Instant::now()));
         // Where nobody shows a token, there is nobody to make way for.
         let turns = Turns::new(if door.is_some() { 1 } else { CALLS_MAX });
@@ -275,7 +274,7 @@ where
 }
 
 /// Reads what a stranger sends, and looks closer at its token, before anything is decoded: the request, with what is known now.
-async fn receive(door: Option<&Door>, call: &Call, request: Request<Body>) -> (Request<Body>, Shown) {
+async fn receive(door: Option<&ServiceContext>, call: &Call, request: Request<Body>) -> (Request<Body>, Shown) {
     let kind = call.protocol.kind(request.uri());
     let (mut parts, body) = request.into_parts();
     let mut arriving = Arriving::new(body, kind);

@@ -181,7 +181,7 @@ mod tests {
 
     #[derive(Debug, Deserialize, PartialEq)]
     #[serde(deny_unknown_fields)]
-    struct Door {
+    struct ServiceContext {
         name: String,
         #[serde(default)]
         open: bool,
@@ -193,15 +193,19 @@ mod tests {
 
     #[test]
     fn a_text_is_what_was_typed() {
-        let expected =
-            Door { name: "007".into(), open: true, hours: Some("08:00".into()), keys: vec!["1.10".into(), "no".into()] };
+        let expected = ServiceContext {
+            name: "007".into(),
+            open: true,
+            hours: Some("08:00".into()),
+            keys: vec!["1.10".into(), "no".into()],
+        };
         for text in [
             "name: 007\nopen: True\nhours: 08:00\nkeys: [1.10, no]\n",
             "{\"name\": \"007\", \"open\": true, \"hours\": \"08:00\",\n\t\"keys\": [1.10, \"no\"]}",
         ] {
-            assert_eq!(read::<Door>(text).as_ref(), Ok(&expected), "{text}");
+            assert_eq!(read::<ServiceContext>(text).as_ref(), Ok(&expected), "{text}");
         }
-        let plain = Door { name: "a".into(), open: false, hours: None, keys: Vec::new() };
+        let plain = ServiceContext { name: "a".into(), open: false, hours: None, keys: Vec::new() };
         assert_eq!(read("name: a\nhours:\n"), Ok(plain));
     }
 
@@ -220,7 +224,7 @@ mod tests {
             ("- a\n", "line 1, column 1: a mapping of names to values belongs here"),
         ];
         for (text, said) in cases {
-            assert_eq!(read::<Door>(text).unwrap_err().to_string(), said, "{text:?}");
+            assert_eq!(read::<ServiceContext>(text).unwrap_err().to_string(), said, "{text:?}");
         }
     }
 }

@@ -29,13 +29,18 @@ const RUNTIME_CLOCK: [&[&str]; 2] =
     [&["tokio", ":", ":", "time", ":", ":", "Instant"], &["tokio", ":", ":", "time", ":", ":", "{", "Instant"]];
 const WORLD: &str = "only boot names the real clock, disk, network and entropy: take it as an argument";
 const PURE: &str = "the domain is pure: take it as an argument";
-const PROTOCOL: &str = "handlers know no protocol: they take a Call and give a Reply, and api/grpc.rs makes services of them";
+const PROTOCOL: &str = "handlers know no protocol: they take a Call and give a Reply, and request/grpc.rs makes services of them";
 const CODEC: &str = "bytes are made in proto/record/src/codec.rs alone: use its encode and decode";
 
 const PLACES: &[Place] = &[
     Place { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC },
     Place { words: &["sled"], within: "", allowed: &["storage/"], advice: "sled stays behind storage: use its types" },
-    Place { words: &["tonic"], within: "node/services/src/api/", allowed: &["node/services/src/api/grpc.rs"], advice: PROTOCOL },
+    Place {
+        words: &["tonic"],
+        within: "node/services/src/api/",
+        allowed: &["node/services/src/request/grpc.rs"],
+        advice: PROTOCOL,
+    },
     // Nodes speak gRPC among themselves.
     Place { words: &["tonic"], within: "node/core/src/seal/", allowed: &["node/core/src/seal/peers.rs"], advice: PROTOCOL },
     Place { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT, advice: WORLD },
@@ -114,7 +119,7 @@ mod tests {
     fn a_handler_that_names_a_protocol_is_found() {
         let text = "use tonic::Status;";
         assert_eq!(check_source(&source("node/services/src/api/leases/making.rs", text)).len(), 1);
-        assert!(check_source(&source("node/services/src/api/grpc.rs", text)).is_empty());
+        assert!(check_source(&source("node/services/src/request/grpc.rs", text)).is_empty());
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 use super::AuditService;
 use crate::api::convert;
-use crate::api::door::{Call, Reply};
 use crate::api::watch::unread;
+use crate::request::{Call, Reply};
 use node_core::engine::Engine;
 use node_core::journal_index::{self, Unanswered};
 use node_core::status::Refused;

@@ -1,6 +1,6 @@
 //! Records of any age: from this node's disk, and older ones from the backup store.
 
-use crate::api::door::Door;
+use crate::request::ServiceContext;
 use node_core::archive::{Reader, Unreached};
 use node_core::status::Refused;
 use std::sync::Arc;
@@ -8,12 +8,12 @@ use storage::journal::StoredRecord;
 
 /// Reads records one after another for one caller.
 pub(super) struct Reading {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     archive: Reader,
 }
 
 impl Reading {
-    pub(super) fn new(door: Arc<Door>) -> Reading {
+    pub(super) fn new(door: Arc<ServiceContext>) -> Reading {
         let archive = Reader::new(door.archive.clone());
         Reading { door, archive }
     }

@@ -1,8 +1,7 @@
 //! The cubbyhole of a token: values that its holder keeps, sealed here. Nobody else is shown them.
 
 use super::identity;
-use crate::api::Door;
-use crate::api::door::{Caller, Done};
+use crate::request::{Caller, Done, ServiceContext};
 use node_core::status::Refused;
 use node_domain::identity::{CubbyholeWish, IdentityCommand};
 use node_domain::ids::{Accessor, SecretPath};
@@ -21,7 +20,7 @@ fn accessor(caller: &Caller, done: &Done) -> Result<Accessor, Refused> {
     token.map(|token| token.accessor).map_err(Refused::from)
 }
 
-impl Door {
+impl ServiceContext {
     async fn ask_cubbyhole(&self, caller: &Caller, operation: Operation, wish: CubbyholeWish) -> Result<Done, Refused> {
         // It is recorded under what the wish says.
         let asked = v1::GetRequest::default();

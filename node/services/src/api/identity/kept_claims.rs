@@ -3,8 +3,8 @@
 //! The command line of Vault sends `bound_claims` as a text. Earlier releases kept that text, and put an issuer in force that binds nothing.
 //! Such an issuer takes only tokens with the claims in the kept text. Where that cannot be read it takes none.
 
-use crate::api::Door;
 use crate::authn::claims;
+use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::folder::Folder;
 use node_domain::identity::Issuer;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// The claim that a role could be bound to in another field, which was understood.
 const SUBJECT: &str = "sub";
 
-impl Door {
+impl ServiceContext {
     /// The issuer with all claims that whoever wrote it has named.
     ///
     /// # Errors

@@ -8,10 +8,10 @@ pub use browsers::ShownCode;
 pub use directories::ShownToDirectory;
 
 use super::without_token;
-use crate::api::door::{Asked, Call, Caller, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
 use crate::authn::key_sets::{self, NotNow};
 use crate::authn::{certificate, codes, jwt, token_reviews};
+use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -26,7 +26,7 @@ use zeroize::Zeroizing;
 const TRIES: usize = 3;
 
 /// The service of logging in, behind the door.
-pub struct LoginService(pub Arc<Door>);
+pub struct LoginService(pub Arc<ServiceContext>);
 
 /// The token that a login will lead to.
 struct Drawn {

@@ -1,8 +1,8 @@
 //! The service of machines.
 
 use super::{check_ttl, grants, identity, last_uses_of, show_grants};
-use crate::api::door::{Call, Done, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Call, Done, Reply, ServiceContext, served};
 use node_core::engine::sealing::{SECRET_ID_PREFIX, new_text};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -17,7 +17,7 @@ use storage_crypto::hex;
 use zeroize::Zeroizing;
 
 /// The service of machines, behind the door.
-pub(crate) struct MachinesService(pub(crate) Arc<Door>);
+pub(crate) struct MachinesService(pub(crate) Arc<ServiceContext>);
 
 impl MachinesService {
     /// The hash of a secret id of the machine with this name. Of one that does not exist none is asked for.

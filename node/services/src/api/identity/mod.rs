@@ -4,7 +4,7 @@ mod cubbyhole;
 mod kept_claims;
 mod login;
 mod machines;
-pub mod opening;
+mod opening;
 mod roles;
 mod users;
 mod wrapping;
@@ -15,8 +15,8 @@ pub(crate) use roles::{CertRolesService, IssuersService};
 pub(crate) use users::UsersService;
 pub(crate) use wrapping::{WrappingService, check_ttl};
 
-use crate::api::door::Asked;
-use crate::api::{Door, convert};
+use crate::api::convert;
+use crate::request::{Asked, ServiceContext};
 use node_core::journal_index::{Whose, last_uses};
 use node_domain::identity::{Grants, IdentityCommand, LoginCommand};
 use node_domain::ids::Stamp;
@@ -55,7 +55,7 @@ fn identity(command: IdentityCommand) -> Command {
 }
 
 /// When a token in each of these names was used last, in milliseconds; 0 where none was.
-async fn last_uses_of(door: &Door, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
+async fn last_uses_of(door: &ServiceContext, principals: Vec<String>, created_ms: Option<u64>) -> Vec<u64> {
     let since = Stamp(created_ms.unwrap_or_default().saturating_mul(1000));
     let uses = last_uses(door, principals.into_iter().map(Whose::Principal).collect(), since).await;
     uses.into_iter().map(convert::show_end).collect()

@@ -6,19 +6,16 @@
 use super::without_token;
 use super::wrapping::handed_over;
 use crate::api::audit::offloaded;
-use crate::api::door::{Caller, Door, Reply};
+use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::Lost;
 use node_core::status::Refused;
 use node_domain::identity::{IdentityEvent, LoginCommand, Wrapped};
 use node_domain::ids::{Accessor, TokenHash};
 use node_domain::{Ask, Command, Event};
-use parking_lot::Mutex;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
-use std::collections::HashSet;
 use std::ops::Range;
-use std::time::Duration;
 use storage::journal_index::{Search, Wanted};
 use tokio::time::Instant;
 
@@ -26,36 +23,11 @@ use tokio::time::Instant;
 const TRIES: u32 = 3;
 /// Records of one request that are read at a time.
 const SEARCHED_AT_ONCE: usize = 16;
-/// How often a call looks whether the one before it has ended.
-const LOOK: Duration = Duration::from_millis(10);
 
-/// The wrappings that calls at this node are opening. Calls for the same one take turns: callers choose their request ids, so two at once could
-/// both take one record for their own.
-#[derive(Default)]
-pub struct Openings(Mutex<HashSet<TokenHash>>);
-
-/// The turn of one call, until it is dropped.
-struct Turn<'a>(&'a Openings, TokenHash);
-
-impl Openings {
-    async fn turn(&self, hash: TokenHash) -> Turn<'_> {
-        while !self.0.lock().insert(hash) {
-            tokio::time::sleep(LOOK).await;
-        }
-        Turn(self, hash)
-    }
-}
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        self.0.0.lock().remove(&self.1);
-    }
-}
-
-impl Door {
+impl ServiceContext {
     /// Has the cluster hand over what is wrapped.
     pub(super) async fn open_once(&self, caller: &Caller, asked: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
-        let turn = tokio::time::timeout_at(caller.deadline, self.openings.turn(hash)).await;
+        let turn = tokio::time::timeout_at(caller.deadline, self.unwrap_locks.lock(hash)).await;
         let _turn = turn.map_err(|_| Refused::unavailable("another call is opening this wrapping: ask again"))?;
         let mut tries = 1;
         loop {

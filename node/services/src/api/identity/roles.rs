@@ -1,9 +1,9 @@
 //! The services of certificate roles and issuers: who from elsewhere may log in.
 
 use super::{grants, identity, show_grants};
-use crate::api::door::{Call, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
 use crate::authn::key_sets;
+use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{CertRole, IdentityCommand, Issuer, IssuerKeys, NameGlob, OWN_KEYS};
@@ -14,10 +14,10 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service of certificate roles, behind the door.
-pub(crate) struct CertRolesService(pub(crate) Arc<Door>);
+pub(crate) struct CertRolesService(pub(crate) Arc<ServiceContext>);
 
 /// The service of issuers, behind the door.
-pub(crate) struct IssuersService(pub(crate) Arc<Door>);
+pub(crate) struct IssuersService(pub(crate) Arc<ServiceContext>);
 
 fn show_role(role: &CertRole) -> v1::CertRole {
     v1::CertRole {

@@ -1,9 +1,9 @@
 //! The service of users.
 
 use super::{grants, identity, last_uses_of, show_grants};
-use crate::api::door::{Call, Caller, Done, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
 use crate::authn::codes;
+use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpWish, User, UserWish};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 const TRIES: usize = 3;
 
 /// The service of users, behind the door.
-pub(crate) struct UsersService(pub(crate) Arc<Door>);
+pub(crate) struct UsersService(pub(crate) Arc<ServiceContext>);
 
 impl UsersService {
     async fn add_last_uses(&self, users: &mut [v1::User]) {

@@ -1,8 +1,7 @@
 //! Wrapping: sealed here, handed over once by the log, opened here.
 
 use super::{identity, without_token};
-use crate::api::door::{Call, Caller, Reply};
-use crate::api::{Door, served};
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::sealing::{WRAP_PREFIX, new_text};
 use node_core::status::Refused;
 use node_domain::identity::{IdentityAnswer, IdentityCommand, LoginCommand, WrapWish, Wrapped};
@@ -20,9 +19,9 @@ const PURPOSE: &str = "wrapping";
 const GIVEN: &str = "bytes";
 
 /// The service of wrapping, behind the door.
-pub(crate) struct WrappingService(pub(crate) Arc<Door>);
+pub(crate) struct WrappingService(pub(crate) Arc<ServiceContext>);
 
-impl Door {
+impl ServiceContext {
     /// Wraps what the caller is told, instead of telling it, or what the caller brings. Where something was recorded under the request's id
     /// before, this is asked by the caller [again](Caller::again).
     pub async fn wrap(

@@ -3,9 +3,8 @@
 //! The password is in this node's memory alone. A node that dies on the way leaves a lease that nobody has, and the leader removes its user.
 
 use super::{leases, shown};
-use crate::api::Door;
-use crate::api::door::{Caller, Done, Reply};
 use crate::leases::upkeep;
+use crate::request::{Caller, Done, Reply, ServiceContext};
 use crate::rotation::outside::{in_time, reach};
 use node_adapters::generate::{Alphabet, Password, Token};
 use node_adapters::{Fault, Login, Outside, Rights};
@@ -33,7 +32,7 @@ const TRIES: usize = 2;
 
 /// A new user, and the lease of it.
 pub(super) async fn make(
-    door: &Door,
+    door: &ServiceContext,
     mut caller: Caller,
     message: &v1::CreateCredentialsRequest,
 ) -> Reply<v1::CreateCredentialsResponse> {
@@ -70,7 +69,7 @@ fn draw(role: &str, entropy: &dyn Entropy) -> Result<Login, String> {
 
 /// Makes the user that the journal knows of, and has the journal say so.
 async fn finish(
-    door: &Door,
+    door: &ServiceContext,
     done: &Done,
     lease: &Lease,
     (login, began): (Login, Instant),
@@ -108,7 +107,12 @@ async fn finish(
     Ok(v1::CreateCredentialsResponse { username: login.user, password, lease: Some(v1::Lease { index: decided.index, ..shown }) })
 }
 
-async fn create(door: &Door, done: &Done, lease: &Lease, (login, began): (&Login, Instant)) -> Result<Box<dyn Outside>, String> {
+async fn create(
+    door: &ServiceContext,
+    done: &Done,
+    lease: &Lease,
+    (login, began): (&Login, Instant),
+) -> Result<Box<dyn Outside>, String> {
     let (name, view) = (&lease.beginning.connection, &done.view);
     let connection = view.state.rotation().of(&lease.environment).connections.get(name);
     let connection = connection.ok_or_else(|| format!("connection {name} does not exist any more"))?;
@@ -129,7 +133,7 @@ async fn create(door: &Door, done: &Done, lease: &Lease, (login, began): (&Login
 }
 
 /// Has the leader remove what there may be. Where even that is not recorded, the leader finds out by itself.
-async fn abandon(door: &Door, lease: &Lease, why: &str) {
+async fn abandon(door: &ServiceContext, lease: &Lease, why: &str) {
     let (environment, lease, why) = (lease.environment.clone(), lease.name.clone(), why.to_owned());
     if let Err(lost) = door.submit_own("creds", upkeep(LeasesUpkeep::Abandon { environment, lease, why }), PATIENCE).await {
         tracing::debug!(%lost, "the end of a lease was not recorded; its time will be up");

@@ -1,10 +1,9 @@
 //! What a node signs by: an authority as it was at one moment of the log.
 
 use super::Place;
-use crate::api::Door;
-use crate::api::door::Caller;
 use crate::api::writing::sealing;
 use crate::pki::Key;
+use crate::request::{Caller, ServiceContext};
 use node_domain::Rejection;
 use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole};
 use node_domain::ids::{PkiName, Stamp};
@@ -14,7 +13,7 @@ use std::sync::Arc;
 
 #[derive(Clone)]
 pub(super) struct Bench {
-    pub(super) door: Arc<Door>,
+    pub(super) door: Arc<ServiceContext>,
     home: Arc<EnvironmentAbout>,
     pub(super) authority: Arc<Authority>,
     /// A stamp of the log from after the request came in.
@@ -24,7 +23,7 @@ pub(super) struct Bench {
 impl Bench {
     /// For a caller who may do this there: keys take time to make.
     pub(super) async fn new(
-        door: &Arc<Door>,
+        door: &Arc<ServiceContext>,
         caller: &Caller,
         (environment, authority): &Place,
         (operation, path): (Operation, String),
@@ -72,7 +71,7 @@ impl Bench {
     }
 }
 
-pub(super) fn open(door: &Door, home: &EnvironmentAbout, key: &CaKey) -> Result<Key, Rejection> {
+pub(super) fn open(door: &ServiceContext, home: &EnvironmentAbout, key: &CaKey) -> Result<Key, Rejection> {
     let payload =
         key.sealed.payload.as_ref().ok_or_else(|| Rejection::NodeFault("the sealed bytes of a key are missing".into()))?;
     let secret = door.sealing.open(home, &key.sealed.seal, payload).map_err(sealing)?;

@@ -2,9 +2,8 @@
 
 use super::bench::Bench;
 use super::{PkiService, Place, command, show, wishes};
-use crate::api::door::{Asked, Caller, Done};
-use crate::api::writing::TRIES;
 use crate::pki::{Key, Requested, certificate_pem, chain, requested, self_issued, serial, sign};
+use crate::request::{Asked, Caller, Done, TRIES};
 use node_core::status::Refused;
 use node_domain::areas::pki::{Authority, Certificate, Issuer, Issuing, PkiAsk, PkiKeyKind, PkiRole, Signing, Wish};
 use node_domain::ids::PkiName;

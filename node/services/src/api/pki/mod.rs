@@ -10,9 +10,9 @@ mod wishes;
 
 pub use published::Everybody;
 
-use crate::api::door::{Asked, Call, Caller, Done, Reply};
+use crate::api::convert;
 use crate::api::listing::page_size;
-use crate::api::{Door, convert, served};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::pki::{Authority, FOLDER, PkiAsk, PkiCommand, PkiTermsChange, Unwanted};
@@ -24,7 +24,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct PkiService(pub(crate) Arc<Door>);
+pub(crate) struct PkiService(pub(crate) Arc<ServiceContext>);
 
 /// An authority, by its environment and its name.
 type Place = (EnvironmentName, PkiName);

@@ -2,8 +2,8 @@
 
 use super::bench::Bench;
 use super::{PkiService, show, wishes};
-use crate::api::door::Caller;
 use crate::pki::{Key, bundle, check_issuer, issuer, request, root, serial};
+use crate::request::Caller;
 use crate::transit::pem;
 use node_core::status::Refused;
 use node_domain::areas::pki::{Adding, Authority, CaKey, Issuer, PkiAsk, PkiKeyKind, PkiRole};

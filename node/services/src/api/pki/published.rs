@@ -4,9 +4,8 @@
 
 use super::Place;
 use super::bench::open;
-use crate::api::Door;
-use crate::api::door::{Call, Reply};
 use crate::pki::{certificate_pem, chain, crl};
+use crate::request::{Call, Reply, ServiceContext};
 use crate::transit::pem;
 use bytes::Bytes;
 use node_domain::Rejection;
@@ -19,7 +18,7 @@ use std::sync::Arc;
 /// An authority for whoever asks, and the certificate of its own that is meant.
 #[derive(Clone)]
 pub struct Everybody {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     home: Arc<EnvironmentAbout>,
     name: PkiName,
     pub authority: Arc<Authority>,
@@ -28,7 +27,7 @@ pub struct Everybody {
 
 impl Everybody {
     /// The authority as this node knows it.
-    pub fn find(door: &Arc<Door>, (environment, name): &Place, reference: &str) -> Option<Everybody> {
+    pub fn find(door: &Arc<ServiceContext>, (environment, name): &Place, reference: &str) -> Option<Everybody> {
         let view = door.view();
         let authority = view.state.areas().pki.authority(environment, name)?.clone();
         let home = view.state.environment(environment).ok()?.about.clone();
@@ -68,7 +67,7 @@ impl Everybody {
     }
 }
 
-pub(super) async fn answer(door: &Arc<Door>, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
+pub(super) async fn answer(door: &Arc<ServiceContext>, call: Call<v1::PublishedRequest>) -> Reply<v1::PublishedResponse> {
     let message = call.message.clone();
     let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, PkiName::parse(&message.authority)?));
     let found = Everybody::find(door, &parse()?, &message.issuer);

@@ -3,8 +3,8 @@
 //! History stays whole: nothing is rewound, every value that comes back is a write on the journal. What is the same already is left alone,
 //! so a restore that was cut short goes on when it is asked for again.
 
-use crate::api::door::{Caller, Door};
 use crate::api::writing::Holding;
+use crate::request::{Caller, ServiceContext};
 use node_core::engine::values::ValueKey;
 use node_core::restore::Folded;
 use node_core::status::Refused;
@@ -165,7 +165,7 @@ impl InPlace {
 /// # Errors
 /// When the caller may not write something, or it changed since it was compared: what was written before stays.
 pub(crate) async fn bring_back(
-    door: &Arc<Door>,
+    door: &Arc<ServiceContext>,
     caller: &Caller,
     wish: &InPlace,
     folded: Folded,
@@ -209,7 +209,7 @@ pub(crate) async fn bring_back(
 }
 
 /// What was moved is guarded where it stands now: whoever brings it back at its old path reads it there.
-async fn check_moved(door: &Arc<Door>, caller: &Caller, wish: &InPlace, changes: &[Change]) -> Result<(), Refused> {
+async fn check_moved(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace, changes: &[Change]) -> Result<(), Refused> {
     let view = door.view();
     let now = view.state.environment(&wish.environment)?;
     let moved = changes.iter().filter(|change| wish.acts_on(change)).filter_map(|change| {
@@ -228,7 +228,7 @@ async fn check_moved(door: &Arc<Door>, caller: &Caller, wish: &InPlace, changes:
 
 /// One value, opened with the keys of its time and sealed with those of now.
 fn item(
-    door: &Door,
+    door: &ServiceContext,
     caller: &Caller,
     wish: &InPlace,
     about_then: &EnvironmentAbout,
@@ -269,7 +269,7 @@ fn said_again(environment: &EnvironmentName, path: &SecretPath, writer: &Princip
 
 /// Items that go together.
 struct Batch {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     caller: Caller,
     environment: EnvironmentName,
     items: Vec<TransactItem>,
@@ -278,7 +278,7 @@ struct Batch {
 }
 
 impl Batch {
-    fn new(door: &Arc<Door>, caller: &Caller, wish: &InPlace) -> Batch {
+    fn new(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace) -> Batch {
         let (door, caller, environment) = (door.clone(), caller.clone(), wish.environment.clone());
         Batch { door, caller, environment, items: Vec::new(), bytes: 0, done: 0 }
     }

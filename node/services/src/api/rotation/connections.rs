@@ -1,8 +1,8 @@
 //! The service of connections.
 
 use super::rotation;
-use crate::api::door::{Asked, Call, Caller, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use crate::rotation::outside::{administrator, connect};
 use node_adapters::Fault;
 use node_core::status::Refused;
@@ -14,7 +14,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub struct ConnectionsService(pub Arc<Door>);
+pub struct ConnectionsService(pub Arc<ServiceContext>);
 
 /// Who stands in a connection before the cluster has put the name of its caller there.
 const NOBODY: &str = "nobody";

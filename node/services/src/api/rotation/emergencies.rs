@@ -2,7 +2,7 @@
 
 use super::{RotationsService, answered, rotation};
 use crate::api::convert;
-use crate::api::door::{Asked, Call, Caller, Done, Reply};
+use crate::request::{Asked, Call, Caller, Done, Reply};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
 use node_domain::policy::{Asking, Capability};

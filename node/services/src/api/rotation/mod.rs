@@ -8,8 +8,8 @@ mod statuses;
 pub use connections::ConnectionsService;
 pub(crate) use schedules::SchedulesService;
 
-use crate::api::door::{Call, Caller, Done, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use crate::rotation::waits_for;
 use node_core::journal_index;
 use node_core::status::Refused;
@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct RotationsService(pub(crate) Arc<Door>);
+pub(crate) struct RotationsService(pub(crate) Arc<ServiceContext>);
 
 /// Rotations of one page whose readers are looked up: each is a question to the journal.
 const READERS_TOLD_MAX: usize = 16;
@@ -257,7 +257,7 @@ fn answered(
     answer
 }
 
-impl crate::api::door::Asked for v1::RotateNowRequest {
+impl crate::request::Asked for v1::RotateNowRequest {
     fn environment(&self) -> &str {
         &self.environment
     }

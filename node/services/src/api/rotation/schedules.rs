@@ -1,8 +1,8 @@
 //! The service of schedules.
 
 use super::rotation;
-use crate::api::door::{Asked, Call, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Asked, Call, Reply, ServiceContext, served};
 use crate::rotation::calendar::Calendar;
 use node_core::status::Refused;
 use node_domain::folder::Folder;
@@ -20,7 +20,7 @@ use proto::v1::schedule::When as Said;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct SchedulesService(pub(crate) Arc<Door>);
+pub(crate) struct SchedulesService(pub(crate) Arc<ServiceContext>);
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 /// How long an old value goes on at least where nobody says it: several programs that share a token count as one reader.

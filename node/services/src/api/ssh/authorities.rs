@@ -2,8 +2,8 @@
 
 use super::{SshService, named, ssh};
 use crate::api::convert;
-use crate::api::door::{Call, Caller, Done, Reply};
 use crate::api::writing::sealing;
+use crate::request::{Call, Caller, Done, Reply};
 use crate::ssh::authority_line;
 use crate::transit::{brought, draw, sealed};
 use node_core::status::Refused;

@@ -8,8 +8,7 @@ mod roles;
 mod signing;
 
 use crate::api::convert;
-use crate::api::door::Asked;
-use crate::api::{Door, served};
+use crate::request::{Asked, ServiceContext, served};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::ssh::{Part, SshCommand};
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -19,7 +18,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub(crate) struct SshService(pub(crate) Arc<Door>);
+pub(crate) struct SshService(pub(crate) Arc<ServiceContext>);
 
 convert::asked! {
     v1::SshAuthorityRequest: name in Part::Authority.folder(), v1::PutSshAuthorityRequest: name in Part::Authority.folder(),

@@ -2,7 +2,7 @@
 
 use super::{SshService, named, ssh};
 use crate::api::convert;
-use crate::api::door::{Call, Reply};
+use crate::request::{Call, Reply};
 use node_core::status::Refused;
 use node_domain::areas::ssh::{LoginOnce, Part, PasswordWish, SshCommand, SshGives, is_meant};
 use node_domain::identity::LoginCommand;

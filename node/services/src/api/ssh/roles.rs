@@ -2,7 +2,7 @@
 
 use super::{SshService, named, ssh};
 use crate::api::convert;
-use crate::api::door::{Call, Done, Reply};
+use crate::request::{Call, Done, Reply};
 use node_domain::Rejection;
 use node_domain::areas::ssh::{CertificateTerms, KeySize, OptionTerms, Part, PasswordTerms, SshCommand, SshGives, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};

@@ -2,9 +2,8 @@
 
 use super::{SshService, named, ssh};
 use crate::api::convert;
-use crate::api::door::{Call, Caller, Done, Reply};
 use crate::api::transit::opened;
-use crate::api::writing::TRIES;
+use crate::request::{Call, Caller, Done, Reply, TRIES};
 use crate::ssh::{PublicKey, Stamped, certify, draw_pair};
 use node_core::status::Refused;
 use node_domain::areas::ssh::{CertificateFor, CertificateWish, Part, Place, SshCommand, SshGives, SshRole, authority_beside};

@@ -2,10 +2,9 @@
 
 use super::keys::terms;
 use super::{OfKey, TransitService, opened};
-use crate::api::Door;
 use crate::api::convert;
-use crate::api::door::{Call, Caller, Reply};
 use crate::api::writing::sealing;
+use crate::request::{Call, Caller, Reply, ServiceContext};
 use crate::transit::{Material, Opened, halves, sealed};
 use node_domain::Rejection;
 use node_domain::areas::transit::{Brought, Deed, KeyKind, KeyVersion, Terms, TransitCommand, TransitKey};
@@ -124,7 +123,7 @@ fn is_public(bringing: &Bringing) -> bool {
 }
 
 /// The newest version of a key, with its secret half.
-fn newest(door: &Door, home: &EnvironmentAbout, key: &TransitKey) -> Result<Opened, Rejection> {
+fn newest(door: &ServiceContext, home: &EnvironmentAbout, key: &TransitKey) -> Result<Opened, Rejection> {
     let newest = key.versions.get_max().map(|(_, version)| version.clone());
     let version = newest.ok_or_else(|| Rejection::NodeFault("a key has no version".to_owned()))?;
     opened(&door.sealing, home, key.terms.clone(), version)

@@ -2,8 +2,8 @@
 
 use super::{OfKey, TransitService, transit};
 use crate::api::convert;
-use crate::api::door::{Caller, Done};
-use crate::api::writing::{TRIES, sealing};
+use crate::api::writing::sealing;
+use crate::request::{Caller, Done, TRIES};
 use crate::transit::{Backup, draw, from_base64, sealed};
 use bytes::Bytes;
 use node_core::status::Refused;

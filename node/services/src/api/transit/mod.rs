@@ -9,8 +9,8 @@ mod show;
 mod taking;
 mod texts;
 
-use crate::api::door::{Asked, Call, Caller, Done, Reply};
-use crate::api::{Door, convert, served};
+use crate::api::convert;
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 pub use importing::Bringing;
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
@@ -24,7 +24,7 @@ use proto::v1;
 use std::sync::Arc;
 
 /// The service, behind the door.
-pub struct TransitService(pub Arc<Door>);
+pub struct TransitService(pub Arc<ServiceContext>);
 
 fn transit(command: TransitCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Transit(command)))

@@ -1,7 +1,7 @@
 //! The versions of a key that one request needs, each opened once.
 
-use crate::api::Door;
 use crate::api::writing::sealing;
+use crate::request::ServiceContext;
 use crate::transit::Opened;
 use node_core::engine::Sealing;
 use node_core::status::Refused;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// A key whose use is on record.
 pub(super) struct Keyring {
-    door: Arc<Door>,
+    door: Arc<ServiceContext>,
     home: Arc<EnvironmentAbout>,
     pub(super) key: Arc<TransitKey>,
     /// The version that was asked for, and the one that the record names.
@@ -28,7 +28,7 @@ pub(super) type Item<T> = Result<Result<T, String>, Refused>;
 
 impl Keyring {
     pub(super) fn new(
-        door: Arc<Door>,
+        door: Arc<ServiceContext>,
         home: Arc<EnvironmentAbout>,
         key: Arc<TransitKey>,
         named: (u32, u32),

@@ -2,7 +2,7 @@
 
 use super::TransitService;
 use super::opening::Keyring;
-use crate::api::door::{Call, Reply};
+use crate::request::{Call, Reply};
 use crate::transit::{Backup, BackupVersion, Form, exported};
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -63,7 +63,7 @@ impl TransitService {
     /// Has a request recorded that cannot be understood.
     async fn refuse(
         &self,
-        caller: &crate::api::door::Caller,
+        caller: &crate::request::Caller,
         message: &v1::ExportTransitKeyRequest,
         rejection: Rejection,
     ) -> Refused {

@@ -2,7 +2,7 @@
 
 use super::TransitService;
 use super::opening::{Item, Keyring};
-use crate::api::door::{Call, Reply};
+use crate::request::{Call, Reply};
 use crate::transit::{Bound, Manner, decrypt, encrypt, from_base64, hmac, is_hmac, parsed, sign, to_base64, verify, written};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,10 +1,9 @@
 //! Logging in in a browser: somebody brings a code, for which his issuer says who he is.
 
 use super::{Flaw, LoginService, TRIES};
-use crate::api::Door;
-use crate::api::door::{Asked, Call, Caller, Reply};
 use crate::authn::browsers::{self, Client, Code, FOUND, Traded};
 use crate::authn::jwt;
+use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE, OF_BROWSER};
@@ -129,7 +128,7 @@ impl LoginService {
     }
 }
 
-impl Door {
+impl ServiceContext {
     async fn trade(&self, shown: &ShownCode, caller: &Caller) -> Result<Brought, Rejection> {
         caller.admitted()?;
         let view = self.view();

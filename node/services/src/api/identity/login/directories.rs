@@ -1,9 +1,8 @@
 //! Logging in with a password that a directory (LDAP) knows.
 
 use super::{Drawn, LoginService, TRIES};
-use crate::api::Door;
-use crate::api::door::{Asked, Call, Caller, Reply};
 use crate::authn::directories::{CASE, EVERYBODY, compared, directory, roles_of};
+use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::identity::{DirectoryLogin, FailedBy, IssuerKeys, JwtLogin, LoginCommand};
@@ -83,7 +82,7 @@ impl LoginService {
     }
 }
 
-impl Door {
+impl ServiceContext {
     async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(LoginCommand, Said), Rejection> {
         caller.admitted()?;
         let (view, issuer) = (self.view(), IdentityName::parse(&format!("{}{EVERYBODY}", shown.start))?);

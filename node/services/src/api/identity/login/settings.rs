@@ -1,7 +1,7 @@
 //! What clients of Vault have said of a mount where people log in. It is kept as secrets, which this node opens for itself: nobody who logs in may
 //! read them.
 
-use crate::api::Door;
+use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_domain::ids::EnvironmentName;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// What is said of something that is kept, and the texts in it.
 type Kept = (BTreeMap<String, String>, BTreeMap<String, String>);
 
-impl Door {
+impl ServiceContext {
     /// What is kept at a path of the environment [`HOME`]: what is said of it, and its fields. `None` where nothing is.
     pub(super) async fn opened_setting(&self, view: &Arc<View>, path: &str) -> Result<Option<Kept>, Rejection> {
         let home = EnvironmentName::parse(HOME)?;

@@ -1,6 +1,6 @@
 //! What handlers take and give, whichever protocol a request came by.
 
-use crate::api::caller::Shown;
+use crate::request::caller::Shown;
 use axum::http::HeaderMap;
 use node_core::status::Refused;
 use rustls_pki_types::CertificateDer;
@@ -8,21 +8,21 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// What a handler gives: the answer, or what there is instead.
-pub(crate) type Reply<T> = Result<T, Refused>;
+pub type Reply<T> = Result<T, Refused>;
 
 /// A message for a handler, and how it came.
 pub struct Call<T> {
     pub message: T,
     /// They name the token, the request's id and its deadline.
-    pub(super) headers: HeaderMap,
+    pub(crate) headers: HeaderMap,
     /// Where it comes from, where that is known.
     pub address: Option<IpAddr>,
     /// Those that the client has shown on its connection.
     pub certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
     /// Whether its caller knows no other node to go on to.
-    pub(super) has_one_address: bool,
+    pub(crate) has_one_address: bool,
     /// Its token, where that was looked up already.
-    pub(super) shown: Option<Shown>,
+    pub(crate) shown: Option<Shown>,
 }
 
 impl<T> Call<T> {

@@ -1,7 +1,7 @@
 //! gRPC in front of the handlers: the one place that makes its services of them.
 
-use crate::api::call::Call;
-use crate::api::caller::OneAddress;
+use crate::request::call::Call;
+use crate::request::caller::OneAddress;
 use futures::future::BoxFuture;
 use futures::stream::{MapErr, TryStream, TryStreamExt};
 use node_core::status::Refused;
@@ -52,12 +52,12 @@ macro_rules! served {
         })?
     ) => {
         impl proto::v1::$module::$contract for $service {
-            $($crate::api::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
+            $($crate::request::grpc::method!($service, $call($message) -> $answer, std::convert::identity);)*
 
             $($(
-                type $name = $crate::api::grpc::Told<$answers>;
+                type $name = $crate::request::grpc::Told<$answers>;
 
-                $crate::api::grpc::method!($service, $streaming($asked) -> $crate::api::grpc::Told<$answers>, $crate::api::grpc::told);
+                $crate::request::grpc::method!($service, $streaming($asked) -> $crate::request::grpc::Told<$answers>, $crate::request::grpc::told);
             )*)?
         }
     };
@@ -72,12 +72,12 @@ macro_rules! method {
         fn $call<'service, 'answer>(
             &'service self,
             request: tonic::Request<$message>,
-        ) -> $crate::api::grpc::Answering<'answer, $answer>
+        ) -> $crate::request::grpc::Answering<'answer, $answer>
         where
             'service: 'answer,
             Self: 'answer,
         {
-            fn boxed(service: &$service, request: tonic::Request<$message>) -> $crate::api::grpc::Answering<'_, $answer> {
+            fn boxed(service: &$service, request: tonic::Request<$message>) -> $crate::request::grpc::Answering<'_, $answer> {
                 Box::pin(async move { Ok(tonic::Response::new($told(service.$call(request.into()).await?))) })
             }
             boxed(self, request)
@@ -88,15 +88,15 @@ macro_rules! method {
 macro_rules! sized {
     ($server:expr) => {
         $server
-            .max_decoding_message_size($crate::api::grpc::RECEIVE_BYTES_MAX)
-            .max_encoding_message_size($crate::api::grpc::SEND_BYTES_MAX)
+            .max_decoding_message_size($crate::request::grpc::RECEIVE_BYTES_MAX)
+            .max_encoding_message_size($crate::request::grpc::SEND_BYTES_MAX)
     };
 }
 
 /// A service that sends its callers to another node while this one's gate is closed.
 macro_rules! gated {
     ($gate:expr, $server:expr) => {
-        tonic::service::interceptor::InterceptedService::new($crate::api::sized!($server), $gate.clone())
+        tonic::service::interceptor::InterceptedService::new($crate::request::sized!($server), $gate.clone())
     };
 }
 

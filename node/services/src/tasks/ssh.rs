@@ -1,7 +1,7 @@
 //! Keys of authorities for SSH: bringing them under the newest key of their environment. The leader's work. What is left of it follows from
 //! the state alone.
 
-use super::tending::{STEPS_MAX, Tended, tend};
+use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::ssh::SshUpkeep;
@@ -16,7 +16,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// Looks after the keys while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica) {
     let failed = "the key of an SSH authority stays under an older key of its environment";
-    tend(engine, replica, Tended { who: "ssh", period: PERIOD, failed }, gather).await;
+    run_periodically(engine, replica, PeriodicTask { name: "ssh", period: PERIOD, failed }, gather).await;
 }
 
 /// What there is to do, a handful at a time: each key is opened for it.

@@ -1,18 +1,13 @@
 //! Where every call comes in: who asks, under which request id, until when; and where its outcome goes out.
 
-pub use crate::api::call::Call;
-pub(crate) use crate::api::call::Reply;
-pub(crate) use crate::api::caller::Asked;
-pub use crate::api::caller::{Caller, OneAddress, Shown};
-use crate::api::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
-use crate::api::identity::opening::Openings;
-use crate::api::refusals::Refusals;
-use crate::api::streams::Streams;
-use crate::api::throttle::Throttle;
-use crate::api::writing::TRIES;
 use crate::authn::Authn;
 use crate::outgoing::Outgoing;
 use crate::pki::Lists;
+use crate::request::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
+use crate::request::refusals::Refusals;
+use crate::request::streams::Streams;
+use crate::request::throttle::Throttle;
+use crate::request::{Asked, Call, Caller, Shown, UnwrapLocks};
 use crate::rotation::Pulse;
 use crate::traces::{Outcome, Traces};
 use axum::http::HeaderMap;
@@ -37,14 +32,16 @@ use std::time::Duration;
 use storage::planted;
 use tokio::time::Instant;
 
+/// How many times a change is tried that rests on this node's view, when the leader has a newer one.
+pub const TRIES: usize = 5;
 /// How often, and how many times, it is looked whether this node hears of a token that another node made a moment ago.
 const NEWS_LOOK: Duration = Duration::from_millis(25);
 const NEWS_LOOKS_MAX: usize = 10;
 /// How long what needs a new feature level waits for a cluster that was founded a moment ago.
 const RISING: Duration = Duration::from_secs(3);
 
-/// What the services share: the engine, and what stands before it.
-pub struct Door {
+/// What all handlers share. It takes a call in, and brings its command to a committed outcome. A feature keeps its own state elsewhere.
+pub struct ServiceContext {
     pub engine: Arc<Engine>,
     /// Where records lie that this node has let go of.
     pub archive: Arc<Archive>,
@@ -59,7 +56,7 @@ pub struct Door {
     /// How many refusals of callers without a valid token are recorded.
     pub refusals: Refusals,
     /// Wrappings that are being opened.
-    pub openings: Openings,
+    pub unwrap_locks: UnwrapLocks,
     /// What is told of requests to a collector.
     pub traces: Traces,
     pub authn: Authn,
@@ -81,7 +78,7 @@ pub struct Done {
     pub view: Arc<View>,
 }
 
-impl Deref for Door {
+impl Deref for ServiceContext {
     type Target = Engine;
 
     fn deref(&self) -> &Engine {
@@ -89,7 +86,7 @@ impl Deref for Door {
     }
 }
 
-impl Door {
+impl ServiceContext {
     /// Takes a call in: its caller and its message. Before anything else it takes from the measure of what may be asked.
     pub fn receive<T: Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (caller, message) = self.take_in(call, operation);
@@ -137,7 +134,7 @@ impl Door {
     }
 
     /// Who shows this token, from there.
-    pub(super) fn caller(&self, shown: Shown, address: Option<IpAddr>, request: uuid::Uuid, operation: Operation) -> Caller {
+    pub(crate) fn caller(&self, shown: Shown, address: Option<IpAddr>, request: uuid::Uuid, operation: Operation) -> Caller {
         let from = address.map_or_else(|| "unknown".to_owned(), |address| address.to_string());
         let ask = Ask {
             credential: shown.credential,
@@ -310,7 +307,7 @@ impl Door {
     }
 
     /// Brings a command to its outcome, unless its caller has no valid token and too many of those were refused.
-    pub(super) fn submit_for(
+    pub(crate) fn submit_for(
         &self,
         caller: &Caller,
         command: Command,

@@ -5,7 +5,7 @@
 //!
 //! A wrapping token that is shown after it was opened is the sign of an interception. Other refusals must not hide it.
 
-use crate::api::door::{Caller, Door, Shown};
+use crate::request::{Caller, ServiceContext, Shown};
 use node_core::engine::proposer::Decided;
 use node_core::engine::{Lost, View};
 use node_core::network::Network;
@@ -112,7 +112,7 @@ fn records(command: &Command) -> f64 {
     if matches!(command, Command::Login(_)) { 2.0 } else { 1.0 }
 }
 
-impl Door {
+impl ServiceContext {
     /// Looks closer at a token that this node does not know, before the message of its call is decoded: another node may have made it a
     /// moment ago. Nobody waits for that with a decoded message.
     ///
@@ -272,7 +272,7 @@ fn throttled(caller: &Caller, used_up: UsedUp) -> Rejection {
 }
 
 /// Has one record a minute say how many refusals have none of their own.
-pub async fn tell(door: Arc<Door>) {
+pub async fn tell(door: Arc<ServiceContext>) {
     loop {
         door.refusals.news.notified().await;
         tokio::time::sleep(TOLD_FIRST).await;

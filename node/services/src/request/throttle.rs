@@ -4,7 +4,7 @@
 //! It is asked once for each call, before anything of it is parsed, looked up or checked.
 //! The first refusal in each minute is a record and an alert; the others are only counted, or the journal would be the victim.
 
-use crate::api::door::{Asked, Caller};
+use crate::request::{Asked, Caller};
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_core::network::Network;

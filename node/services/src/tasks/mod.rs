@@ -1,13 +1,13 @@
-//! What a node does by itself, beside answering: the leader's work on the state, and keeping up with the other members.
+//! Background tasks of the built-in services. Most of them work only while this node leads.
 
 pub mod alerts;
 pub mod concerns;
 mod keeping;
+pub mod periodic;
 mod pki;
 mod rewrap;
 pub mod snapshots;
 mod ssh;
-mod tending;
 mod transit;
 
 use crate::leases::Ender;

@@ -1,7 +1,7 @@
 //! Who asks, and until when.
 
-use crate::api::grpc::Messages;
-use crate::api::throttle::Throttled;
+use crate::request::grpc::Messages;
+use crate::request::throttle::Throttled;
 use crate::traces::Traced;
 use node_core::engine::View;
 use node_core::network::{Network, network};
@@ -14,9 +14,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a call may take when its caller does not say.
-pub(super) const DEADLINE_DEFAULT: Duration = Duration::from_secs(10);
+pub(crate) const DEADLINE_DEFAULT: Duration = Duration::from_secs(10);
 /// How long a call may take at most.
-pub(super) const DEADLINE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const DEADLINE_MAX: Duration = Duration::from_secs(60);
 
 /// What a call showed, looked up before its message was read.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,15 +41,15 @@ pub struct Caller {
     pub operation: Operation,
     pub(crate) deadline: Instant,
     /// How long a leader is looked for.
-    pub(super) patience: Duration,
+    pub(crate) patience: Duration,
     /// Its trace, where somebody wants one.
-    pub(super) traced: Option<Traced>,
+    pub(crate) traced: Option<Traced>,
     /// What this node knew of the token when the call came in.
-    pub(super) shown: Shown,
+    pub(crate) shown: Shown,
     /// What is wrong with the call's metadata; its command is refused for it.
-    pub(super) flaw: Option<Rejection>,
+    pub(crate) flaw: Option<Rejection>,
     /// Set when it asks too much: nothing is done for it.
-    pub(super) throttled: Option<Box<Throttled>>,
+    pub(crate) throttled: Option<Box<Throttled>>,
 }
 
 impl Caller {
@@ -133,7 +133,7 @@ pub trait Asked {
 impl<T> Asked for Messages<T> {}
 
 /// The `grpc-timeout` header: up to eight digits and a unit.
-pub(super) fn timeout(text: &str) -> Option<Duration> {
+pub(crate) fn timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
     Some(match unit {
@@ -150,8 +150,8 @@ pub(super) fn timeout(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::streams::Streams;
-    use crate::api::throttle::Throttle;
+    use crate::request::streams::Streams;
+    use crate::request::throttle::Throttle;
     use node_core::config::LimitsConfig;
     use node_core::engine::standing::Standing;
     use node_domain::State;

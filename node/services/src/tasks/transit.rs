@@ -1,7 +1,7 @@
 //! Keys that encrypt for others: bringing them under the newest key of their environment, and rotating those that are old enough. The
 //! leader's work. What is left of it follows from the state alone.
 
-use super::tending::{STEPS_MAX, Tended, tend};
+use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use crate::transit::{draw, sealed};
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
@@ -19,8 +19,9 @@ const PERIOD: Duration = Duration::from_secs(5);
 
 /// Looks after the keys while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
-    let tended = Tended { who: "transit", period: PERIOD, failed: "a key that encrypts for others could not be looked after" };
-    tend(engine, replica, tended, move |engine, view| gather(engine, view, clock.now())).await;
+    let task =
+        PeriodicTask { name: "transit", period: PERIOD, failed: "a key that encrypts for others could not be looked after" };
+    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
 }
 
 /// What there is to do, a handful at a time: each version of a key is opened for it.

@@ -66,7 +66,7 @@ async fn bring_along(managed: &Managed, progress: &mut Progress, name: &Environm
         let older: Vec<u32> = home.about.keys.iter().map(|(version, _)| *version).filter(|version| *version < newest).collect();
         if older.iter().all(|version| view.state.keys().uses(name, *version) == 0) {
             // A new value that waits for an outside system is brought under no other key: it is a version soon, or gone.
-            // What areas have sealed is brought along by managers of their own, such as `managers/pki.rs`.
+            // What areas have sealed is brought along by managers of their own, such as `tasks/pki.rs`.
             let (rotation, areas) = (view.state.rotation(), view.state.areas());
             let is_free = |version: &u32| !rotation.needs_key(name, *version) && areas.sealed_by(name, *version).is_none();
             let free: Vec<u32> = older.into_iter().filter(is_free).collect();

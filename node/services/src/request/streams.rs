@@ -2,8 +2,8 @@
 //!
 //! A stream costs memory and, for a watch, a look at every record, for as long as it lives: rates of requests do not bound it.
 
-use crate::api::door::Caller;
-use crate::api::throttle::Whose;
+use crate::request::Caller;
+use crate::request::throttle::Whose;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
 use node_domain::Rejection;

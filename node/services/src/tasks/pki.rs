@@ -1,7 +1,7 @@
 //! What the node that leads does about certificate authorities by itself: it begins the next list of revoked certificates in time, forgets
 //! certificates that have ended long ago, and brings keys under the newest key of their environment.
 
-use super::tending::{STEPS_MAX, Tended, tend};
+use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_core::clock::Clock;
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaUpkeep;
@@ -19,8 +19,8 @@ const PERIOD: Duration = Duration::from_secs(10);
 
 /// Looks after the authorities while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
-    let tended = Tended { who: "pki", period: PERIOD, failed: "a certificate authority could not be looked after" };
-    tend(engine, replica, tended, move |engine, view| gather(engine, view, clock.now())).await;
+    let task = PeriodicTask { name: "pki", period: PERIOD, failed: "a certificate authority could not be looked after" };
+    run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
 }
 
 fn gather(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaUpkeep> {

@@ -1,0 +1,18 @@
+//! The path that every request takes, whichever service it is for: authentication, rate limits, submission to the leader, and its record.
+//!
+//! Handlers know no protocol. They take a [`Call`] and return a [`Reply`], and [`grpc`] makes a gRPC service of them.
+
+mod call;
+mod caller;
+mod context;
+pub mod grpc;
+pub mod refusals;
+pub mod streams;
+pub mod throttle;
+mod unwrap_locks;
+
+pub use call::{Call, Reply};
+pub use caller::{Asked, Caller, OneAddress, Shown};
+pub use context::{Done, ServiceContext, TRIES};
+pub(crate) use grpc::{gated, served, sized};
+pub use unwrap_locks::UnwrapLocks;
