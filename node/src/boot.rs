@@ -172,7 +172,8 @@ impl Node {
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
         node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
         tasks::keep_time_and_places(greetings, &clock, &mut others, &stop_peers);
-        let health = parts::open_health((&config, &clock), &opened, &door, &replica, &certificates);
+        let features = tasks::start_features(&ambient, &replica, &door, &mut others, &stop_peers);
+        let health = parts::open_health((&config, &clock), &opened, (&door, &features), &replica, &certificates);
         let silence = Arc::<Silence>::default();
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
@@ -185,7 +186,7 @@ impl Node {
         let board = Board::new(seal_desk.clone(), &config.node.zone);
         let seal = SealService { desk: seal_desk, door: Some(door.clone()) };
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
-        let serving = Serving::new(services, &config, board);
+        let serving = Serving::new(services, features, &config, board);
         let routes = serving.routes.clone();
         clients.spawn(serve::clients(client_listener, certificates.client(), serving, stop_clients.clone()));
         tracing::info!(node = id, zone = %config.node.zone, client = %client_address, "node started");

@@ -174,13 +174,41 @@ fn directives(level: &str) -> String {
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
 }
 
+/// Modules that released filters may name, and where their code is now.
+const MOVED: &[(&str, &str)] = &[
+    ("node_services::managers", "node_services::tasks"),
+    ("node_services::managers::tending", "node_services::tasks::periodic"),
+    ("node_services::managers::ssh", "node_areas::ssh::tasks"),
+    ("node_services::api::ssh", "node_areas::ssh::handlers"),
+    ("node_services::api::door", "node_services::request::context"),
+    ("node_services::api::caller", "node_services::request::caller"),
+    ("node_services::api::refusals", "node_services::request::refusals"),
+    ("node_services::api::streams", "node_services::request::streams"),
+    ("node_services::api::throttle", "node_services::request::throttle"),
+];
+
 /// `node::engine=debug` means that module in whichever crate of the server it is.
 fn in_every_crate(level: &str) -> String {
-    let twins = level.split(',').filter_map(|word| word.strip_prefix("node::")).map(|part| match part.strip_prefix("doors") {
-        Some(rest) => format!(",node_doors{rest}"),
-        None => format!(",node_core::{part},node_services::{part}"),
-    });
-    std::iter::once(level.to_owned()).chain(twins).collect()
+    let mut directives: Vec<String> = level.split(',').map(str::to_owned).collect();
+    for part in level.split(',').filter_map(|word| word.strip_prefix("node::")) {
+        match part.strip_prefix("doors") {
+            Some(rest) => directives.push(format!("node_doors{rest}")),
+            None => directives.extend(["core", "services", "areas"].map(|name| format!("node_{name}::{part}"))),
+        }
+    }
+    // Of two directives for one target the last applies, so the more specific source has to come last.
+    let mut sources = directives.clone();
+    sources.sort_by_key(|directive| directive.split('=').next().map(str::len));
+    sources.iter().flat_map(|directive| after_move(directive)).chain(directives).collect::<Vec<_>>().join(",")
+}
+
+/// The same directive for the moved modules that it covered.
+fn after_move(directive: &str) -> impl Iterator<Item = String> {
+    let (target, level) = directive.split_at(directive.find('=').unwrap_or(directive.len()));
+    MOVED.iter().filter_map(move |(old, new)| match target.strip_prefix(old) {
+        Some(below) => Some(format!("{new}{below}{level}")),
+        None => (!target.is_empty() && old.starts_with(target) && !new.starts_with(target)).then(|| format!("{new}{level}")),
+    })
 }
 
 #[cfg(test)]
@@ -214,6 +242,24 @@ mod tests {
         assert_eq!(told("warn,node=debug"), [true; 3]);
         assert_eq!(told("warn,node::engine=debug"), [true, false, false]);
         assert_eq!(told("warn,node::api=debug,node::doors::vault"), [false, true, true]);
+    }
+
+    #[test]
+    fn a_released_filter_still_covers_a_module_that_has_moved() {
+        use tracing_subscriber::layer::SubscriberExt;
+        let enabled = |level| {
+            tracing::subscriber::with_default(tracing_subscriber::registry().with(filter(level).unwrap()), || {
+                [
+                    tracing::enabled!(target: "node_services::tasks::alerts", Level::DEBUG),
+                    tracing::enabled!(target: "node_services::request::refusals", Level::DEBUG),
+                    tracing::enabled!(target: "node_areas::ssh::tasks", Level::DEBUG),
+                ]
+            })
+        };
+        assert_eq!(enabled("warn,node_services=debug"), [true; 3]);
+        assert_eq!(enabled("warn,node::managers=debug"), [true, false, true]);
+        assert_eq!(enabled("warn,node_services::managers::alerts=debug,node::api=debug"), [true, true, false]);
+        assert_eq!(enabled("warn,node::managers::ssh=warn,node_services=debug"), [true, true, false]);
     }
 
     #[test]

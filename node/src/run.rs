@@ -49,6 +49,8 @@ pub async fn serve(
     stop: impl Future<Output = ()>,
     say: impl Fn(&str),
 ) -> Result<(), ServerError> {
+    // A sealed node serves metrics too.
+    node_services::counted::install(&node_areas::metrics());
     let mut stop = std::pin::pin!(stop);
     let listener = network::listen(&config.listen.client)
         .map_err(|error| failed(&format!("setting listen.client: listen on {}", config.listen.client), error))?;

@@ -1,5 +1,6 @@
 //! The port for clients: TLS, the services, health and reflection, and plain HTTP beside them.
 
+use node_areas::Features;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
 use node_core::config::{Config, VaultConfig};
@@ -43,6 +44,7 @@ const WINDOW_BYTES: u32 = 4 << 20;
 pub(crate) struct Serving {
     pub(crate) routes: Routes,
     pub(crate) door: Arc<ServiceContext>,
+    pub(crate) features: Arc<Features>,
     pub(crate) health: Arc<Health>,
     /// Health for callers of plain HTTP.
     pub(crate) board: Board,
@@ -54,11 +56,11 @@ pub(crate) struct Serving {
 
 impl Serving {
     /// These services, and what plain HTTP needs beside them.
-    pub(crate) fn new(services: Services, config: &Config, board: Board) -> Serving {
+    pub(crate) fn new(services: Services, features: Arc<Features>, config: &Config, board: Board) -> Serving {
         let (door, health, seal) = (services.door.clone(), services.health.clone(), services.seal.clone());
         let (connections_max, vault) = (config.limits.connections_max, config.vault);
         board.set(Some(health.clone()));
-        Serving { routes: services.routes(), door, health, board, connections_max, seal, vault }
+        Serving { routes: features.grpc_routes(services.routes()), door, features, health, board, connections_max, seal, vault }
     }
 }
 
@@ -69,10 +71,10 @@ pub(crate) async fn clients(
     serving: Serving,
     stop: CancellationToken,
 ) -> Result<(), String> {
-    let Serving { routes, door, health, board, connections_max, seal, vault: of_vault } = serving;
+    let Serving { routes, door, features, health, board, connections_max, seal, vault: of_vault } = serving;
     let inside = Inside::new(routes.clone(), Some(door.clone()));
     let others = Vault::new(inside.clone(), door.clone(), seal, of_vault.unauthenticated_shares);
-    let others = vault::running(others);
+    let others = vault::running(others).merge(features.http_routes());
     let plain = http::running(inside, board, door.clone(), others);
     let (reporter, probes) = tonic_health::server::health_reporter();
     let routes = reflected(routes.add_service(probes))?;

@@ -1,7 +1,7 @@
 //! What this process counts, as Prometheus reads it. Nobody is named: a label is a word from a list in the code, never a path or a person.
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// How often what was timed is put into its buckets: until then it takes memory.
@@ -12,8 +12,8 @@ const SECONDS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1
 const LATE_SECONDS: [f64; 8] = [1.0, 5.0, 30.0, 60.0, 300.0, 3600.0, 21_600.0, 86_400.0];
 const DECISIONS: [f64; 9] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0];
 
-/// One number, with what it says.
-struct Number {
+/// The description of one metric.
+pub struct Metric {
     name: &'static str,
     labels: &'static str,
     about: &'static str,
@@ -26,21 +26,21 @@ enum Kind {
     Histogram(&'static [f64]),
 }
 
-const fn counter(name: &'static str, labels: &'static str, about: &'static str) -> Number {
-    Number { name, labels, about, kind: Kind::Counter }
+pub const fn counter(name: &'static str, labels: &'static str, about: &'static str) -> Metric {
+    Metric { name, labels, about, kind: Kind::Counter }
 }
 
-const fn gauge(name: &'static str, labels: &'static str, about: &'static str) -> Number {
-    Number { name, labels, about, kind: Kind::Gauge }
+pub const fn gauge(name: &'static str, labels: &'static str, about: &'static str) -> Metric {
+    Metric { name, labels, about, kind: Kind::Gauge }
 }
 
-const fn histogram(name: &'static str, labels: &'static str, about: &'static str, buckets: &'static [f64]) -> Number {
-    Number { name, labels, about, kind: Kind::Histogram(buckets) }
+pub const fn histogram(name: &'static str, labels: &'static str, about: &'static str, buckets: &'static [f64]) -> Metric {
+    Metric { name, labels, about, kind: Kind::Histogram(buckets) }
 }
 
 /// Name, labels and meaning of each. `ops/docs/reference/metrics.md` is made from them, and `cargo xtask verify` finds numbers that are
 /// counted somewhere and missing here. What a release has had stays.
-const NUMBERS: &[Number] = &[
+const METRICS: &[Metric] = &[
     counter("holdfast_operations_total", "operation, refused", "Requests that were decided, by operation; refused: yes or no"),
     histogram("holdfast_operation_seconds", "operation", "From a request's command to its committed outcome", &SECONDS),
     counter("holdfast_operations_lost_total", "operation", "Requests without an outcome: no leader, or none in time"),
@@ -107,9 +107,20 @@ const NUMBERS: &[Number] = &[
     counter("process_cpu_seconds_total", "", "Seconds that processors have worked for it"),
 ];
 
-static RECORDED: LazyLock<Option<PrometheusHandle>> = LazyLock::new(|| {
+static RECORDED: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+
+/// Starts recording the metrics above and those of the features. Only the first call in a process has an effect.
+pub fn install(of_features: &[&'static Metric]) {
+    RECORDED.get_or_init(|| recorder(&METRICS.iter().chain(of_features.iter().copied()).collect::<Vec<_>>()));
+}
+
+fn recorded() -> Option<&'static PrometheusHandle> {
+    RECORDED.get()?.as_ref()
+}
+
+fn recorder(all: &[&Metric]) -> Option<PrometheusHandle> {
     let mut builder = PrometheusBuilder::new();
-    for Number { name, kind, .. } in NUMBERS {
+    for Metric { name, kind, .. } in all {
         if let Kind::Histogram(buckets) = kind {
             builder = builder.set_buckets_for_metric(Matcher::Full((*name).to_owned()), buckets).ok()?;
         }
@@ -117,7 +128,7 @@ static RECORDED: LazyLock<Option<PrometheusHandle>> = LazyLock::new(|| {
     let recorder = builder.build_recorder();
     let handle = recorder.handle();
     metrics::set_global_recorder(recorder).ok()?;
-    for Number { name, labels, about, kind } in NUMBERS {
+    for Metric { name, labels, about, kind } in all {
         match kind {
             Kind::Counter => {
                 metrics::describe_counter!(*name, *about);
@@ -131,11 +142,11 @@ static RECORDED: LazyLock<Option<PrometheusHandle>> = LazyLock::new(|| {
         }
     }
     Some(handle)
-});
+}
 
 /// Counts from now on, until this is dropped; nodes of one process count together.
 pub async fn keep_counting() {
-    let Some(recorded) = &*RECORDED else { return std::future::pending().await };
+    let Some(recorded) = recorded() else { return std::future::pending().await };
     loop {
         tokio::time::sleep(UPKEEP).await;
         recorded.run_upkeep();
@@ -144,7 +155,7 @@ pub async fn keep_counting() {
 
 /// All numbers, in the text format of Prometheus.
 pub(crate) fn text() -> String {
-    RECORDED.as_ref().map(PrometheusHandle::render).unwrap_or_default()
+    recorded().map(PrometheusHandle::render).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -153,7 +164,7 @@ mod tests {
 
     #[test]
     fn numbers_are_counted_under_their_names() {
-        LazyLock::force(&RECORDED);
+        install(&[]);
         metrics::counter!("holdfast_throttled_total").increment(2);
         metrics::histogram!("holdfast_operation_seconds", "operation" => "secret.read").record(0.002);
         let text = text();

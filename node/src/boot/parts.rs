@@ -1,5 +1,6 @@
 //! The parts that a node consists of, made from its settings and from what was opened.
 
+use node_areas::Features;
 use node_core::ambient::{Ambient, BootError, failed};
 use node_core::archive::Archive;
 use node_core::backups::{Backups, Place};
@@ -121,7 +122,7 @@ pub(super) fn open_door(
 pub(super) fn open_health(
     (config, clock): (&Config, &Arc<AgreedClock>),
     opened: &Opened,
-    door: &ServiceContext,
+    (door, features): (&ServiceContext, &Arc<Features>),
     replica: &Replica,
     certificates: &Arc<Certificates>,
 ) -> Arc<Health> {
@@ -135,6 +136,7 @@ pub(super) fn open_health(
         certificates: certificates.clone(),
         rotation: door.rotation.clone(),
         archive: door.archive.clone(),
+        features: features.clone(),
     };
     Arc::new(Health::new(watched, config))
 }

@@ -1,5 +1,6 @@
 //! What a node does beside answering calls, in tasks that end with it.
 
+use node_areas::{FeatureContext, Features};
 use node_core::ambient::Ambient;
 use node_core::archive;
 use node_core::backups::Saving;
@@ -129,12 +130,29 @@ pub(super) fn start_managers(
     until(stop, tasks, refusals::tell(door.clone()));
     let traced = door.clone();
     until(stop, tasks, async move { traced.traces.send(traced.outgoing.clone(), traced.node_id).await });
+    counted::install(&node_areas::metrics());
     until(stop, tasks, counted::keep_counting());
     until(stop, tasks, journal_index::tell(door.index.clone()));
     until(stop, tasks, archive::keep_moving(door.archive.clone(), replica.clone()));
     let (engine, clock) = (door.engine.clone(), ambient.clock.clone());
     let areas = Areas { engine, replica: replica.clone(), clock, outgoing: door.outgoing.clone(), pulse: door.rotation.clone() };
     areas.start(tasks, stop);
+}
+
+/// Creates the features of `node-areas`, and starts their background tasks.
+pub(super) fn start_features(
+    ambient: &Ambient,
+    replica: &Replica,
+    services: &Arc<ServiceContext>,
+    tasks: &mut JoinSet<Result<(), String>>,
+    stop: &CancellationToken,
+) -> Arc<Features> {
+    let context = FeatureContext { services: services.clone(), replica: replica.clone(), clock: ambient.clock.clone() };
+    let features = Features::new(&context);
+    for task in features.tasks() {
+        until(stop, tasks, task);
+    }
+    Arc::new(features)
 }
 
 /// Takes new certificates as they come, and has people know before one expires.

@@ -210,23 +210,20 @@ pub(crate) fn selection(request: &v1::VersionsRequest) -> Result<Selection, Reje
 }
 
 /// What an empty text leaves out.
-pub(crate) fn optional<T, E: Into<Rejection>>(
-    text: &str,
-    parse: impl FnOnce(&str) -> Result<T, E>,
-) -> Result<Option<T>, Rejection> {
+pub fn optional<T, E: Into<Rejection>>(text: &str, parse: impl FnOnce(&str) -> Result<T, E>) -> Result<Option<T>, Rejection> {
     if text.is_empty() { Ok(None) } else { parse(text).map(Some).map_err(Into::into) }
 }
 
-pub(crate) fn path(text: &str) -> Result<SecretPath, Rejection> {
+pub fn path(text: &str) -> Result<SecretPath, Rejection> {
     Ok(SecretPath::parse(text)?)
 }
 
-pub(crate) fn environment(name: &str) -> Result<EnvironmentName, Rejection> {
+pub fn environment(name: &str) -> Result<EnvironmentName, Rejection> {
     Ok(EnvironmentName::parse(name)?)
 }
 
 /// Whether no more is given than can be taken: asked before anything is made of it.
-pub(crate) fn check_count(what: &str, found: usize, most: usize) -> Result<(), Rejection> {
+pub fn check_count(what: &str, found: usize, most: usize) -> Result<(), Rejection> {
     if found <= most { Ok(()) } else { Err(Rejection::invalid(format!("{found} {what} are given, at most {most} are taken"))) }
 }
 

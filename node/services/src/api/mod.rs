@@ -7,6 +7,7 @@ pub(crate) mod audit;
 pub(crate) mod cluster;
 pub mod convert;
 pub(crate) mod environments;
+mod feature_requests;
 pub mod identity;
 pub(crate) mod keys;
 pub(crate) mod leases;
@@ -22,11 +23,10 @@ pub mod seal;
 pub mod secrets;
 pub(crate) mod simulation;
 pub(crate) mod snapshots;
-pub(crate) mod ssh;
 pub mod transit;
 pub mod value_rules;
 pub(crate) mod watch;
-pub(crate) mod writing;
+pub mod writing;
 
 use crate::health::Health;
 use crate::request::grpc::Routes;
@@ -95,7 +95,6 @@ fn of_areas(door: &Arc<ServiceContext>) -> Routes {
         leases_server::LeasesServer: leases::LeasesService,
         rotations_server::RotationsServer: rotation::RotationsService,
         transit_server::TransitServer: transit::TransitService,
-        ssh_server::SshServer: ssh::SshService,
         pki_server::PkiServer: pki::PkiService,
     }
 }

@@ -318,7 +318,7 @@ fn version_in(
 }
 
 /// A value that cannot be sealed or opened is a fault of this node or of its disk; the caller learns that much.
-pub(super) fn sealing(error: SealingError) -> Rejection {
+pub fn sealing(error: SealingError) -> Rejection {
     if let SealingError::Sealed { environment } = &error {
         let hint = format!(": holdfast env unseal {environment}");
         return Rejection::Sealed { what: format!("environment {environment}"), hint };

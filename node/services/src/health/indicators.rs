@@ -201,25 +201,25 @@ impl Seen {
     }
 }
 
-pub(super) fn pass(name: &'static str, says: String) -> Indicator {
+pub fn pass(name: &'static str, says: String) -> Indicator {
     Indicator { name, status: Grade::Pass, says, why: None, value: None, unit: "" }
 }
 
-pub(super) fn warn(name: &'static str, says: String) -> Indicator {
+pub fn warn(name: &'static str, says: String) -> Indicator {
     Indicator { name, status: Grade::Warn, says, why: None, value: None, unit: "" }
 }
 
-pub(super) fn fail(name: &'static str, says: impl Into<String>) -> Indicator {
+pub fn fail(name: &'static str, says: impl Into<String>) -> Indicator {
     Indicator { name, status: Grade::Fail, says: says.into(), why: None, value: None, unit: "" }
 }
 
 impl Indicator {
     /// With what not everybody is told.
-    pub(super) fn because(self, why: String) -> Indicator {
+    pub fn because(self, why: String) -> Indicator {
         Indicator { why: Some(why), ..self }
     }
 
-    pub(super) fn with(self, value: f64, unit: &'static str) -> Indicator {
+    pub fn with(self, value: f64, unit: &'static str) -> Indicator {
         Indicator { value: Some(value), unit, ..self }
     }
 }

@@ -6,7 +6,7 @@
 
 mod archive;
 pub mod exposure;
-mod indicators;
+pub mod indicators;
 mod numbers;
 pub mod port;
 mod recovery;
@@ -28,6 +28,7 @@ use node_core::engine::Engine;
 use node_core::gate::Gate;
 use node_core::repair::Repairs;
 use node_domain::State;
+use node_domain::ids::Stamp;
 use parking_lot::Mutex;
 use raft::{Replica, Role};
 use recovery::Recovery;
@@ -68,7 +69,7 @@ impl Grade {
 
 /// One thing that was looked at.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Indicator {
+pub struct Indicator {
     pub(crate) name: &'static str,
     pub(crate) status: Grade,
     /// For people, whoever they are: no path, no key, nothing that the system said.
@@ -81,6 +82,11 @@ pub(crate) struct Indicator {
     pub(crate) value: Option<f64>,
     #[serde(skip_serializing_if = "str::is_empty")]
     pub(crate) unit: &'static str,
+}
+
+/// Adds indicators from outside this crate to a node's health.
+pub trait IndicatorSource: Send + Sync {
+    fn indicators(&self, state: &State, now: Stamp) -> Vec<Indicator>;
 }
 
 /// How a node is.
@@ -162,6 +168,7 @@ pub struct Watched {
     pub certificates: Arc<Certificates>,
     pub rotation: Arc<Pulse>,
     pub archive: Arc<Archive>,
+    pub features: Arc<dyn IndicatorSource>,
 }
 
 /// Looks at one running node.
@@ -229,7 +236,8 @@ impl Health {
             rotation: Rotations::of(&view.state, &watched.rotation, now),
             archiving: Archiving::of(&watched.archive, view.state.areas().archive.newest().0),
         };
-        let indicators = seen.indicators();
+        let mut indicators = seen.indicators();
+        indicators.extend(watched.features.indicators(&view.state, now));
         let failed =
             |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);
         Report {

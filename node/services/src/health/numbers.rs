@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn an_indicator_that_is_gone_is_as_it_should_be() {
         // Numbers are kept from the first look on.
-        counted::text();
+        counted::install(&[]);
         let report = |indicators| Report { indicators, ..Report::sealed(1, "a", "sealed") };
         let line = |status: u8| format!("holdfast_indicator_status{{indicator=\"comes-and-goes\"}} {status}");
         show(&report(vec![warn("comes-and-goes", "new certificates are not used".to_owned())]));

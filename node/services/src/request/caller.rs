@@ -54,7 +54,7 @@ pub struct Caller {
 
 impl Caller {
     /// The same caller asking something else: another request id, and as long again as a call has by default.
-    pub(crate) fn again(&self) -> Caller {
+    pub fn again(&self) -> Caller {
         let mut caller = self.clone();
         caller.ask.request = uuid::Uuid::new_v4().into_bytes();
         // The journal shows the id: nobody else can ask the same, whatever he asks under it.
@@ -94,7 +94,7 @@ impl Caller {
     ///
     /// # Errors
     /// When it does not count, or not any more.
-    pub(crate) fn token_of_answer<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
+    pub fn token_of_answer<'a>(&self, view: &'a View) -> Result<&'a Token, Rejection> {
         let shown = self.ask.credential.as_ref().and_then(|hash| view.state.token(hash));
         match shown.filter(|token| token.terms.uses_left == Some(0)) {
             Some(spent) => Ok(spent),
@@ -103,7 +103,7 @@ impl Caller {
     }
 
     /// Who asks, from where, at the stamp of `view`.
-    pub(crate) fn asking<'a>(&self, view: &View, token: &'a Token) -> Asking<'a> {
+    pub fn asking<'a>(&self, view: &View, token: &'a Token) -> Asking<'a> {
         Asking { token, address: self.ask.address, now: view.state.stamp() }
     }
 }

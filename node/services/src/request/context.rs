@@ -206,7 +206,7 @@ impl ServiceContext {
     }
 
     /// As `receive_change`, for what holds a password: `without` takes it out, so that no fast hash of it is kept in log and receipts.
-    pub(crate) fn receive_secretive<T: prost::Message + Clone + Asked>(
+    pub fn receive_secretive<T: prost::Message + Clone + Asked>(
         &self,
         call: Call<T>,
         operation: Operation,
@@ -321,7 +321,7 @@ impl ServiceContext {
     }
 
     /// As `submit`, for a command that carries values held against rules: where the rules moved meanwhile, it is made again.
-    pub(crate) async fn submit_checked<F: Future<Output = Result<Command, Rejection>> + Send>(
+    pub async fn submit_checked<F: Future<Output = Result<Command, Rejection>> + Send>(
         &self,
         caller: &Caller,
         asked: &(dyn Asked + Sync),
@@ -364,7 +364,7 @@ impl ServiceContext {
 
     /// Whether the caller may have work done before the leader has decided: it may not ask too much, and its token must be one that
     /// this node knows, or the leader.
-    pub(crate) async fn check_known(&self, caller: &Caller) -> Result<(), Rejection> {
+    pub async fn check_known(&self, caller: &Caller) -> Result<(), Rejection> {
         self.settled(caller, |view| caller.token(view).map(drop)).await
     }
 
@@ -383,7 +383,7 @@ impl ServiceContext {
     }
 
     /// As `check_may`, for something in an environment.
-    pub(crate) async fn check_may_in(
+    pub async fn check_may_in(
         &self,
         caller: &Caller,
         capability: Capability,

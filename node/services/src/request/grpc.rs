@@ -7,25 +7,27 @@ use futures::stream::{MapErr, TryStream, TryStreamExt};
 use node_core::status::Refused;
 use tonic::{Request, Status};
 
-pub(crate) use tonic::service::Routes;
+#[doc(hidden)]
+pub use tonic;
+pub use tonic::service::Routes;
 
 /// The largest message that a client may send: a whole transaction.
-pub(crate) const RECEIVE_BYTES_MAX: usize = 8 << 20;
+pub const RECEIVE_BYTES_MAX: usize = 8 << 20;
 /// The largest answer: 256 values of the largest size do not fit, and a client that asks so much is told.
-pub(crate) const SEND_BYTES_MAX: usize = 64 << 20;
+pub const SEND_BYTES_MAX: usize = 64 << 20;
 
 const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES_MAX);
 
 /// Messages that a client sends one after another.
-pub(crate) type Messages<T> = tonic::Streaming<T>;
+pub type Messages<T> = tonic::Streaming<T>;
 
 /// An answer that is still to come, as gRPC takes it.
-pub(crate) type Answering<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
+pub type Answering<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
 
 /// A stream of answers, as gRPC takes it.
-pub(crate) type Told<S> = MapErr<S, fn(Refused) -> Status>;
+pub type Told<S> = MapErr<S, fn(Refused) -> Status>;
 
-pub(crate) fn told<S: TryStream<Error = Refused>>(answers: S) -> Told<S> {
+pub fn told<S: TryStream<Error = Refused>>(answers: S) -> Told<S> {
     let as_status: fn(Refused) -> Status = Status::from;
     answers.map_err(as_status)
 }
@@ -42,6 +44,7 @@ impl<T> From<Request<T>> for Call<T> {
 
 /// Makes a service of the contract of methods with the same names. Each call is one line: the message that it takes and the one that it
 /// gives, or the stream of those.
+#[macro_export]
 macro_rules! served {
     (
         $module:ident::$contract:ident for $service:ident {
@@ -67,24 +70,31 @@ macro_rules! served {
 ///
 /// The future is boxed in a function without bounds. Under the bounds of the method, the compiler proves anew for each service that all
 /// of the node is `Send`, which doubles the time that this crate takes to build.
+#[macro_export]
 macro_rules! method {
     ($service:ident, $call:ident($message:ty) -> $answer:ty, $told:path) => {
         fn $call<'service, 'answer>(
             &'service self,
-            request: tonic::Request<$message>,
+            request: $crate::request::grpc::tonic::Request<$message>,
         ) -> $crate::request::grpc::Answering<'answer, $answer>
         where
             'service: 'answer,
             Self: 'answer,
         {
-            fn boxed(service: &$service, request: tonic::Request<$message>) -> $crate::request::grpc::Answering<'_, $answer> {
-                Box::pin(async move { Ok(tonic::Response::new($told(service.$call(request.into()).await?))) })
+            fn boxed(
+                service: &$service,
+                request: $crate::request::grpc::tonic::Request<$message>,
+            ) -> $crate::request::grpc::Answering<'_, $answer> {
+                Box::pin(
+                    async move { Ok($crate::request::grpc::tonic::Response::new($told(service.$call(request.into()).await?))) },
+                )
             }
             boxed(self, request)
         }
     };
 }
 
+#[macro_export]
 macro_rules! sized {
     ($server:expr) => {
         $server
@@ -94,13 +104,17 @@ macro_rules! sized {
 }
 
 /// A service that sends its callers to another node while this one's gate is closed.
+#[macro_export]
 macro_rules! gated {
     ($gate:expr, $server:expr) => {
-        tonic::service::interceptor::InterceptedService::new($crate::request::sized!($server), $gate.clone())
+        $crate::request::grpc::tonic::service::interceptor::InterceptedService::new(
+            $crate::request::grpc::sized!($server),
+            $gate.clone(),
+        )
     };
 }
 
-pub(crate) use {gated, method, served, sized};
+pub use {gated, method, served, sized};
 
 #[cfg(test)]
 mod tests {

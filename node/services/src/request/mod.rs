@@ -14,5 +14,5 @@ mod unwrap_locks;
 pub use call::{Call, Reply};
 pub use caller::{Asked, Caller, OneAddress, Shown};
 pub use context::{Done, ServiceContext, TRIES};
-pub(crate) use grpc::{gated, served, sized};
+pub use grpc::{gated, served, sized};
 pub use unwrap_locks::UnwrapLocks;

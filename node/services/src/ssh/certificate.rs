@@ -9,18 +9,18 @@ use node_domain::ids::Stamp;
 use std::collections::BTreeMap;
 
 /// What the record says of a certificate.
-pub(crate) struct Stamped {
-    pub(crate) serial: u64,
-    pub(crate) expires: Stamp,
+pub struct Stamped {
+    pub serial: u64,
+    pub expires: Stamp,
     /// Of 32 random bytes: nobody knows before what is signed.
-    pub(crate) nonce: [u8; 32],
+    pub nonce: [u8; 32],
 }
 
 /// The certificate for a key, as one line.
 ///
 /// # Errors
 /// When the key of the authority is damaged.
-pub(crate) fn certify(
+pub fn certify(
     authority: &Opened,
     algorithm: &str,
     key: &PublicKey,

@@ -14,8 +14,8 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 use zeroize::Zeroizing;
 
 /// A public key of a type that is signed.
-pub(crate) struct PublicKey {
-    pub(crate) about: SignedKey,
+pub struct PublicKey {
+    pub about: SignedKey,
     /// What a certificate for it is called.
     pub(super) certificate_type: String,
     /// The key without the name of its type.
@@ -27,7 +27,7 @@ impl PublicKey {
     ///
     /// # Errors
     /// When it is no key, or of a type that hosts take no more.
-    pub(crate) fn parse(line: &str) -> Result<PublicKey, String> {
+    pub fn parse(line: &str) -> Result<PublicKey, String> {
         let parts: Vec<&str> = line.split_whitespace().collect();
         let encoded = parts.get(1).or(parts.first()).ok_or("missing public_key")?;
         let unread = |why: String| format!("failed to parse public_key as SSH key: {why}");
@@ -93,17 +93,17 @@ pub fn authority_line(kind: KeyKind, public: &[u8]) -> Result<String, String> {
 }
 
 /// A new pair of keys.
-pub(crate) struct Pair {
-    pub(crate) public: PublicKey,
+pub struct Pair {
+    pub public: PublicKey,
     /// As `ssh` reads it from a file, without a passphrase.
-    pub(crate) private: Zeroizing<String>,
+    pub private: Zeroizing<String>,
 }
 
 /// A new pair of keys for whoever asked for one: nobody else has it.
 ///
 /// # Errors
 /// When there are no such pairs.
-pub(crate) fn draw_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<Pair, String> {
+pub fn draw_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<Pair, String> {
     if kind == KeyKind::Ed25519 {
         let pair = key_pair("", entropy)?;
         let private = String::from_utf8(pair.private_key.expose().to_vec()).map_err(|_| "the key is no text".to_owned())?;

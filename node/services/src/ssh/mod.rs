@@ -4,6 +4,6 @@ mod certificate;
 mod keys;
 mod wire;
 
-pub(crate) use certificate::{Stamped, certify};
+pub use certificate::{Stamped, certify};
 pub use keys::authority_line;
-pub(crate) use keys::{PublicKey, draw_pair};
+pub use keys::{PublicKey, draw_pair};

@@ -7,7 +7,6 @@ pub mod periodic;
 mod pki;
 mod rewrap;
 pub mod snapshots;
-mod ssh;
 mod transit;
 
 use crate::leases::Ender;
@@ -43,7 +42,6 @@ impl Areas {
         until(stop, tasks, ages::tell(engine.clone()));
         until(stop, tasks, Rotator::new(engine.clone(), replica.clone(), clock.clone(), outgoing.clone(), pulse).run());
         until(stop, tasks, transit::run(engine.clone(), replica.clone(), clock.clone()));
-        until(stop, tasks, ssh::run(engine.clone(), replica.clone()));
         until(stop, tasks, pki::run(engine.clone(), replica.clone(), clock.clone()));
         // It watches `stop` by itself.
         let alerting = AlertManager::new(engine, outgoing, replica, clock).run(stop.clone());

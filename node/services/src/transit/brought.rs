@@ -30,7 +30,7 @@ type Halves = (KeyKind, Zeroizing<Vec<u8>>, Bytes);
 ///
 /// # Errors
 /// When it is no such key. Nothing of it is repeated.
-pub(crate) fn brought(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretBytes, Bytes), String> {
+pub fn brought(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretBytes, Bytes), String> {
     let (kind, key, public) = if text.contains("OPENSSH PRIVATE KEY") { of_openssh(text) } else { of_pem(text) }?;
     Ok((kind, secret_half(&key, entropy), public))
 }

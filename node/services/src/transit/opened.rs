@@ -33,7 +33,7 @@ pub struct Opened {
 ///
 /// # Errors
 /// When the library could not make one.
-pub(crate) fn draw(terms: &Terms, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
+pub fn draw(terms: &Terms, entropy: &dyn Entropy) -> Result<(SecretBytes, Bytes), String> {
     let mut secret = Zeroizing::new(random::<HMAC_KEY_BYTES>(entropy).to_vec());
     let public = match terms.kind {
         KeyKind::Ed25519 => {
@@ -86,7 +86,7 @@ pub(crate) fn single_bytes(secret: &SecretBytes) -> usize {
 ///
 /// # Errors
 /// When the environment has no key here.
-pub(crate) fn sealed(
+pub fn sealed(
     sealing: &Sealing,
     home: &EnvironmentAbout,
     number: u32,

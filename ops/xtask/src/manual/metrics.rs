@@ -1,4 +1,4 @@
-//! The page of metrics, from the table in `node/services/src/counted.rs`.
+//! The page of metrics, from the tables named `METRICS`.
 
 use std::fmt::Write;
 
@@ -8,6 +8,8 @@ use super::{Page, cell, text_of};
 use crate::{finding::Finding, workspace::Workspace};
 
 const SOURCE: &str = "node/services/src/counted.rs";
+/// Each feature below this folder has its own table, in `metrics.rs`.
+const FEATURES: &str = "node/areas/src/";
 
 const HEAD: &str = "\
 # Metrics
@@ -36,7 +38,7 @@ with the package: [watch it](../operate/install.md#watch-it).
 ";
 
 const TAIL: &str = "
-This page is made from `node/services/src/counted.rs` by `cargo xtask bless`.
+This page is generated from `node/services/src/counted.rs` and `node/areas/src/*/metrics.rs` by `cargo xtask bless`.
 ";
 
 /// A line of the table.
@@ -62,15 +64,21 @@ pub(crate) fn names(workspace: &Workspace) -> Result<Vec<String>, Finding> {
 }
 
 fn numbers(workspace: &Workspace) -> Result<Vec<Number>, Finding> {
-    let wrong = |what: String| Finding::new("manual", SOURCE, 0, what);
-    let source = workspace.text_of(SOURCE).ok_or_else(|| wrong("cannot be read".to_owned()))?;
+    let of_features = workspace.files.iter().filter(|path| path.starts_with(FEATURES) && path.ends_with("/metrics.rs"));
+    let tables = std::iter::once(SOURCE).chain(of_features.map(String::as_str)).map(|path| table(workspace, path));
+    Ok(tables.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+}
+
+fn table(workspace: &Workspace, path: &str) -> Result<Vec<Number>, Finding> {
+    let wrong = |what: String| Finding::new("manual", path, 0, what);
+    let source = workspace.text_of(path).ok_or_else(|| wrong("cannot be read".to_owned()))?;
     let file = syn::parse_file(&source).map_err(|error| wrong(error.to_string()))?;
     let table = file.items.into_iter().find_map(|item| match item {
-        Item::Const(table) if table.ident == "NUMBERS" => Some(*table.expr),
+        Item::Const(table) if table.ident == "METRICS" => Some(*table.expr),
         _ => None,
     });
-    let Some(Expr::Reference(table)) = table else { return Err(wrong("has no table NUMBERS".to_owned())) };
-    let Expr::Array(lines) = *table.expr else { return Err(wrong("NUMBERS is no list".to_owned())) };
+    let Some(Expr::Reference(table)) = table else { return Err(wrong("has no table METRICS".to_owned())) };
+    let Expr::Array(lines) = *table.expr else { return Err(wrong("METRICS is no list".to_owned())) };
     Ok(lines.elems.iter().filter_map(number).collect())
 }
 

@@ -49,6 +49,23 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "node-core",
         ]),
     ),
+    // These two are siblings: a change to a feature must not compile the Vault API, nor the reverse.
+    (
+        "node-areas",
+        Some(&[
+            "proto",
+            "proto-record",
+            "proto-text",
+            "storage",
+            "storage-backup",
+            "storage-crypto",
+            "raft",
+            "node-domain",
+            "node-adapters",
+            "node-core",
+            "node-services",
+        ]),
+    ),
     (
         "node-doors",
         Some(&["proto", "proto-text", "storage-crypto", "raft", "node-domain", "node-adapters", "node-core", "node-services"]),
@@ -65,6 +82,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "node-domain",
             "node-core",
             "node-services",
+            "node-areas",
             "node-doors",
         ]),
     ),
@@ -205,6 +223,12 @@ mod tests {
         assert_eq!(advice(&storage), ["storage may not depend on raft: it may use storage-crypto, proto-record"]);
         let tests = package("cluster-tests", "cluster-tests", &[("node", true, None)]);
         assert!(advice(&tests).is_empty());
+    }
+
+    #[test]
+    fn features_and_the_http_apis_may_not_use_each_other() {
+        assert_eq!(advice(&package("node-areas", "node/areas", &[("node-doors", true, None)])).len(), 1);
+        assert_eq!(advice(&package("node-doors", "node/doors", &[("node-areas", true, None)])).len(), 1);
     }
 
     #[test]

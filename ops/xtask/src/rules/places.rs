@@ -35,12 +35,14 @@ const CODEC: &str = "bytes are made in proto/record/src/codec.rs alone: use its 
 const PLACES: &[Place] = &[
     Place { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC },
     Place { words: &["sled"], within: "", allowed: &["storage/"], advice: "sled stays behind storage: use its types" },
+    Place { words: &["tonic"], within: "node/services/src/api/", allowed: &[], advice: PROTOCOL },
     Place {
         words: &["tonic"],
-        within: "node/services/src/api/",
+        within: "node/services/src/request/",
         allowed: &["node/services/src/request/grpc.rs"],
         advice: PROTOCOL,
     },
+    Place { words: &["tonic"], within: "node/areas/", allowed: &[], advice: PROTOCOL },
     // Nodes speak gRPC among themselves.
     Place { words: &["tonic"], within: "node/core/src/seal/", allowed: &["node/core/src/seal/peers.rs"], advice: PROTOCOL },
     Place { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT, advice: WORLD },
@@ -119,6 +121,7 @@ mod tests {
     fn a_handler_that_names_a_protocol_is_found() {
         let text = "use tonic::Status;";
         assert_eq!(check_source(&source("node/services/src/api/leases/making.rs", text)).len(), 1);
+        assert_eq!(check_source(&source("node/areas/src/ssh/mod.rs", text)).len(), 1);
         assert!(check_source(&source("node/services/src/request/grpc.rs", text)).is_empty());
     }
 

@@ -1,10 +1,6 @@
 //! Signing keys.
 
 use super::{SshService, named, ssh};
-use crate::api::convert;
-use crate::api::transit::opened;
-use crate::request::{Call, Caller, Done, Reply, TRIES};
-use crate::ssh::{PublicKey, Stamped, certify, draw_pair};
 use node_core::status::Refused;
 use node_domain::areas::ssh::{CertificateFor, CertificateWish, Part, Place, SshCommand, SshGives, SshRole, authority_beside};
 use node_domain::areas::transit::{KeyKind, Terms};
@@ -12,6 +8,10 @@ use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Answer, Rejection};
+use node_services::api::convert;
+use node_services::api::transit::opened;
+use node_services::request::{Call, Caller, Done, Reply, TRIES};
+use node_services::ssh::{PublicKey, Stamped, certify, draw_pair};
 use proto::v1;
 use std::sync::Arc;
 use storage_crypto::entropy::random;
@@ -70,10 +70,10 @@ impl SshService {
             word => {
                 let kind = KeyKind::parse(word)?;
                 let place = Place::new(&environment, &role, Part::Issue)?;
-                // A key takes time to make: it is done for nobody who may not have it.
+                // Generating a key is expensive, so the permission is checked first.
                 self.0.check_may_in(caller, Capability::Update, &environment, place.subject.as_str()).await?;
-                let door = self.0.clone();
-                let drawn = raft::offload(move || draw_pair(kind, door.sealing.entropy())).await;
+                let context = self.0.clone();
+                let drawn = raft::offload(move || draw_pair(kind, context.sealing.entropy())).await;
                 let pair = drawn.map_err(|error| Rejection::NodeFault(error.to_string()))?.map_err(Rejection::Invalid)?;
                 (pair.public, Some(pair.private))
             }
@@ -132,8 +132,11 @@ impl SshService {
             certify(&opened, algorithm, &key, &certificate, &stamped)
         });
         let signed = signed.await.map_err(|error| Refused::fault("sign a key", &error))?;
+        let certificate = signed.map_err(|why| Refused::fault("sign a key", &why))?;
+        let kind = if draft.wish.whose == CertificateFor::Host { "host" } else { "user" };
+        metrics::counter!("holdfast_ssh_certificates_total", "kind" => kind).increment(1);
         Ok(v1::SshCertificate {
-            certificate: signed.map_err(|why| Refused::fault("sign a key", &why))?,
+            certificate,
             serial,
             expires_at_ms: convert::show_end(Some(expires)),
             private_key: draft.private_key.map(|key| key.to_string()).unwrap_or_default(),

@@ -1,26 +1,25 @@
-//! Keys of authorities for SSH: bringing them under the newest key of their environment. The leader's work. What is left of it follows from
-//! the state alone.
+//! Re-encrypts the keys of SSH certificate authorities after the key of their environment has been rotated.
 
-use super::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_core::engine::{Engine, View};
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::ssh::SshUpkeep;
 use node_domain::state::Environment;
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use raft::Replica;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it looks whether there is something to do.
-const PERIOD: Duration = Duration::from_secs(5);
+const REWRAP: PeriodicTask = PeriodicTask {
+    name: "ssh",
+    period: Duration::from_secs(5),
+    failed: "the key of an SSH certificate authority could not be re-encrypted",
+};
 
-/// Looks after the keys while this node leads.
-pub(super) async fn run(engine: Arc<Engine>, replica: Replica) {
-    let failed = "the key of an SSH authority stays under an older key of its environment";
-    run_periodically(engine, replica, PeriodicTask { name: "ssh", period: PERIOD, failed }, gather).await;
+pub(super) async fn rewrap_keys(engine: Arc<Engine>, replica: Replica) {
+    run_periodically(engine, replica, REWRAP, plan).await;
 }
 
-/// What there is to do, a handful at a time: each key is opened for it.
-fn gather(engine: &Engine, view: &View) -> Vec<AreaUpkeep> {
+fn plan(engine: &Engine, view: &View) -> Vec<AreaUpkeep> {
     let open = view.state.open_environments();
     open.flat_map(|home| of_environment(engine, view, home)).take(STEPS_MAX).map(AreaUpkeep::Ssh).collect()
 }

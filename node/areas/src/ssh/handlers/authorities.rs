@@ -1,11 +1,6 @@
-//! Authorities: the keys by which others are signed.
+//! Certificate authorities: the keys that sign SSH certificates.
 
 use super::{SshService, named, ssh};
-use crate::api::convert;
-use crate::api::writing::sealing;
-use crate::request::{Call, Caller, Done, Reply};
-use crate::ssh::authority_line;
-use crate::transit::{brought, draw, sealed};
 use node_core::status::Refused;
 use node_domain::Rejection;
 use node_domain::areas::ssh::{Authority, Part, Place, SshCommand};
@@ -13,6 +8,11 @@ use node_domain::areas::transit::{KeyKind, Terms};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
+use node_services::api::convert;
+use node_services::api::writing::sealing;
+use node_services::request::{Call, Caller, Done, Reply};
+use node_services::ssh::authority_line;
+use node_services::transit::{brought, draw, sealed};
 use proto::v1;
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ impl SshService {
         shown(&environment, &name, &done)
     }
 
-    /// A key takes time to make: it is done for nobody who may not have it.
+    /// Generating a key is expensive, so the permission is checked first.
     async fn new_authority(&self, caller: &Caller, message: &v1::PutSshAuthorityRequest) -> Result<SshCommand, Rejection> {
         let (environment, name) = named(&message.environment, &message.name)?;
         let place = Place::new(&environment, &name, Part::Authority)?;
@@ -35,12 +35,11 @@ impl SshService {
         if !kind.signs() {
             return Err(Rejection::invalid(format!("a key of type {} signs nothing", kind.word())));
         }
-        let (door, private_key) = (self.0.clone(), zeroize::Zeroizing::new(message.private_key.clone()));
+        let (context, private_key) = (self.0.clone(), zeroize::Zeroizing::new(message.private_key.clone()));
         let made = raft::offload(move || match private_key.as_str() {
-            "" => {
-                draw(&Terms { kind, ..Terms::default() }, door.sealing.entropy()).map(|(secret, public)| (kind, secret, public))
-            }
-            text => brought(text, door.sealing.entropy()),
+            "" => draw(&Terms { kind, ..Terms::default() }, context.sealing.entropy())
+                .map(|(secret, public)| (kind, secret, public)),
+            text => brought(text, context.sealing.entropy()),
         });
         let made = made.await.map_err(|error| Rejection::NodeFault(error.to_string()))?;
         let (kind, secret, public) = made.map_err(Rejection::Invalid)?;

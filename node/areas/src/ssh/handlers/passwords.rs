@@ -1,14 +1,14 @@
-//! Passwords that log in once. Their texts are drawn here, and the log has their hashes.
+//! One-time passwords. They are generated here, and the log holds only their hashes.
 
 use super::{SshService, named, ssh};
-use crate::api::convert;
-use crate::request::{Call, Reply};
 use node_core::status::Refused;
 use node_domain::areas::ssh::{LoginOnce, Part, PasswordWish, SshCommand, SshGives, is_meant};
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, EnvironmentName};
 use node_domain::operation::Operation;
 use node_domain::{Answer, Command, Rejection};
+use node_services::api::convert;
+use node_services::request::{Call, Reply};
 use proto::v1;
 use std::net::IpAddr;
 use storage_crypto::entropy::random;

@@ -1,4 +1,4 @@
-//! SSH: signing keys, and passwords that log in once.
+//! The handlers of the gRPC service `Ssh`.
 //!
 //! A key is signed after the record that says so has committed, by the node that took the request.
 
@@ -7,40 +7,16 @@ mod passwords;
 mod roles;
 mod signing;
 
-use crate::api::convert;
-use crate::request::{Asked, ServiceContext, served};
 use node_domain::areas::AreaCommand;
-use node_domain::areas::ssh::{Part, SshCommand};
+use node_domain::areas::ssh::SshCommand;
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
+use node_services::api::convert;
+use node_services::request::{ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 
-/// The service, behind the door.
-pub(crate) struct SshService(pub(crate) Arc<ServiceContext>);
-
-convert::asked! {
-    v1::SshAuthorityRequest: name in Part::Authority.folder(), v1::PutSshAuthorityRequest: name in Part::Authority.folder(),
-    v1::SshRoleRequest: name in Part::Role.folder(), v1::SshRole: name in Part::Role.folder(), v1::ListSshRolesRequest: prefix in Part::Role.folder(),
-    v1::CreateSshPasswordRequest: role in Part::Password.folder(), v1::UseSshPasswordRequest: folder,
-    v1::ListSshPasswordsRequest: roles in Part::Password.folder(), v1::RevokeSshPasswordsRequest: roles in Part::Password.folder(),
-}
-
-impl Asked for v1::SignSshKeyRequest {
-    fn environment(&self) -> &str {
-        &self.environment
-    }
-
-    fn subject(&self) -> &str {
-        &self.role
-    }
-
-    fn recorded_subject(&self, _operation: Operation) -> String {
-        let part = if self.new_key_type.is_empty() { Part::Sign } else { Part::Issue };
-        format!("{}{}", part.folder(), self.role)
-    }
-}
+pub(super) struct SshService(pub(super) Arc<ServiceContext>);
 
 fn ssh(command: SshCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Ssh(command)))

@@ -1,12 +1,12 @@
-//! Roles, between the contract and the domain.
+//! Roles: what may be signed, and for whom.
 
 use super::{SshService, named, ssh};
-use crate::api::convert;
-use crate::request::{Call, Done, Reply};
 use node_domain::Rejection;
 use node_domain::areas::ssh::{CertificateTerms, KeySize, OptionTerms, Part, PasswordTerms, SshCommand, SshGives, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
+use node_services::api::convert;
+use node_services::request::{Call, Done, Reply};
 use proto::v1;
 use proto::v1::ssh_role::Gives;
 

@@ -1,0 +1,63 @@
+//! What a feature gives to the node, and what it gets.
+
+use axum::Router;
+use futures::future::BoxFuture;
+use node_core::clock::Clock;
+use node_domain::State;
+use node_domain::ids::Stamp;
+use node_services::counted::Metric;
+use node_services::health::Indicator;
+use node_services::request::ServiceContext;
+use node_services::request::grpc::Routes;
+use raft::Replica;
+use std::sync::Arc;
+
+/// Runs on every node and is dropped when the node stops. Work for the leader alone uses `run_periodically`.
+pub type BackgroundTask = BoxFuture<'static, ()>;
+
+/// The parts of an unsealed node that a feature works with.
+#[derive(Clone)]
+pub struct FeatureContext {
+    /// Authenticates calls and submits their commands.
+    pub services: Arc<ServiceContext>,
+    /// Knows whether this node leads.
+    pub replica: Replica,
+    /// The node's clock, which tests and simulations replace.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// One feature of the server. It owns its runtime state, and implements only the methods that it needs.
+pub(crate) trait Feature: Send + Sync + 'static {
+    /// Creates the feature when the node has been unsealed.
+    fn new(context: &FeatureContext) -> Self
+    where
+        Self: Sized;
+
+    /// The metrics that it records. They are registered when the process starts.
+    fn metrics() -> &'static [Metric]
+    where
+        Self: Sized,
+    {
+        &[]
+    }
+
+    /// Adds its gRPC services. The REST API is generated from them.
+    fn grpc_routes(&self, routes: Routes) -> Routes {
+        routes
+    }
+
+    /// Routes for plain HTTP that are no operations, such as static files.
+    fn http_routes(&self) -> Router {
+        Router::new()
+    }
+
+    /// Its background tasks. This is called once.
+    fn tasks(&self) -> Vec<BackgroundTask> {
+        Vec::new()
+    }
+
+    /// Its health indicators. This is called up to four times a second, and unauthenticated clients see the result.
+    fn indicators(&self, _state: &State, _now: Stamp) -> Vec<Indicator> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,67 @@
+//! Features of the server, one folder each: handlers, background tasks, health indicators and metrics.
+//!
+//! To add one, copy `ssh`, implement `Feature`, and add it to `FEATURES` below: `ops/docs/develop/new-area.md`.
+//!
+//! # This crate never
+//! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
+
+mod feature;
+mod ssh;
+
+use axum::Router;
+use feature::Feature;
+pub use feature::{BackgroundTask, FeatureContext};
+use node_domain::State;
+use node_domain::ids::Stamp;
+use node_services::counted::Metric;
+use node_services::health::{Indicator, IndicatorSource};
+use node_services::request::grpc::Routes;
+
+/// Every feature.
+const FEATURES: &[Registration] = &[register::<ssh::Ssh>()];
+
+/// The metrics of all features.
+pub fn metrics() -> Vec<&'static Metric> {
+    FEATURES.iter().flat_map(|feature| (feature.metrics)()).collect()
+}
+
+/// The features of one running node.
+pub struct Features(Vec<Box<dyn Feature>>);
+
+impl Features {
+    /// Creates all of them.
+    pub fn new(context: &FeatureContext) -> Features {
+        Features(FEATURES.iter().map(|feature| (feature.new)(context)).collect())
+    }
+
+    /// Adds their gRPC services to `routes`.
+    pub fn grpc_routes(&self, routes: Routes) -> Routes {
+        self.0.iter().fold(routes, |routes, feature| feature.grpc_routes(routes))
+    }
+
+    /// Their routes for plain HTTP.
+    pub fn http_routes(&self) -> Router {
+        self.0.iter().fold(Router::new(), |router, feature| router.merge(feature.http_routes()))
+    }
+
+    /// Their background tasks, for the caller to run.
+    pub fn tasks(&self) -> Vec<BackgroundTask> {
+        self.0.iter().flat_map(|feature| feature.tasks()).collect()
+    }
+}
+
+impl IndicatorSource for Features {
+    fn indicators(&self, state: &State, now: Stamp) -> Vec<Indicator> {
+        self.0.iter().flat_map(|feature| feature.indicators(state, now)).collect()
+    }
+}
+
+/// The functions of a feature that need no instance.
+struct Registration {
+    new: fn(&FeatureContext) -> Box<dyn Feature>,
+    metrics: fn() -> &'static [Metric],
+}
+
+const fn register<F: Feature>() -> Registration {
+    Registration { new: |context| Box::new(F::new(context)), metrics: F::metrics }
+}

@@ -1,0 +1,31 @@
+//! What the requests of the features in `node-areas` are about, for the records of those that cannot be parsed.
+//!
+//! Rust's orphan rule keeps these lines out of that crate. They change only with the contract.
+
+use crate::api::convert;
+use crate::request::Asked;
+use node_domain::areas::ssh::Part;
+use node_domain::operation::Operation;
+use proto::v1;
+
+convert::asked! {
+    v1::SshAuthorityRequest: name in Part::Authority.folder(), v1::PutSshAuthorityRequest: name in Part::Authority.folder(),
+    v1::SshRoleRequest: name in Part::Role.folder(), v1::SshRole: name in Part::Role.folder(), v1::ListSshRolesRequest: prefix in Part::Role.folder(),
+    v1::CreateSshPasswordRequest: role in Part::Password.folder(), v1::UseSshPasswordRequest: folder,
+    v1::ListSshPasswordsRequest: roles in Part::Password.folder(), v1::RevokeSshPasswordsRequest: roles in Part::Password.folder(),
+}
+
+impl Asked for v1::SignSshKeyRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        &self.role
+    }
+
+    fn recorded_subject(&self, _operation: Operation) -> String {
+        let part = if self.new_key_type.is_empty() { Part::Sign } else { Part::Issue };
+        format!("{}{}", part.folder(), self.role)
+    }
+}
