@@ -155,7 +155,7 @@ when_a_file_belongs_to_root() {
     until_so "node 2 says what is wrong" service_says node2 'Permission denied'
     until_so "node 2 names the file" service_says node2 "the node's user cannot read /etc/holdfast/seal.key"
     page=ops/docs/operate/emergency.md
-    walk on node2 "Files that belong to root"
+    walk on node2 "Fix file ownership"
     well
 }
 when_the_seal_file_is_gone() {
@@ -164,7 +164,7 @@ when_the_seal_file_is_gone() {
     until_so "node 2 says what is wrong" service_says node2 'put seal.json of another node there'
     on node1 scp -p /etc/holdfast/seal.json root@10.0.0.2:/etc/holdfast/seal.json
     page=ops/docs/operate/emergency.md
-    walk on node2 "Files that belong to root"
+    walk on node2 "Fix file ownership"
     well
 }
 when_the_key_file_is_gone() {
@@ -174,7 +174,7 @@ when_the_key_file_is_gone() {
     desk 'holdfast operator unseal < kit/node1/seal.key'
     on node1 scp -p /etc/holdfast/seal.key root@10.0.0.2:/etc/holdfast/seal.key
     page=ops/docs/operate/emergency.md
-    walk on node2 "Files that belong to root"
+    walk on node2 "Fix file ownership"
     well
 }
 when_certificates_have_to_be_renewed() {
@@ -236,7 +236,7 @@ when_all_addresses_are_new() {
     settings=kit/moved.toml
     until_so "health tells" hears 'nothing heard\|no leader' 'holdfast cluster health'
     page=ops/docs/operate/members.md
-    walk on node1 "New addresses"
+    walk on node1 "Change node addresses"
     well
     say "and back"
     deadline=$((SECONDS + 180))
@@ -303,7 +303,7 @@ mkdir -p seal
 cp kit/node1/seal.json kit/node1/seal.key seal/'
     for machine in "${nodes[@]}"; do lose "$machine"; done
     page=ops/docs/operate/recovery.md
-    walk on desk "Everything is gone"
+    walk on desk "Restore a lost cluster"
     page=ops/docs/operate/install.md
     for machine in "${nodes[@]}"; do walk on "$machine" "Start each node"; done
     settings=new/client.toml

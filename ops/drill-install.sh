@@ -220,25 +220,25 @@ serve_mail
 for machine in "${machines[@]}"; do
     online "$machine" apt-get update -qq
     if [ "$machine" = desk ] && [ -n "$tarball" ]; then
-        walk on desk "Without Debian packages"
+        walk on desk "Install from the tarball"
     else
-        walk online "$machine" "Install the package on all four"
+        walk online "$machine" "Install the package"
     fi
 done
 say "node1: what the service may do"
 on node1 systemd-analyze security --no-pager --offline=true --threshold=15 /usr/lib/systemd/system/holdfast.service | tail -n 1
-walk on desk "Make the kit on your machine"
+walk on desk "Create the kit"
 for machine in node1 node2 node3; do walk on "$machine" "Start each node"; done
 all_pass() { on desk bash -c "cd /root; HOLDFAST_CONFIG=kit/client.toml holdfast cluster health"; }
 until_so "all nodes are well" all_pass
-walk on desk "Look at it from your machine"
+walk on desk "Check cluster health"
 for machine in node1 node2 node3; do
     on "$machine" systemctl is-enabled holdfast > /dev/null || fail "$machine comes back without its node"
     on "$machine" systemctl reload holdfast
     on "$machine" holdfastd check
 done
 walk on desk "Save a snapshot"
-walk on desk "Send alerts by mail"
+walk on desk "Send alerts by email"
 until_so "the mail arrives" grep -q '^Subject: .*' "$home/mails"
 grep -E '^(Subject|From|To):' "$home/mails"
 
