@@ -2,7 +2,7 @@
 
 use node_domain::State;
 use node_domain::members::Build;
-use node_domain::operation::{ARCHIVE_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, ROTATION_LEVEL};
+use node_domain::operation::{ARCHIVE_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL};
 use storage::{planted, snapshot};
 
 /// The feature level that this build understands. It goes up by one with a release that writes records which the one before cannot read, or
@@ -17,7 +17,8 @@ use storage::{planted, snapshot};
 /// keys that encrypt can be imported.
 /// 6: a rotation that was cancelled waits until its schedule comes round again; what is wanted while one is given up is done after it;
 /// people log in by a directory.
-const LEVEL: u32 = 6;
+/// 7: the journal does not record role ids.
+const LEVEL: u32 = 7;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
@@ -43,10 +44,11 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
 /// The format of a snapshot of this state, or of what led to it: one that every member reads.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
     match state.members().level() {
-        KEEPING_LEVEL.. => snapshot::FORMAT,
-        ENTITIES_LEVEL.. => snapshot::FORMAT - 1,
-        ARCHIVE_LEVEL.. => snapshot::FORMAT - 2,
-        ROTATION_LEVEL.. => snapshot::FORMAT - 3,
+        ROLE_IDS_LEVEL.. => snapshot::FORMAT,
+        KEEPING_LEVEL.. => snapshot::FORMAT - 1,
+        ENTITIES_LEVEL.. => snapshot::FORMAT - 2,
+        ARCHIVE_LEVEL.. => snapshot::FORMAT - 3,
+        ROTATION_LEVEL.. => snapshot::FORMAT - 4,
         _ => snapshot::FORMAT_MIN,
     }
 }
@@ -66,6 +68,6 @@ mod tests {
             state.apply(&unasked(Stamp(1), Event::Members(MembersEvent::LevelRaised { level }))).unwrap();
             snapshot_format(&state)
         };
-        assert_eq!([1, 2, 3, 4, 5, LEVEL].map(format), [2, 2, 3, 4, 5, snapshot::FORMAT]);
+        assert_eq!([1, 2, 3, 4, 5, 6, LEVEL].map(format), [2, 2, 3, 4, 5, 6, snapshot::FORMAT]);
     }
 }

@@ -26,10 +26,12 @@ pub const EMERGENCIES_LEVEL: u32 = 5;
 pub const KEEPING_LEVEL: u32 = 6;
 /// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
 pub const DIRECTORIES_LEVEL: u32 = 6;
+/// From this feature level on, the journal does not record role ids.
+pub const ROLE_IDS_LEVEL: u32 = 7;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 6;
+pub const NEWEST_LEVEL: u32 = 7;
 
 impl Operation {
     /// Whether it is a look at the journal.
