@@ -1,6 +1,7 @@
 //! What holds for every outside system: a limit of time, input that makes sense, and no way for Holdfast to lock itself out.
 
-use crate::{Answer, Fault, Login, Outside, Rights};
+use crate::generate::PasswordPolicy;
+use crate::{Answer, Fault, Login, Outside, Rights, panics};
 
 /// Shorter passwords are not looked for in errors: they would be found in any text.
 const QUOTED_MIN: usize = 6;
@@ -31,7 +32,13 @@ impl Bounded {
                 self.server
             ))
         };
-        tokio::time::timeout(Fault::LIMIT, answer).await.unwrap_or_else(|_| Err(late()))
+        let answered = tokio::time::timeout(Fault::LIMIT, panics::catch(answer)).await.map_err(|_| late())?;
+        answered.unwrap_or_else(|_| {
+            Err(Fault::Away(format!(
+                "the driver for {} panicked, so the outcome is unknown; the node's log has the details",
+                self.server
+            )))
+        })
     }
 
     /// A user that may be locked or removed: the administrator is not one.
@@ -52,6 +59,18 @@ impl Outside for Bounded {
             users.iter().try_for_each(|user| named(user).map(drop))?;
             self.within(self.outside()?.check(users)).await
         })
+    }
+
+    fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async move { self.within(self.outside()?.missing_privileges()).await })
+    }
+
+    fn password_policy(&self) -> Answer<'_, Option<PasswordPolicy>> {
+        Box::pin(async move { self.within(self.outside()?.password_policy()).await })
+    }
+
+    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(async move { self.within(self.outside()?.exists(named(user)?)).await })
     }
 
     fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
@@ -132,5 +151,21 @@ fn unquoted(fault: Fault, login: &Login) -> Fault {
     match fault {
         Fault::Refused(text) => Fault::Refused(cut(text)),
         Fault::Away(text) => Fault::Away(cut(text)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_panic_in_a_driver_fails_the_call_and_is_not_quoted() {
+        let bounded = Bounded::new(Err(Fault::Refused(String::new())), "db:5432".to_owned(), String::new());
+        let panicking: Answer<'_, ()> = Box::pin(async {
+            tokio::task::yield_now().await;
+            panic!("unexpected packet: hunter2")
+        });
+        let fault = bounded.within(panicking).await.unwrap_err();
+        assert!(matches!(&fault, Fault::Away(why) if why.contains("db:5432") && !why.contains("hunter2")), "{fault:?}");
     }
 }

@@ -62,6 +62,11 @@ impl Password {
     /// # Errors
     /// When nothing can be made by these rules.
     pub fn make(&self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+        self.with_each(1, entropy)
+    }
+
+    /// A password with at least `count` characters of each class.
+    fn with_each(&self, count: usize, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
         check_length(self.length)?;
         let usable = |class: &Class| -> String {
             class.characters().chars().filter(|character| self.look_alikes || !LOOK_ALIKES.contains(*character)).collect()
@@ -71,10 +76,35 @@ impl Password {
         // Whole passwords are thrown away until one has all classes: putting them in by hand would make some passwords likelier than others.
         loop {
             let password = draw(&alphabet, self.length, entropy);
-            if classes.iter().all(|class| password.iter().any(|byte| class.as_bytes().contains(byte))) {
+            if classes.iter().all(|class| password.iter().filter(|byte| class.as_bytes().contains(byte)).count() >= count) {
                 return Ok(SecretBytes::from(password.to_vec()));
             }
         }
+    }
+}
+
+/// What a server's password validation requires.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PasswordPolicy {
+    /// Minimum length.
+    pub length_min: usize,
+    /// The highest minimum that it sets for any one class of characters.
+    pub per_class_min: usize,
+}
+
+impl PasswordPolicy {
+    /// Symbols, the smallest class, are about one in nine characters. With this many characters for each required one, few tries fail.
+    const LENGTH_PER_REQUIRED: usize = 10;
+
+    /// A new password that the policy accepts, with all classes and at least the default length.
+    ///
+    /// # Errors
+    /// When that would be longer than any password that Holdfast generates.
+    pub fn make(self, entropy: &dyn Entropy) -> Result<SecretBytes, String> {
+        let usual = Password::default();
+        let length = usual.length.max(self.length_min).max(self.per_class_min.saturating_mul(Self::LENGTH_PER_REQUIRED));
+        let classes = vec![Class::Lower, Class::Upper, Class::Digits, Class::Symbols];
+        Password { length, classes, ..usual }.with_each(self.per_class_min.max(1), entropy)
     }
 }
 

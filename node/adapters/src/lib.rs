@@ -15,6 +15,7 @@ pub mod generate;
 pub mod ldap;
 mod mysql;
 mod outside;
+mod panics;
 mod postgres;
 mod redis;
 pub mod ssh;

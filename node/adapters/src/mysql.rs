@@ -7,15 +7,20 @@
 
 mod accounts;
 mod grants;
+mod password_change;
 mod passwords;
+mod privileges;
 mod quoting;
 mod removal;
+mod second_user;
 mod session;
 
 use crate::entry::works;
+use crate::generate::PasswordPolicy;
 use crate::wire::Wire;
 use crate::{Answer, Fault, Login, Outside, Place, Rights};
 use accounts::Account;
+use second_user::Remaining;
 use session::Session;
 
 const PORT: u16 = 3306;
@@ -40,75 +45,52 @@ impl Mysql {
         session.map_err(|no_entry| no_entry.of_administrator(&self.administrator.user, &self.wire))
     }
 
-    async fn put(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
+    /// A session for changing users, which only the primary may get.
+    async fn enter_primary(&self) -> Result<Session, Fault> {
         let mut session = self.enter().await?;
-        let Some(mut own) = session.accounts(&login.user).await? else {
-            // Everybody may change the password of the account that it has logged in with.
-            return if login.user == self.administrator.user {
-                session.change_own_password(login).await
-            } else {
-                Err(session.may_not_look())
-            };
+        session.replica_problem().await?.map_or(Ok(session), |problem| Err(Fault::Refused(problem)))
+    }
+
+    async fn put(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
+        let mut session = self.enter_primary().await?;
+        let own = session.accounts(&login.user).await?;
+        if login.user == self.administrator.user && (own.is_none() || !session.own_grants().await?.has("CREATE USER")) {
+            return session.change_own_password(login, &self.administrator).await;
+        }
+        let own = own.ok_or_else(|| session.may_not_look())?;
+        let (user, wire) = (&login.user, &self.wire);
+        let remaining = match (like, own.first()) {
+            (Some(like), _) => second_user::copy(&mut session, login, &own, like).await?,
+            (None, None) => return Err(Fault::Refused(format!("there is no user {user} at {wire}: make it there first"))),
+            (None, Some(account)) if !own.iter().any(Account::has_password) => {
+                return Err(Fault::Refused(format!(
+                    "{user} logs in to {wire} without a password, by a socket or a service: run `ALTER USER {account} IDENTIFIED BY …` first"
+                )));
+            }
+            (None, Some(_)) => Remaining { accounts: own, default_roles: Vec::new() },
         };
-        let mut roles = Vec::new();
-        if let Some(like) = like {
-            roles = self.follow(&mut session, login, like, &mut own).await?;
+        if !remaining.accounts.is_empty() {
+            session.change_password(wire, &remaining.accounts, login).await?;
         }
-        if own.is_empty() {
-            return Err(Fault::Refused(format!("there is no user {} at {}: make it there first", login.user, self.wire)));
-        }
-        session.change_password(&own, login, "").await?;
-        for (account, role) in roles {
-            session.work_as(&self.wire, login, &account, &role).await?;
+        for (account, role) in remaining.default_roles {
+            session.work_as(wire, login, &account, &role).await?;
         }
         Ok(())
     }
 
-    /// Gives the user an account for each of `like`, with the same rights. Answers with the role that each has yet to work with.
-    async fn follow(
-        &self,
-        session: &mut Session,
-        login: &Login,
-        like: &str,
-        own: &mut Vec<Account>,
-    ) -> Result<Vec<(String, String)>, Fault> {
-        let models = session.accounts(like).await?.unwrap_or_default();
-        if !models.iter().any(Account::has_password) {
-            let (user, wire) = (&login.user, &self.wire);
-            return Err(Fault::Refused(format!(
-                "there is no user {like} with a password at {wire} whose rights {user} could have"
-            )));
-        }
-        let mut roles = Vec::new();
-        for model in models.iter().filter(|model| model.has_password()) {
-            let found = own.iter().find(|own| own.host == model.host).cloned();
-            let account = found.clone().unwrap_or_else(|| model.named(&login.user));
-            if found.is_none() {
-                session.make(&account, login).await?;
-                own.push(account.clone());
-            }
-            match equal_rights(session, &account, model).await {
-                Ok(role) => roles.extend(role.map(|role| (account.name(), role))),
-                Err(fault) => {
-                    // Half a user is worse than none: it would log in and fail later.
-                    if found.is_none() {
-                        session.change(&format!("DROP USER IF EXISTS {}", account.name()), "take back a user").await?;
-                    }
-                    return Err(fault);
-                }
-            }
-        }
-        Ok(roles)
-    }
-
     async fn make_for_a_while(&self, login: &Login, wanted: &Rights, until_unix: u64) -> Result<(), Fault> {
-        let mut session = self.enter().await?;
-        let made = Account::new(&login.user, ANYWHERE, session.usual_way());
+        let mut session = self.enter_primary().await?;
         let days = format!("SELECT GREATEST(1, CEIL((CAST({until_unix} AS SIGNED) - UNIX_TIMESTAMP()) / 86400))");
         let days = session.rows(&days, "tell the time").await?.into_iter().flatten().next().unwrap_or_else(|| "1".to_owned());
-        session.make(&made, login).await?;
         // The server counts in days: Holdfast removes the user long before.
-        session.change_password(std::slice::from_ref(&made), login, &format!(" PASSWORD EXPIRE INTERVAL {days} DAY")).await?;
+        let made = Account::new(&login.user, ANYWHERE, session.usual_way()).expiring(&days);
+        let existing = session.accounts(&login.user).await?.unwrap_or_default();
+        if existing.is_empty() {
+            session.create_account(&made, login).await?;
+        } else {
+            session.change_password(&self.wire, &existing, login).await?;
+            session.change(&format!("ALTER USER {}{}", made.name(), made.options_from(None)), "set an expiry").await?;
+        }
         let (name, role) = (made.name(), quoting::name(&wanted.role));
         let given = async {
             if let Some(statements) = wanted.statements(&login.user) {
@@ -129,28 +111,15 @@ impl Mysql {
     }
 }
 
-/// Gives one account the rights of another. Answers with the role that it has yet to work with.
-async fn equal_rights(session: &mut Session, own: &Account, model: &Account) -> Result<Option<String>, Fault> {
-    let (has, wanted) = (session.grants(&own.name()).await?, session.grants(&model.name()).await?);
-    if wanted.has_exceptions {
-        let why = "exceptions from broader rights, which cannot be copied: put its rights into a role";
-        return Err(Fault::Refused(format!("{model} has {why}")));
-    }
-    for change in has.changes_to(&wanted, &own.name()) {
-        session.change(&change, &format!("give {own} the rights of {model}")).await?;
-    }
-    let (has, wanted) = (has.default_role.or(own.default_role.clone()), wanted.default_role.or(model.default_role.clone()));
-    Ok(wanted.filter(|wanted| has.as_ref() != Some(wanted)))
-}
-
 impl Outside for Mysql {
     fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
         Box::pin(async move {
             let mut session = self.enter().await?;
+            let mut missing = Vec::from_iter(session.replica_problem().await?);
             if users.iter().all(|user| *user == self.administrator.user) {
-                return Ok(Vec::new());
+                return Ok(missing);
             }
-            let mut missing = session.missing_rights().await?;
+            missing.extend(session.missing_privileges().await?);
             if let Some(first) = users.first()
                 && session.accounts(first).await?.is_some_and(|accounts| accounts.is_empty())
                 && !session.has_role(first).await?
@@ -159,6 +128,18 @@ impl Outside for Mysql {
             }
             Ok(missing)
         })
+    }
+
+    fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async move { self.enter().await?.missing_privileges().await })
+    }
+
+    fn password_policy(&self) -> Answer<'_, Option<PasswordPolicy>> {
+        Box::pin(async move { self.enter().await?.password_policy().await })
+    }
+
+    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(async move { Ok(self.enter().await?.accounts(user).await?.map(|accounts| !accounts.is_empty())) })
     }
 
     fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
@@ -178,14 +159,14 @@ impl Outside for Mysql {
 
     fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
         Box::pin(async move {
-            let mut session = self.enter().await?;
+            let mut session = self.enter_primary().await?;
             session.lock(user).await?;
             Ok(session.sessions(user).await?.map(|sessions| u32::try_from(sessions.len()).unwrap_or(u32::MAX)))
         })
     }
 
     fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.enter().await?.end_sessions(user).await })
+        Box::pin(async move { self.enter_primary().await?.end_sessions(user).await })
     }
 
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
@@ -193,6 +174,6 @@ impl Outside for Mysql {
     }
 
     fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { removal::remove(&mut self.enter().await?, user).await })
+        Box::pin(async move { removal::remove(self, user).await })
     }
 }

@@ -7,8 +7,13 @@ use std::str::FromStr;
 
 use storage_crypto::SecretBytes;
 
+use crate::generate::PasswordPolicy;
+
 /// The answer of an outside system, on its way.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, Fault>> + Send + 'a>>;
+
+/// The advice when the default name of a second user is too long for the server.
+pub(crate) const SHORTER_NAME: &str = "Give the schedule a shorter name for the second user: `--user FIRST --second-user SECOND`";
 
 /// An outside system with users that log in by a password.
 ///
@@ -18,10 +23,25 @@ pub trait Outside: Send + Sync {
     /// Logs in as the administrator. Answers with what is missing for `users` to rotate, each with the command that mends it.
     fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>>;
 
-    /// From now on `login` works, and no other password of that user.
+    /// The privileges that the administrator lacks for managing any user but itself, each with the command that grants it.
+    fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// What the system requires of new passwords. `None`: nothing, or it does not say.
+    fn password_policy(&self) -> Answer<'_, Option<PasswordPolicy>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Whether `user` exists, locked or not. `None`: the system does not say.
+    fn exists<'a>(&'a self, _user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// From now on `login` works, and no other password of that user. A replica refuses, because the primary would keep the old password.
     ///
-    /// With `like`, the user is made if it does not exist, and has the rights of that other user, also those that changed lately. Without it, a
-    /// user that does not exist is refused.
+    /// With `like`, the user is created if it does not exist, and gets the current permissions, attributes and limits of that other user.
+    /// If one of them cannot be copied, the call is refused. Without `like`, a user that does not exist is refused.
     fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()>;
 
     /// Whether it takes a password to log in as `user` from here: otherwise `test` says nothing of the password.

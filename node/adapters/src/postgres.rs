@@ -6,12 +6,14 @@
 mod removal;
 mod rights;
 mod roles;
+mod second_user;
 mod session;
 
 use jiff::Timestamp;
 use postgres_protocol::escape::{escape_identifier as name, escape_literal as text};
 
 use crate::entry::works;
+use crate::outside::SHORTER_NAME;
 use crate::wire::Wire;
 use crate::{Answer, Fault, Login, Outside, Place, Rights};
 use roles::Standing;
@@ -26,6 +28,8 @@ const NAME_BYTES_MAX: usize = 63;
 const BEGIN: &str = "BEGIN; SET LOCAL statement_timeout = '8s'; SET LOCAL lock_timeout = '8s';";
 /// Has the server find the tables in the statements of a role where the administrator's own sessions find them.
 const USUAL_PATH: &str = "SET LOCAL search_path TO DEFAULT;";
+/// Surrounds the name of a role in the error of [`no_login_role`].
+const LOGIN_ROLE_MARK: &str = "<login role>";
 
 /// A PostgreSQL server.
 pub(crate) struct Postgres {
@@ -46,9 +50,15 @@ impl Postgres {
         session.map_err(|no_entry| no_entry.of_administrator(&self.administrator.user, &self.wire))
     }
 
-    async fn put(&self, login: &Login, like: Option<&str>, until_unix: Option<u64>) -> Result<(), Fault> {
-        let user = short(&login.user)?;
+    /// A session for changing users, which only the primary may get.
+    async fn enter_primary(&self) -> Result<Session, Fault> {
         let session = self.enter(&self.database).await?;
+        if rights::is_standby(&session).await? { Err(Fault::Refused(rights::STANDBY.to_owned())) } else { Ok(session) }
+    }
+
+    async fn put(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
+        let user = short(&login.user)?;
+        let session = self.enter_primary().await?;
         let standing = Standing::of(&session, user, like).await?;
         if standing.can_log_in.is_none() && like.is_none() {
             return Err(Fault::Refused(format!(
@@ -57,26 +67,50 @@ impl Postgres {
                 name(user)
             )));
         }
-        let until = match until_unix {
-            Some(until) => Some(moment(until)?),
-            // A user whose password ended on a date set by hand would not get in with the new one either.
-            None => standing.has_expired.then(|| "infinity".to_owned()),
-        };
-        let mut change = standing.begin() + &standing.password(login, until.as_deref());
-        if let Some(like) = like {
+        // A user whose password ended on a date set by hand would not get in with the new one either.
+        let mut change = standing.begin() + &standing.password(login, standing.has_expired.then_some("infinity"));
+        if let Some(like) = like.filter(|_| !standing.leads) {
+            second_user::check_settings(&session, user, like, standing.can_log_in.is_some()).await?;
             change += &standing.following(&session, user, like).await?;
+            change += &second_user::copy_attributes(&session, user, like).await?;
         }
         session.change(&format!("{change}COMMIT"), &format!("set the password of {user}"), &[user, like.unwrap_or(user)]).await
     }
 
-    /// Makes a user that gets its rights by these statements.
-    async fn make_with(&self, login: &Login, statements: &[String], until_unix: u64) -> Result<(), Fault> {
+    /// Creates the user of a lease, with the permissions of a role or of statements.
+    async fn create_leased(&self, login: &Login, rights: &Rights, until_unix: u64) -> Result<(), Fault> {
         let user = short(&login.user)?;
-        let session = self.enter(&self.database).await?;
-        let standing = Standing::of(&session, user, None).await?;
-        let change = standing.begin() + &standing.password(login, Some(&moment(until_unix)?)) + USUAL_PATH + &ended(statements);
-        session.change(&format!("{change}COMMIT"), &format!("make {user} with its rights"), &[user]).await
+        let session = self.enter_primary().await?;
+        let statements = rights.statements(user);
+        let role = statements.is_none().then_some(rights.role.as_str());
+        let standing = Standing::of(&session, user, role).await?;
+        let grants = match statements {
+            Some(statements) => format!("{USUAL_PATH}{}", ended(&statements)),
+            None => standing.following(&session, user, &rights.role).await?,
+        };
+        let change = standing.begin() + &standing.password(login, Some(&moment(until_unix)?)) + &grants;
+        let doing = format!("make {user} with its rights");
+        session.change(&format!("{change}{}COMMIT", no_login_role(user)), &doing, &[user, role.unwrap_or(user)]).await.map_err(|fault| {
+            match fault.to_string().split(LOGIN_ROLE_MARK).nth(1) {
+                Some(role) => Fault::Refused(format!(
+                    "the lease would be a member of {role}, which can log in. Its holder could change that user's password and keep it after \
+                     the lease. Grant the permissions to a NOLOGIN role, and use that role for leases"
+                )),
+                None => fault,
+            }
+        })
     }
+}
+
+/// A statement that fails if `user` is a member of another role that can log in, directly or not. A member may change the role's password.
+///
+/// The failing cast quotes the role's name. It aborts the transaction without needing a procedural language.
+fn no_login_role(user: &str) -> String {
+    let (user, mark) = (text(user), text(LOGIN_ROLE_MARK));
+    format!(
+        "SET LOCAL search_path = pg_catalog; SELECT ({mark} || rolname || {mark})::int FROM pg_roles \
+         WHERE rolcanlogin AND rolname <> {user} AND pg_has_role({user}, oid, 'MEMBER');"
+    )
 }
 
 impl Outside for Postgres {
@@ -97,7 +131,17 @@ impl Outside for Postgres {
     }
 
     fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
-        Box::pin(self.put(login, like, None))
+        Box::pin(self.put(login, like))
+    }
+
+    fn missing_privileges(&self) -> Answer<'_, Vec<String>> {
+        Box::pin(async move { Ok(rights::missing_privileges(&self.enter(&self.database).await?).await?.unwrap_or_default()) })
+    }
+
+    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(
+            async move { Ok(Some(Standing::of(&self.enter(&self.database).await?, user, None).await?.can_log_in.is_some())) },
+        )
     }
 
     fn asks_password<'a>(&'a self, user: &'a str) -> Answer<'a, bool> {
@@ -123,7 +167,7 @@ impl Outside for Postgres {
 
     fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {
         Box::pin(async move {
-            let session = self.enter(&self.database).await?;
+            let session = self.enter_primary().await?;
             let standing = Standing::of(&session, user, None).await?;
             if standing.can_log_in == Some(true) {
                 let change = format!("{}ALTER ROLE {} NOLOGIN; COMMIT", standing.begin(), name(user));
@@ -136,16 +180,11 @@ impl Outside for Postgres {
     }
 
     fn end_sessions<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
-        Box::pin(async move { self.enter(&self.database).await?.end_sessions(user).await })
+        Box::pin(async move { self.enter_primary().await?.end_sessions(user).await })
     }
 
     fn create<'a>(&'a self, login: &'a Login, rights: &'a Rights, until_unix: u64) -> Answer<'a, ()> {
-        Box::pin(async move {
-            match rights.statements(&login.user) {
-                Some(statements) => self.make_with(login, &statements, until_unix).await,
-                None => self.put(login, Some(&rights.role), Some(until_unix)).await,
-            }
-        })
+        Box::pin(self.create_leased(login, rights, until_unix))
     }
 
     fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
@@ -155,7 +194,9 @@ impl Outside for Postgres {
 
 fn short(user: &str) -> Result<&str, Fault> {
     if user.len() > NAME_BYTES_MAX {
-        return Err(Fault::Refused(format!("{user} is longer than the {NAME_BYTES_MAX} bytes that PostgreSQL keeps of a name")));
+        return Err(Fault::Refused(format!(
+            "{user} is longer than the {NAME_BYTES_MAX} bytes that PostgreSQL keeps of a name. {SHORTER_NAME}"
+        )));
     }
     Ok(user)
 }

@@ -5,6 +5,7 @@
 
 mod resp;
 mod server;
+mod topology;
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use crate::entry::works;
 use crate::wire::Wire;
 use crate::{Answer, Fault, Login, Outside, Place, Rights};
 use server::Session;
+use topology::Position;
 
 const PORT: u16 = 6379;
 /// How long each of several servers may take to say whether it would refuse a password.
@@ -74,6 +76,16 @@ impl Redis {
         tokio::time::timeout(share, asked).await.unwrap_or_else(|_| Err(wire.away(&"no answer in time")))
     }
 
+    /// What is wrong if the connection leaves out a server. While one does not answer, that cannot be known.
+    async fn topology_problem(&self) -> Option<String> {
+        let mut positions = Vec::new();
+        for wire in &self.servers {
+            let asked = async { Position::of(&mut self.enter(wire).await?).await };
+            positions.push(tokio::time::timeout(CHECKED_WITHIN, asked).await.ok()?.ok()?);
+        }
+        topology::problem(&positions)
+    }
+
     /// Gives a user a password on every server. A server that refuses it is found before another one has it: readers would be shut out there.
     async fn set_on_each(&self, login: &Login, like: Option<&str>) -> Result<(), Fault> {
         for wire in self.servers.iter().skip(1) {
@@ -102,12 +114,32 @@ impl Outside for Redis {
             for wire in &self.servers {
                 missing.extend(self.enter(wire).await?.missing(&self.administrator.user, users).await?);
             }
+            // A lease on a single server of a set leaves no old password behind.
+            if !users.is_empty() {
+                missing.extend(self.topology_problem().await);
+            }
             Ok(missing)
         })
     }
 
     fn set<'a>(&'a self, login: &'a Login, like: Option<&'a str>) -> Answer<'a, ()> {
-        Box::pin(self.set_on_each(login, like))
+        Box::pin(async move {
+            match self.topology_problem().await {
+                Some(problem) => Err(Fault::Refused(problem)),
+                None => self.set_on_each(login, like).await,
+            }
+        })
+    }
+
+    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(async move {
+            for wire in &self.servers {
+                if self.enter(wire).await?.exists(user).await? {
+                    return Ok(Some(true));
+                }
+            }
+            Ok(Some(false))
+        })
     }
 
     fn takes_turns<'a>(&'a self, user: &'a str, _other: &'a str) -> Answer<'a, Option<bool>> {

@@ -6,6 +6,7 @@ use rcgen::{
     CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData as _, date_time_ymd,
 };
 use storage_crypto::SecretBytes;
+use x509_parser::parse_x509_certificate;
 use x509_parser::pem::parse_x509_pem;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
@@ -51,11 +52,27 @@ pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix:
     params.not_after = moment(until);
     let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
     let (certificate, key) = signed.map_err(|error| format!("sign a certificate: {error}"))?;
+    check_issuer_name(certificate.der(), &authority.certificate_pem)?;
     Ok(Issued {
         private_key: key.serialize_pem().into(),
         certificate: certificate.pem(),
         ca: certificates_in(&authority.certificate_pem),
     })
+}
+
+/// rcgen keeps one value for each attribute type, so it writes `DC=org, DC=example` as `DC=example`. No client would accept such a certificate.
+fn check_issuer_name(issued_der: &[u8], authority_pem: &str) -> Result<(), String> {
+    let is_equal = || {
+        let (_, pem) = parse_x509_pem(authority_pem.as_bytes()).ok()?;
+        let (authority, (_, issued)) = (pem.parse_x509().ok()?, parse_x509_certificate(issued_der).ok()?);
+        Some(issued.issuer().as_raw() == authority.subject().as_raw())
+    };
+    if is_equal() == Some(true) {
+        return Ok(());
+    }
+    Err("the certificate authority's subject repeats an attribute, such as DC or OU, which Holdfast cannot write as an issuer name. \
+         Use an intermediate authority whose subject has each attribute once"
+        .to_owned())
 }
 
 /// The certificates of a file, without whatever else it holds. Many tools put the private key into the same file.
@@ -113,6 +130,25 @@ mod tests {
         assert_eq!(read.validity().not_after.timestamp(), i64::try_from(NOW + 30 * DAY_SECONDS).unwrap());
         assert_eq!(read.subject_alternative_name().unwrap().unwrap().value.general_names.len(), 2);
         assert!(KeyPair::from_pem(std::str::from_utf8(issued.private_key.expose()).unwrap()).is_ok());
+    }
+
+    #[test]
+    fn no_certificate_is_issued_under_a_wrong_issuer_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let (key, pem) = (folder.path().join("key"), folder.path().join("pem"));
+        for (subject, is_issued) in [("/DC=example/CN=Example CA", true), ("/DC=org/DC=example/CN=Example CA", false)] {
+            let mut openssl = std::process::Command::new("openssl");
+            openssl.args(["req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "30", "-subj", subject]);
+            assert!(openssl.arg("-keyout").arg(&key).arg("-out").arg(&pem).output().unwrap().status.success());
+            let read = |path| std::fs::read_to_string(path).unwrap();
+            let authority = Authority { certificate_pem: read(&pem), key_pem: read(&key).into() };
+            let refusal = certificate(&authority, &["db".to_owned()], 1, 0).err();
+            assert_eq!(
+                refusal.as_ref().map(|why| why.contains("repeats an attribute")),
+                (!is_issued).then_some(true),
+                "{refusal:?}"
+            );
+        }
     }
 
     #[test]

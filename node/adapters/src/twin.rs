@@ -208,6 +208,10 @@ impl Outside for Entrance {
         Box::pin(async move { self.call("set", &login.user, |system| system.set(login, like)) })
     }
 
+    fn exists<'a>(&'a self, user: &'a str) -> Answer<'a, Option<bool>> {
+        Box::pin(async move { self.call("exists", user, |system| Ok(Some(system.users.contains_key(user)))) })
+    }
+
     fn takes_turns<'a>(&'a self, user: &'a str, _other: &'a str) -> Answer<'a, Option<bool>> {
         let asked = async move {
             self.call("takes_turns", user, |system| Ok(Some(system.users.get(user).is_none_or(|known| known.is_locked))))

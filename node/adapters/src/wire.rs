@@ -93,6 +93,11 @@ impl Wire {
                         .to_owned()
                 }
                 CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired: renew it".to_owned(),
+                CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => format!(
+                    "contains no host name, like the one that MySQL generates for itself. Give the server a certificate with {} as a \
+                     subjectAltName",
+                    self.host
+                ),
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                     format!("is not for {}: use a name that is in it", self.host)
                 }

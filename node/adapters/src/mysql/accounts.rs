@@ -1,21 +1,44 @@
 //! Accounts as `SHOW CREATE USER` describes them.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use super::passwords::Way;
 use super::quoting::{account, cut};
 
-/// What may follow the ways to log in, of which only `REQUIRE` is handed on.
-const CLAUSES: [&str; 8] = [
+/// The starts of the clauses that may follow the authentication methods.
+const CLAUSES: [&str; 12] = [
     " REQUIRE ",
     " DEFAULT ROLE ",
     " WITH MAX",
+    " MAX_",
     " PASSWORD EXPIRE",
     " PASSWORD HISTORY",
+    " PASSWORD RE",
+    " FAILED_LOGIN_ATTEMPTS ",
+    " PASSWORD_LOCK_TIME ",
     " ACCOUNT ",
     " COMMENT ",
     " ATTRIBUTE ",
 ];
+/// The options of an account with the values that reset them, in the order that statements require.
+const OPTIONS: [(&str, &str); 13] = [
+    ("REQUIRE", "NONE"),
+    ("MAX_QUERIES_PER_HOUR", "0"),
+    ("MAX_UPDATES_PER_HOUR", "0"),
+    ("MAX_CONNECTIONS_PER_HOUR", "0"),
+    ("MAX_USER_CONNECTIONS", "0"),
+    ("MAX_STATEMENT_TIME", "0"),
+    (EXPIRY, "DEFAULT"),
+    (HISTORY[0], "DEFAULT"),
+    (HISTORY[1], "DEFAULT"),
+    ("PASSWORD REQUIRE CURRENT", "DEFAULT"),
+    ("FAILED_LOGIN_ATTEMPTS", "0"),
+    ("PASSWORD_LOCK_TIME", "0"),
+    ("ATTRIBUTE", "'{}'"),
+];
+const EXPIRY: &str = "PASSWORD EXPIRE";
+const HISTORY: [&str; 2] = ["PASSWORD HISTORY", "PASSWORD REUSE INTERVAL"];
 
 /// One account of a user: a user has one for each pattern of hosts that it comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,8 +46,8 @@ pub(super) struct Account {
     user: String,
     pub(super) host: String,
     pub(super) ways: Vec<Way>,
-    /// Such as `REQUIRE SSL`, or nothing.
-    pub(super) requires: String,
+    /// Values of `OPTIONS`, as far as the server shows them.
+    options: BTreeMap<&'static str, String>,
     /// The role that it works with, in MySQL.
     pub(super) default_role: Option<String>,
     is_locked: bool,
@@ -32,8 +55,8 @@ pub(super) struct Account {
 
 impl Account {
     pub(super) fn new(user: &str, host: &str, way: Way) -> Account {
-        let (requires, default_role) = (String::new(), None);
-        Account { user: user.to_owned(), host: host.to_owned(), ways: vec![way], requires, default_role, is_locked: false }
+        let (options, default_role) = (BTreeMap::new(), None);
+        Account { user: user.to_owned(), host: host.to_owned(), ways: vec![way], options, default_role, is_locked: false }
     }
 
     pub(super) fn read(user: &str, host: &str, shown: &str) -> Account {
@@ -45,12 +68,12 @@ impl Account {
             let end = CLAUSES.iter().filter_map(|clause| cut(rest, clause)).map(|(before, _)| before.len()).min();
             Some(rest[..end.unwrap_or(rest.len())].trim().to_owned())
         };
-        let requires = clause(" REQUIRE ").filter(|requires| requires != "NONE");
+        let values = OPTIONS.iter().filter_map(|(option, _)| Some((*option, clause(&format!(" {option}"))?)));
         Account {
             user: user.to_owned(),
             host: host.to_owned(),
             ways: Way::read(&clause(" IDENTIFIED ").unwrap_or_default()),
-            requires: requires.map(|requires| format!(" REQUIRE {requires}")).unwrap_or_default(),
+            options: values.collect(),
             default_role: clause(" DEFAULT ROLE ").filter(|role| role != "NONE"),
             is_locked: clause(" ACCOUNT ").is_some_and(|state| state == "LOCK"),
         }
@@ -59,6 +82,35 @@ impl Account {
     /// The same for another user.
     pub(super) fn named(&self, user: &str) -> Account {
         Account { user: user.to_owned(), default_role: None, ..self.clone() }
+    }
+
+    /// The same account with a password that expires.
+    pub(super) fn expiring(mut self, days: &str) -> Account {
+        self.options.insert(EXPIRY, format!("INTERVAL {days} DAY"));
+        self
+    }
+
+    /// The clauses that give the account `from` the options of this one; empty if they are equal. `None` stands for a new account.
+    pub(super) fn options_from(&self, from: Option<&Account>) -> String {
+        let (mut clauses, mut has_limits) = (String::new(), false);
+        for (option, reset) in OPTIONS {
+            let wanted = self.options.get(option).map_or(reset, String::as_str);
+            let current = from.and_then(|from| from.options.get(option)).map_or(reset, String::as_str);
+            // `PASSWORD EXPIRE` alone is no policy: it says that the current password has expired.
+            if wanted == current || (option == EXPIRY && wanted.is_empty()) {
+                continue;
+            }
+            if option.starts_with("MAX_") && !std::mem::replace(&mut has_limits, true) {
+                clauses += " WITH";
+            }
+            clauses += format!(" {option} {wanted}").trim_end();
+        }
+        clauses
+    }
+
+    /// The clauses of its policy on password reuse.
+    pub(super) fn history_options(&self) -> String {
+        HISTORY.map(|option| format!(" {option} {}", self.options.get(option).map_or("DEFAULT", String::as_str))).concat()
     }
 
     pub(super) fn name(&self) -> String {
@@ -90,7 +142,7 @@ mod tests {
     fn an_account_of_mariadb_is_read_with_all_its_ways() {
         let shown = "CREATE USER `app`@`10.%` IDENTIFIED VIA ed25519 USING 'Zig' OR unix_socket REQUIRE SSL ACCOUNT LOCK";
         let read = Account::read("app", "10.%", shown);
-        assert_eq!((read.ways.len(), read.requires.as_str(), read.has_password()), (2, " REQUIRE SSL", true));
+        assert_eq!((read.ways.len(), read.options_from(None).as_str(), read.has_password()), (2, " REQUIRE SSL", true));
         assert!(read.is_shut_out());
         assert_eq!(read.named("app_next").name(), "`app_next`@`10.%`");
         let plain = Account::read("a", "%", "CREATE USER `a`@`%` IDENTIFIED BY PASSWORD '*14C1' PASSWORD EXPIRE INTERVAL 1 DAY");
@@ -104,7 +156,7 @@ mod tests {
         let shown = "CREATE USER `app`@`%` IDENTIFIED WITH 'caching_sha2_password' AS '$A$005$ REQUIRE ' DEFAULT ROLE `readers`@`%` \
                      REQUIRE NONE PASSWORD EXPIRE DEFAULT ACCOUNT UNLOCK PASSWORD HISTORY DEFAULT";
         let read = Account::read("app", "%", shown);
-        assert_eq!((read.requires.as_str(), read.default_role.as_deref()), ("", Some("`readers`@`%`")));
+        assert_eq!((read.options_from(None).as_str(), read.default_role.as_deref()), ("", Some("`readers`@`%`")));
         assert_eq!(read.ways, Way::read("WITH 'caching_sha2_password' AS '$A$005$ REQUIRE '"));
         assert!(!read.is_shut_out());
         let role =

@@ -51,8 +51,17 @@ impl Grants {
 
     /// Whether the account has this right over the whole server.
     pub(super) fn has(&self, right: &str) -> bool {
-        let everywhere = self.rights.get(EVERYWHERE);
-        everywhere.is_some_and(|rights| [right, "SUPER", "ALL PRIVILEGES"].iter().any(|right| rights.contains(*right)))
+        self.has_on(right, EVERYWHERE)
+    }
+
+    /// Whether the privilege was granted on exactly this object, written as the server shows it.
+    pub(super) fn has_on(&self, right: &str, object: &str) -> bool {
+        self.rights.get(object).is_some_and(|rights| rights.contains(right) || rights.contains("ALL PRIVILEGES"))
+    }
+
+    /// The granted roles, quoted.
+    pub(super) fn roles(&self) -> impl Iterator<Item = &str> {
+        self.roles.keys().map(String::as_str)
     }
 
     /// The statements that turn these rights of `account` into `wanted`. Rights that are equal already are not touched: somebody may be using them.
@@ -68,12 +77,10 @@ impl Grants {
                 changes.push(grant(wants, what, account));
             }
         }
-        changes.extend(
-            self.roles
-                .keys()
-                .filter(|role| !wanted.roles.contains_key(*role))
-                .map(|role| format!("REVOKE {role} FROM {account}")),
-        );
+        // Granting a role again does not take its admin option away.
+        let excess =
+            self.roles.iter().filter(|(role, has_option)| wanted.roles.get(*role).is_none_or(|wanted| **has_option && !wanted));
+        changes.extend(excess.map(|(role, _)| format!("REVOKE {role} FROM {account}")));
         let missing = wanted.roles.iter().filter(|(role, may_hand_on)| self.roles.get(*role) != Some(may_hand_on));
         changes.extend(missing.map(|(role, may_hand_on)| {
             format!("GRANT {role} TO {account}{}", if *may_hand_on { " WITH ADMIN OPTION" } else { "" })

@@ -10,7 +10,9 @@ use super::quoting::{cut, parts, text};
 /// Ways by a password, for which each server has a plugin.
 const NATIVE: &str = "mysql_native_password";
 const ED25519: &str = "ed25519";
-const BY_PASSWORD: [&str; 5] = [NATIVE, ED25519, "caching_sha2_password", "sha256_password", "parsec"];
+/// The driver cannot log in with this one, so a new password could not be verified.
+pub(super) const PARSEC: &str = "parsec";
+const BY_PASSWORD: [&str; 5] = [NATIVE, ED25519, "caching_sha2_password", "sha256_password", PARSEC];
 
 /// One way of an account to log in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +61,10 @@ impl Way {
     /// Whether the account has a password of this kind.
     pub(super) fn is_set(&self) -> bool {
         self.is_by_password() && self.proof.is_some()
+    }
+
+    pub(super) fn is_parsec(&self) -> bool {
+        self.plugin == PARSEC
     }
 
     pub(super) fn is_by_password(&self) -> bool {

@@ -1,8 +1,11 @@
 //! The end of a user that was made for a while.
 
+use std::collections::BTreeSet;
+
+use super::Mysql;
 use super::accounts::Account;
 use super::quoting::text;
-use super::session::Session;
+use super::session::{Session, told};
 use crate::Fault;
 
 /// What runs with the rights of its maker, and stops working without it.
@@ -13,27 +16,52 @@ const MADE: [(&str, &str); 4] = [
     ("event", "SELECT CONCAT(event_schema, '.', event_name) FROM information_schema.events"),
 ];
 
-pub(super) async fn remove(session: &mut Session, user: &str) -> Result<(), Fault> {
+pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
+    let mut session = server.enter_primary().await?;
     // Logins end first: they stay ended when a later step fails.
     let accounts = session.lock(user).await?;
     if accounts.is_empty() {
         return Ok(());
     }
     session.end_sessions(user).await?;
-    let mut left = Vec::new();
+    let mut left = BTreeSet::new();
     for account in &accounts {
-        for (kind, question) in MADE {
-            let question = format!("{question} WHERE definer = {}", text(&format!("{user}@{}", account.host)));
-            let made = session.rows(&question, "show what its users made").await?;
-            left.extend(made.into_iter().flatten().map(|name| format!("{kind} {name}")));
+        let definer = format!("{user}@{}", account.host);
+        left.extend(defined_by(&mut session, &definer).await?);
+        // The administrator sees only objects on which it has a privilege. With the user's roles it sees all that the user could create.
+        for role in session.grants(&account.name()).await?.roles() {
+            // A session of its own: SET ROLE deactivates the roles that the administrator's privileges may come from.
+            let mut with_role = server.enter().await?;
+            match with_role.change(&format!("SET ROLE {role}"), "activate a role").await {
+                Ok(()) => left.extend(defined_by(&mut with_role, &definer).await?),
+                // MySQL itself refuses to drop a definer. An administrator of MariaDB who can read everything has seen it all.
+                Err(Fault::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
+                Err(Fault::Refused(_)) => {
+                    let (own, role) = (session.own(), told(role));
+                    return Err(Fault::Refused(format!(
+                        "{user} is locked, but stays, because {own} cannot see the views that may depend on it: run `GRANT {role} TO {own} \
+                         WITH ADMIN OPTION`"
+                    )));
+                }
+                Err(away) => return Err(away),
+            }
         }
     }
     if !left.is_empty() {
         return Err(Fault::Refused(format!(
             "{user} cannot log in any more, but stays, because these would stop working without it: {}. Make them again as another user",
-            left.join(", ")
+            Vec::from_iter(left).join(", ")
         )));
     }
     let names = accounts.iter().map(Account::name).collect::<Vec<_>>().join(", ");
     session.change(&format!("DROP USER IF EXISTS {names}"), &format!("remove {user}")).await
+}
+
+async fn defined_by(session: &mut Session, definer: &str) -> Result<Vec<String>, Fault> {
+    let mut found = Vec::new();
+    for (kind, question) in MADE {
+        let made = session.rows(&format!("{question} WHERE definer = {}", text(definer)), "show what its users made").await?;
+        found.extend(made.into_iter().flatten().map(|name| format!("{kind} {name}")));
+    }
+    Ok(found)
 }

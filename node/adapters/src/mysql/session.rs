@@ -5,11 +5,12 @@ use mysql_async::{Conn, DriverError, Error, OptsBuilder, Row, SslOpts, Value};
 
 use super::accounts::Account;
 use super::grants::Grants;
-use super::passwords::{Way, Written, identified, native_hash};
+use super::passwords::{PARSEC, Way};
 use super::quoting::{account, text};
 use crate::entry::NoEntry;
+use crate::outside::SHORTER_NAME;
 use crate::wire::Wire;
-use crate::{Fault, Login};
+use crate::{Fault, Login, panics};
 
 /// In each session a backslash escapes, names stand in backticks, and no statement waits for long. `/*M!` is for MariaDB alone: without that mode
 /// it would make a user of every name that is granted something.
@@ -25,25 +26,25 @@ const _: () = assert!(HELD_UP_SECONDS_MAX + LOCK_SECONDS_MAX < Fault::LATE.as_se
 /// Seconds after which the server ends a session that asks nothing, by the driver's count.
 const IDLE_SECONDS_MAX: usize = 60;
 
-/// Refusals of a login: wrong password, none asked for, locked in MySQL and in MariaDB, expired in two ways.
-const DENIED: [u16; 6] = [1045, 1698, 3118, 4151, 1820, 1862];
+/// Refusals of a login: wrong password, none asked for, locked in MySQL and in MariaDB, expired in two ways, blocked after failed logins in both.
+const DENIED: [u16; 8] = [1045, 1698, 3118, 4151, 1820, 1862, 3955, 4150];
 /// Refusals that pass: too many connections in three ways, a stop in two, a lock that was waited for, a deadlock, a statement that was held up.
 const PASSING: [u16; 8] = [1040, 1203, 1226, 1053, 1927, 1205, 1213, 1690];
 /// A right is missing: for a database, a statement, a table, a column, a thread, a routine.
-const NOT_ALLOWED: [u16; 7] = [1044, 1227, 1142, 1143, 1095, 1370, 1410];
+pub(super) const NOT_ALLOWED: [u16; 7] = [1044, 1227, 1142, 1143, 1095, 1370, 1410];
 /// Parsers quote what they did not understand.
 const NOT_UNDERSTOOD: [u16; 2] = [1064, 1149];
 /// `ALTER USER` failed; the reason is in the warnings.
 const FAILED: u16 = 1396;
-const UNKNOWN_SESSION: u16 = 1094;
+const NAME_TOO_LONG: u16 = 1470;
 
 /// A session. It ends when it is dropped.
 pub(super) struct Session {
     conn: Conn,
-    server: String,
+    pub(super) server: String,
     /// The account that the server found for the login.
     account: String,
-    is_mariadb: bool,
+    pub(super) is_mariadb: bool,
     /// The server's time at the beginning, in seconds.
     begun_unix: u64,
 }
@@ -67,7 +68,11 @@ impl Session {
             .wait_timeout(Some(IDLE_SECONDS_MAX))
             .stmt_cache_size(0);
         let refused = |error| no_entry(wire, &login.user, database, &error);
-        let mut conn = Conn::new(options).await.map_err(refused)?;
+        let connected = panics::catch(Conn::new(options)).await.map_err(|panic| match panic.contains(PARSEC) {
+            true => parsec_refusal(&login.user, wire),
+            false => wire.away(&"the driver panicked during the handshake"),
+        });
+        let mut conn = connected?.map_err(refused)?;
         conn.query_drop(SETTINGS).await.map_err(refused)?;
         let known: Option<(String, String, u64)> =
             conn.query_first("SELECT @@version, CURRENT_USER(), UNIX_TIMESTAMP()").await.map_err(refused)?;
@@ -126,70 +131,8 @@ impl Session {
         if self.is_mariadb { Way::native() } else { Way::usual() }
     }
 
-    pub(super) async fn make(&mut self, account: &Account, login: &Login) -> Result<(), Fault> {
-        let begin = format!("CREATE USER IF NOT EXISTS {}", account.name());
-        let write = |password: &str, is_mariadb, written| {
-            format!("{begin} {}{}", identified(&account.ways, password, is_mariadb, written), account.requires)
-        };
-        self.write_password(login, write, "make").await
-    }
-
-    /// Gives all accounts of a user one password and opens them. `options` ends the statement.
-    pub(super) async fn change_password(&mut self, accounts: &[Account], login: &Login, options: &str) -> Result<(), Fault> {
-        if !accounts.iter().any(Account::has_password) {
-            return Err(Fault::Refused(format!(
-                "{} logs in to {} without a password, by a socket or a service: run `ALTER USER {} IDENTIFIED BY …` first",
-                login.user,
-                self.server,
-                accounts.first().map(ToString::to_string).unwrap_or_default()
-            )));
-        }
-        let write = |password: &str, is_mariadb, written| {
-            let changed = accounts.iter().map(|account| match account.has_password() {
-                true => format!("{} {}", account.name(), identified(&account.ways, password, is_mariadb, written)),
-                false => account.name(),
-            });
-            format!("ALTER USER {}{options} ACCOUNT UNLOCK", changed.collect::<Vec<_>>().join(", "))
-        };
-        self.write_password(login, write, "set the password of").await
-    }
-
-    /// Changes the password of the account that has logged in. That needs no right.
-    pub(super) async fn change_own_password(&mut self, login: &Login) -> Result<(), Fault> {
-        let write = |password: &str, is_mariadb, written| match (is_mariadb, written) {
-            (true, Written::Hashed) => format!("SET PASSWORD = {}", text(&native_hash(password))),
-            (true, Written::Plain) => format!("SET PASSWORD = PASSWORD({})", text(password)),
-            (false, _) => format!("ALTER USER USER() IDENTIFIED BY {}", text(password)),
-        };
-        self.write_password(login, write, "set the password of").await
-    }
-
-    /// Carries out what `write` makes of a password: hashed, or plain where the server insists on judging it.
-    async fn write_password(
-        &mut self,
-        login: &Login,
-        write: impl Fn(&str, bool, Written) -> String,
-        doing: &str,
-    ) -> Result<(), Fault> {
-        let password = String::from_utf8_lossy(login.password.expose());
-        let doing = format!("{doing} {}", login.user);
-        let in_time = self.in_time();
-        let hashed = write(&password, self.is_mariadb, Written::Hashed);
-        let Err(error) = self.ask(&format!("{in_time}{hashed}")).await else { return Ok(()) };
-        let fault = self.fault(&doing, &error).await;
-        let judges = matches!(&fault, Fault::Refused(why) if self.is_mariadb && why.contains("strict-password-validation"));
-        // A hash of the one way does for no other.
-        let is_other_way = matches!(&error, Error::Server(refused) if refused.code == 1372);
-        if !judges && !is_other_way {
-            return Err(fault);
-        }
-        // Who may, keeps the statement out of the server's log.
-        let _ = self.ask("SET SESSION sql_log_off = 1").await;
-        self.change(&format!("{in_time}{}", write(&password, self.is_mariadb, Written::Plain)), &doing).await
-    }
-
     /// Begins a change that must not come late: a number that is too large ends both statements.
-    fn in_time(&self) -> String {
+    pub(super) fn in_time(&self) -> String {
         let late = self.begun_unix + HELD_UP_SECONDS_MAX;
         format!("SELECT EXP(IF(UNIX_TIMESTAMP(SYSDATE()) > {late}, 1000, 0));")
     }
@@ -222,83 +165,17 @@ impl Session {
         Ok(accounts)
     }
 
-    /// The sessions of a user. `None`: the administrator may not see them.
-    pub(super) async fn sessions(&mut self, user: &str) -> Result<Option<Vec<String>>, Fault> {
-        let own = self.account.clone();
-        if !self.grants(&own).await?.has("PROCESS") {
-            return Ok(None);
-        }
-        let question =
-            format!("SELECT id FROM information_schema.processlist WHERE user = {} AND id <> CONNECTION_ID()", text(user));
-        Ok(Some(self.rows(&question, "show its sessions").await?.into_iter().flatten().collect()))
-    }
-
-    pub(super) async fn end_sessions(&mut self, user: &str) -> Result<(), Fault> {
-        let Some(sessions) = self.sessions(user).await? else {
-            return Err(Fault::Refused(format!(
-                "{} may not see the sessions of {user}: run `{}`",
-                self.account,
-                self.ending_right()
-            )));
-        };
-        for session in sessions {
-            // Amazon RDS lets nobody use KILL, and has a procedure for it.
-            for way in [format!("KILL {session}"), format!("CALL mysql.rds_kill({session})")] {
-                match self.ask(&way).await {
-                    Ok(_) => break,
-                    Err(Error::Server(gone)) if gone.code == UNKNOWN_SESSION => break,
-                    Err(Error::Server(refused)) if way.starts_with("KILL") && NOT_ALLOWED.contains(&refused.code) => {}
-                    Err(Error::Server(_)) => {
-                        let right = self.ending_right();
-                        return Err(Fault::Refused(format!(
-                            "{} may not end the sessions of {user}: run `{right}`",
-                            self.account
-                        )));
-                    }
-                    Err(error) => return Err(self.fault("end sessions", &error).await),
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// What the administrator lacks, each with the command that mends it.
-    pub(super) async fn missing_rights(&mut self) -> Result<Vec<String>, Fault> {
-        let (account, own) = (self.account.clone(), self.own());
-        let grants = self.grants(&account).await?;
-        let mut missing = Vec::new();
-        if !grants.has("CREATE USER") {
-            missing.push(format!("{own} may not change users: run `GRANT CREATE USER ON *.* TO {own}`"));
-        }
-        if self.accounts("").await?.is_none() {
-            missing.push(format!("{own} may not look at users: run `GRANT SELECT ON mysql.* TO {own}`"));
-        }
-        let killing = "SELECT 1 FROM information_schema.routines WHERE routine_schema = 'mysql' AND routine_name = 'rds_kill'";
-        let ends = grants.has("CONNECTION ADMIN")
-            || grants.has("CONNECTION_ADMIN")
-            || !self.rows(killing, "show its routines").await?.is_empty();
-        if !grants.has("PROCESS") || !ends {
-            missing.push(format!("{own} may not end sessions, as an emergency asks for: run `{}`", self.ending_right()));
-        }
-        Ok(missing)
-    }
-
     pub(super) fn may_not_look(&self) -> Fault {
         let own = self.own();
         Fault::Refused(format!("{own} may not look at users: run `GRANT SELECT ON mysql.* TO {own}`"))
     }
 
     /// The administrator as people write it: backticks are for statements.
-    fn own(&self) -> String {
+    pub(super) fn own(&self) -> String {
         told(&self.account)
     }
 
-    fn ending_right(&self) -> String {
-        let ending = if self.is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
-        format!("GRANT PROCESS, {ending} ON *.* TO {}", self.own())
-    }
-
-    async fn ask(&mut self, sql: &str) -> Result<Vec<Vec<String>>, Error> {
+    pub(super) async fn ask(&mut self, sql: &str) -> Result<Vec<Vec<String>>, Error> {
         let rows: Vec<Row> = self.conn.query(sql).await?;
         let shown = |value: Value| match value {
             Value::Bytes(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
@@ -308,7 +185,7 @@ impl Session {
         Ok(rows.into_iter().map(|row| row.unwrap().into_iter().map(shown).collect()).collect())
     }
 
-    async fn fault(&mut self, doing: &str, error: &Error) -> Fault {
+    pub(super) async fn fault(&mut self, doing: &str, error: &Error) -> Fault {
         let server = self.server.clone();
         let Error::Server(refused) = error else {
             return Fault::Away(format!("{server} went away when asked to {doing} ({error}): it may have happened"));
@@ -328,14 +205,22 @@ impl Session {
         let help = match NOT_ALLOWED.contains(&refused.code) {
             true if why.contains("CREATE USER") => format!(": run `GRANT CREATE USER ON *.* TO {own}`"),
             true => format!(": put the rights into a role, and run `GRANT <role> TO {own} WITH ADMIN OPTION`"),
+            false if refused.code == NAME_TOO_LONG => format!(". {SHORTER_NAME}"),
             false => String::new(),
         };
         Fault::Refused(format!("{server} refused to {doing} ({why}){help}"))
     }
 }
 
+pub(super) fn parsec_refusal(user: &str, server: &impl std::fmt::Display) -> Fault {
+    Fault::Refused(format!(
+        "{user} authenticates at {server} with the plugin parsec, which Holdfast does not support. Switch the account to ed25519 or \
+         mysql_native_password"
+    ))
+}
+
 /// A statement or a name as people write it.
-fn told(sql: &str) -> String {
+pub(super) fn told(sql: &str) -> String {
     sql.replace('`', "'")
 }
 

@@ -8,7 +8,7 @@ use super::{BEGIN, Postgres, name, text};
 use crate::Fault;
 
 pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
-    let session = server.enter(&server.database).await?;
+    let session = server.enter_primary().await?;
     let Some(can_log_in) = Standing::of(&session, user, None).await?.can_log_in else { return Ok(()) };
     let quoted = name(user);
     // Logins end first: they stay ended when a later step fails.

@@ -18,6 +18,11 @@ const LOCK_SECONDS_MAX: u32 = 4;
 const HELD_UP_SECONDS_MAX: u32 = 3;
 const _: () = assert!(((HELD_UP_SECONDS_MAX + LOCK_SECONDS_MAX) as u64) < Fault::LATE.as_secs());
 
+/// Whether the administrator may give another role the setting `s.name`.
+pub(super) const IS_COPYABLE: &str = "(s.name = 'role' OR strpos(s.name, '.') > 0 AND current_setting('is_superuser') = 'on' \
+    OR EXISTS (SELECT FROM pg_settings p WHERE p.name = s.name \
+    AND (p.context = 'user' OR p.context = 'superuser' AND current_setting('is_superuser') = 'on')))";
+
 /// What the server knows of a user, and of the one whose rights it is to have.
 pub(super) struct Standing {
     user: String,
@@ -30,7 +35,7 @@ pub(super) struct Standing {
     /// It has the other's rights already.
     follows: bool,
     /// The other has its rights: the other is the one that follows.
-    leads: bool,
+    pub(super) leads: bool,
 }
 
 impl Standing {
@@ -128,8 +133,7 @@ async fn settings(session: &Session, user: &str, like: &str) -> Result<String, F
             "SELECT d.datname, s.name, s.value, CASE WHEN s.name <> 'role' THEN current_setting(s.name, true) END \
              FROM pg_roles r JOIN pg_db_role_setting o ON o.setrole = r.oid LEFT JOIN pg_database d ON d.oid = o.setdatabase, \
              LATERAL (SELECT split_part(c, '=', 1) AS name, substr(c, strpos(c, '=') + 1) AS value FROM unnest(o.setconfig) c) s \
-             WHERE r.rolname = {} AND (s.name = 'role' OR strpos(s.name, '.') > 0 AND current_setting('is_superuser') = 'on' OR EXISTS (SELECT FROM pg_settings p \
-             WHERE p.name = s.name AND (p.context = 'user' OR p.context = 'superuser' AND current_setting('is_superuser') = 'on')))",
+             WHERE r.rolname = {} AND {IS_COPYABLE}",
             text(role)
         )
     };

@@ -112,6 +112,16 @@ impl Session {
         format!("GRANT {} TO {} WITH ADMIN TRUE, INHERIT FALSE, SET FALSE", name(user), name(&self.user))
     }
 
+    /// Why the administrator cannot manage `user`, which has `REPLICATION`, and what to do.
+    pub(super) fn replication_problem(&self, user: &str) -> String {
+        let (own, needed) = (&self.user, if self.has_owned_users() { "REPLICATION" } else { "SUPERUSER" });
+        format!(
+            "{user} has the attribute REPLICATION, which only an administrator with {needed} can manage: run `ALTER ROLE {} {needed}`, or use \
+             another connection than that of {own}",
+            name(own)
+        )
+    }
+
     /// The command that lets the administrator end sessions.
     pub(super) fn ending_right(&self) -> String {
         format!("GRANT pg_signal_backend TO {}", name(&self.user))
@@ -138,7 +148,14 @@ impl Session {
         }
         let detail = said.detail().map(|detail| format!("; {detail}")).unwrap_or_default();
         let is_right = said.code() == &SqlState::INSUFFICIENT_PRIVILEGE && !right.is_empty();
-        let help = if is_right { format!(": run `{right}` as its owner") } else { String::new() };
+        // `right` would not help with a superuser or a replication role.
+        let is_special =
+            ["superuser", "replication"].iter().any(|word| format!("{}{detail}", said.message()).to_lowercase().contains(word));
+        let help = match is_right {
+            true if is_special => ". Use a connection whose administrator is a superuser".to_owned(),
+            true => format!(": run `{right}` as its owner"),
+            false => String::new(),
+        };
         Fault::Refused(format!("{server} refused to {doing} ({}{detail}){help}", said.message()))
     }
 }

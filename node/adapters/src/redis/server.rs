@@ -115,6 +115,10 @@ impl Session {
         if let Err(Fault::Refused(why)) = self.save().await {
             missing.push(why);
         }
+        // Without rules this leaves the user as it is.
+        if let Err(Fault::Refused(why)) = self.must(&["ACL", "SETUSER", administrator], "change its users").await {
+            missing.push(why);
+        }
         // No session has this number: nothing ends.
         let nobody = i64::MAX.to_string();
         for command in [["CLIENT", "LIST"].as_slice(), &["CLIENT", "KILL", "USER", administrator, "ID", &nobody]] {
@@ -133,7 +137,7 @@ impl Session {
         Ok(fields.get(1).is_some_and(|flags| flags.texts().contains(&"on")))
     }
 
-    async fn exists(&mut self, user: &str) -> Result<bool, Fault> {
+    pub(super) async fn exists(&mut self, user: &str) -> Result<bool, Fault> {
         Ok(self.must(&["ACL", "GETUSER", user], "show its users").await? != Reply::Nothing)
     }
 
@@ -193,7 +197,7 @@ impl Session {
         }
     }
 
-    async fn ask(&mut self, command: &[&[u8]]) -> Result<Reply, Fault> {
+    pub(super) async fn ask(&mut self, command: &[&[u8]]) -> Result<Reply, Fault> {
         let [reply] = self.ask_at_once([command]).await?;
         Ok(reply)
     }

@@ -1,159 +1,18 @@
-//! MariaDB, from the distribution's package.
+//! MariaDB, from the distribution's package. What it has in common with MySQL is in `mysql_family`.
 
-use std::path::Path;
-use std::process::Command;
-use std::sync::OnceLock;
+use node_adapters::{Place, Rights, Tls, connect};
 
-use node_adapters::{Kind, Outside, Place, Rights, Tls, connect};
-
-use crate::applications::stay;
-use crate::authority::{AUTHORITY, Authority};
-use crate::cases::{Client, Session, World, all_hold, login, refused, shows_no_password};
+use crate::authority::Authority;
+use crate::cases::{Client, login, refused};
 use crate::cut::{Way, a_late_change_is_none, every_break_is_mended};
-use crate::page::{PASSWORD, commands};
-use crate::servers::{Server, Template, as_nobody, folder, free_port, hand_over, installed, run, until};
+use crate::mysql_family::server::{Database, Flavor, place};
+use crate::page::PASSWORD;
+use crate::servers::until;
 use crate::unreachable::webhooks;
-
-const OWNER: &str = "
-    CREATE DATABASE shop; CREATE TABLE shop.orders (id INT); CREATE TABLE shop.invoices (id INT);
-    CREATE USER app IDENTIFIED BY 'set by hand';
-    CREATE ROLE readers; GRANT SELECT ON shop.orders TO readers;";
-
-static INSTALLED: OnceLock<Template> = OnceLock::new();
-
-struct Mariadb {
-    server: Server,
-}
-
-struct Shell {
-    folder: std::path::PathBuf,
-    port: u16,
-}
-
-impl Mariadb {
-    /// A server with the administrator of the manual and a user `app`, which has its rights by the role of the manual.
-    fn start() -> Option<Mariadb> {
-        let (install, mariadbd) = (installed("mariadb-install-db", "mariadb-server")?, installed("mariadbd", "mariadb-server")?);
-        let (folder, port) = (folder(), free_port());
-        let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-        INSTALLED.get_or_init(|| Template::new(|folder| make(&install, folder))).copy(&folder);
-        hand_over(&folder);
-        let mut command = as_nobody(&mariadbd);
-        command.extend([
-            "--no-defaults".to_owned(),
-            format!("--datadir={}", at("data")),
-            format!("--socket={}", at("socket")),
-            format!("--port={port}"),
-            "--bind-address=127.0.0.1".to_owned(),
-            format!("--ssl-ca={}", at("ca.pem")),
-            format!("--ssl-cert={}", at("server.pem")),
-            format!("--ssl-key={}", at("server.key")),
-            "--general-log=1".to_owned(),
-            format!("--general-log-file={}", at("general.log")),
-            "--plugin-load-add=auth_ed25519".to_owned(),
-            "--skip-name-resolve".to_owned(),
-            "--innodb-flush-log-at-trx-commit=0".to_owned(),
-            "--innodb-buffer-pool-size=16M".to_owned(),
-        ]);
-        let server = Mariadb { server: Server::start(folder, port, command, "KILL") };
-        server.wait();
-        let shell = server.shell();
-        shell.owner(OWNER);
-        shell.owner(&commands("MySQL and MariaDB", 0));
-        shell.owner(&commands("MySQL and MariaDB", 1));
-        shell.owner("REVOKE SELECT, INSERT, UPDATE, DELETE ON shop.* FROM shop_app; GRANT SELECT ON shop.orders TO shop_app");
-        shell.owner("GRANT readers TO holdfast WITH ADMIN OPTION");
-        Some(server)
-    }
-
-    fn wait(&self) {
-        let shell = self.shell();
-        until("MariaDB answers", || shell.command().args(["-e", "SELECT 1"]).output().unwrap().status.success());
-    }
-
-    fn shell(&self) -> Shell {
-        Shell { folder: self.server.folder.clone(), port: self.server.port }
-    }
-
-    fn outside(&self, user: &str, password: &str) -> Box<dyn Outside> {
-        connect(place(self.server.port), login(user, password), webhooks())
-    }
-}
-
-fn make(install: &Path, folder: &Path) {
-    let making = as_nobody(install);
-    let options = ["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve"];
-    let data = format!("--datadir={}", folder.join("data").display());
-    run(Command::new(&making[0]).args(&making[1..]).args(options).arg(data).current_dir(folder));
-}
-
-fn place(port: u16) -> Place {
-    let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    Place { kind: Kind::Mysql, address: format!("127.0.0.1:{port}"), database: String::new(), tls }
-}
-
-impl Shell {
-    /// As the owner of the server, by its socket.
-    fn command(&self) -> Command {
-        let mut shell = Command::new("mariadb");
-        shell.args(["--no-defaults", "-uroot", "-N", "-B"]).arg(format!("--socket={}", self.folder.join("socket").display()));
-        shell
-    }
-
-    fn owner(&self, sql: &str) -> String {
-        run(self.command().args(["-e", sql])).trim().to_owned()
-    }
-
-    /// As an application, by the network.
-    fn application(&self, user: &str, password: &str) -> Command {
-        let mut shell = Command::new("mariadb");
-        shell.args(["--no-defaults", "-N", "-B", "-n", "-h127.0.0.1", &format!("-P{}", self.port), &format!("-u{user}")]);
-        shell.arg(format!("--ssl-ca={}/ca.pem", self.folder.display())).env("MYSQL_PWD", password);
-        shell
-    }
-
-    fn runs(&self, user: &str, password: &str, sql: &str) -> bool {
-        self.application(user, password).args(["-e", sql]).output().unwrap().status.success()
-    }
-}
-
-impl Client for Shell {
-    fn may_use(&self, user: &str, password: &str, thing: &str) -> bool {
-        self.runs(user, password, &format!("SELECT count(*) FROM shop.{thing}"))
-    }
-
-    fn allow_invoices(&self) {
-        self.owner("GRANT SELECT ON shop.invoices TO shop_app");
-    }
-
-    fn stay(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
-        let mut shell = self.application(user, password);
-        shell.args(["-e", "SELECT 'here'; SELECT SLEEP(600)"]);
-        stay(&mut shell, "here")
-    }
-}
-
-#[tokio::test]
-async fn mariadb_conforms_and_its_log_shows_no_password() {
-    let Some(server) = Mariadb::start() else { return };
-    let place = place(server.server.port);
-    all_hold(&World {
-        outside: server.outside("holdfast", PASSWORD),
-        again: Box::new(move |password| connect(place.clone(), login("holdfast", password), webhooks())),
-        administrator: ("holdfast", PASSWORD),
-        role: "readers",
-        odd_name: "o'brien \"the` app\\",
-        client: Box::new(server.shell()),
-    })
-    .await;
-    let log = server.server.log();
-    assert!(log.contains("ALTER USER `app`"), "statements are logged");
-    shows_no_password(&log);
-}
 
 #[tokio::test]
 async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
     shell.owner(
         "CREATE USER app@'127.0.0.%' IDENTIFIED VIA ed25519 USING PASSWORD('old') OR unix_socket REQUIRE SSL; \
@@ -180,7 +39,7 @@ async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
 
 #[tokio::test]
 async fn rights_without_a_role_follow_the_first_user() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
     shell.owner("GRANT SELECT, INSERT ON shop.* TO app; GRANT UPDATE (id) ON shop.orders TO app");
     let why = refused(outside.set(&login("app_next", "of-the-second"), Some("app")).await);
@@ -197,7 +56,7 @@ async fn rights_without_a_role_follow_the_first_user() {
 
 #[tokio::test]
 async fn what_would_stop_working_without_its_maker_is_named() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
     let rights = Rights { role: "readers".to_owned() };
     outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
@@ -212,7 +71,7 @@ async fn what_would_stop_working_without_its_maker_is_named() {
 
 #[tokio::test]
 async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
     shell.owner("CREATE USER weak IDENTIFIED BY 'of-the-weak'; DROP ROLE shop_app");
     let outside = server.outside("weak", "of-the-weak");
@@ -239,7 +98,7 @@ async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
 
 #[tokio::test]
 async fn a_server_that_judges_passwords_is_shown_them() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let (shell, outside) = (server.shell(), server.outside("holdfast", PASSWORD));
     shell.owner("INSTALL SONAME 'simple_password_check'; GRANT SUPER ON *.* TO holdfast");
     outside.set(&login("app", "Good-enough-1"), None).await.unwrap();
@@ -253,7 +112,7 @@ async fn a_server_that_judges_passwords_is_shown_them() {
 
 #[tokio::test]
 async fn wherever_mariadb_breaks_off_one_password_works() {
-    let Some(mut server) = Mariadb::start() else { return };
+    let Some(mut server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let way = Way::to(server.server.port).await;
     let broken = connect(place(way.port), login("holdfast", PASSWORD), webhooks());
     let whole = server.outside("holdfast", PASSWORD);
@@ -270,7 +129,7 @@ async fn wherever_mariadb_breaks_off_one_password_works() {
 
 #[tokio::test]
 async fn mariadb_refuses_a_change_that_was_held_up() {
-    let Some(server) = Mariadb::start() else { return };
+    let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let way = Way::to(server.server.port).await;
     server.shell().owner("ALTER USER holdfast REQUIRE NONE");
     let slow = connect(Place { tls: Tls::Off, ..place(way.port) }, login("holdfast", PASSWORD), webhooks());

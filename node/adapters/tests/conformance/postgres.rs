@@ -10,6 +10,7 @@ use crate::applications::stay;
 use crate::authority::{AUTHORITY, Authority};
 use crate::cases::{Client, Session, World, all_hold, login, refused, shows_no_password};
 use crate::cut::{Way, a_late_change_is_none, every_break_is_mended};
+use crate::end_state::{Owner, a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
 use crate::page::{PASSWORD, commands};
 use crate::servers::{Server, Template, as_nobody, folder, free_port, hand_over, installed, run, until};
 use crate::unreachable::webhooks;
@@ -153,9 +154,86 @@ impl Client for Psql {
     }
 }
 
+impl Owner for Psql {
+    fn change_first_user(&self, round: usize) {
+        let changes = [
+            "ALTER ROLE holdfast CREATEDB; CREATE ROLE earlier; GRANT earlier TO app; ALTER ROLE app SET work_mem = '7MB';
+             ALTER ROLE app CREATEDB CONNECTION LIMIT 9 VALID UNTIL '2100-01-01'",
+            "REVOKE earlier FROM app; ALTER ROLE app RESET work_mem; ALTER ROLE app SET lock_timeout = '9s';
+             ALTER ROLE app NOCREATEDB CONNECTION LIMIT -1 VALID UNTIL 'infinity'",
+        ];
+        self.owner("postgres", changes[round]);
+    }
+
+    fn profile(&self, user: &str) -> String {
+        let question = format!(
+            "SELECT rolsuper, rolreplication, rolbypassrls, rolcreatedb, rolcreaterole, rolconnlimit, coalesce(rolvaliduntil, 'infinity'),
+                 ARRAY(SELECT c FROM unnest(rolconfig) c WHERE c NOT LIKE 'role=%' ORDER BY 1),
+                 ARRAY(SELECT g.rolname FROM pg_roles g WHERE NOT g.rolcanlogin AND pg_has_role(r.oid, g.oid, 'USAGE') ORDER BY 1)
+             FROM pg_roles r WHERE rolname = '{user}'"
+        );
+        self.owner("postgres", &question)
+    }
+
+    fn add_password(&self, _: &str, _: &str) -> bool {
+        false
+    }
+}
+
 #[tokio::test]
-async fn postgresql_conforms_and_its_log_shows_no_password() {
+async fn postgresql_conforms_with_default_settings() {
     let Some(server) = Postgres::start() else { return };
+    conforms(&server).await;
+}
+
+#[tokio::test]
+async fn postgresql_conforms_with_hardened_settings() {
+    let Some(server) = Postgres::start() else { return };
+    let hardening = "
+        REVOKE ALL ON DATABASE postgres FROM PUBLIC; GRANT CONNECT ON DATABASE postgres TO holdfast, app, readers;
+        REVOKE ALL ON SCHEMA public FROM PUBLIC; GRANT USAGE ON SCHEMA public TO app, readers;
+        ALTER DATABASE postgres SET session_preload_libraries = passwordcheck; ALTER DATABASE postgres SET standard_conforming_strings = off;
+        ALTER DATABASE postgres SET idle_in_transaction_session_timeout = '5s'";
+    server.psql().owner("postgres", hardening);
+    conforms(&server).await;
+}
+
+#[tokio::test]
+async fn what_postgresql_cannot_do_safely_is_refused() {
+    let Some(mut server) = Postgres::start() else { return };
+    let (psql, outside, second) = (server.psql(), server.outside("holdfast", PASSWORD), login("app_next", "of-the-second"));
+    // A member may change the password of its role, directly or through another one.
+    psql.owner("postgres", "CREATE ROLE support IN ROLE app; GRANT support TO holdfast WITH ADMIN OPTION");
+    for role in ["app", "support", "GRANT app TO \"{{name}}\""] {
+        let why =
+            refused(outside.create(&login("guest", "of-the-guest"), &Rights { role: role.to_owned() }, 4_000_000_000).await);
+        assert!(why.contains("member of app, which can log in"), "{why}");
+        assert_eq!(outside.exists("guest").await, Ok(Some(false)));
+    }
+
+    psql.owner("postgres", "ALTER ROLE app SET log_statement = 'mod'");
+    let why = refused(outside.set(&second, Some("app")).await);
+    assert!(why.contains("log_statement"), "{why}");
+    psql.owner("postgres", &why.split('`').nth(1).unwrap().replace('…', "log_statement = 'mod'"));
+    outside.set(&second, Some("app")).await.unwrap();
+
+    psql.owner("postgres", "ALTER ROLE app REPLICATION");
+    let why = refused(outside.set(&second, Some("app")).await);
+    assert!(why.contains("REPLICATION"), "{why}");
+    psql.owner("postgres", why.split('`').nth(1).unwrap());
+    outside.set(&second, Some("app")).await.unwrap();
+    assert_eq!(psql.owner("postgres", "SELECT rolreplication FROM pg_roles WHERE rolname = 'app_next'"), "t");
+
+    std::fs::write(server.server.folder.join("data/standby.signal"), "").unwrap();
+    hand_over(&server.server.folder.join("data"));
+    server.server.kill();
+    server.server.start_again();
+    server.wait();
+    a_replica_is_refused(&*outside).await;
+    a_replica_ends_nothing(&*outside).await;
+}
+
+async fn conforms(server: &Postgres) {
     let place = server.place();
     all_hold(&World {
         outside: server.outside("holdfast", PASSWORD),
@@ -169,6 +247,7 @@ async fn postgresql_conforms_and_its_log_shows_no_password() {
     let log = server.server.log();
     assert!(log.contains("SCRAM-SHA-256"), "statements are logged");
     shows_no_password(&log);
+    end_state_holds(&*server.outside("holdfast", PASSWORD), &server.psql()).await;
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use crate::applications::stay;
 use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, World, all_hold, login, refused};
 use crate::cut::{Way, every_break_is_mended};
+use crate::end_state::{Owner, a_replica_is_refused, end_state_holds};
 use crate::page::{PASSWORD, commands};
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, installed, run, until};
 use crate::unreachable::webhooks;
@@ -52,7 +53,9 @@ impl Redis {
         command.extend(settings.map(str::to_owned));
         let server = Redis { server: Server::start(folder, port, command, "KILL") };
         server.wait();
-        server.shell().owner(&commands("Redis", 0));
+        // A command that was disabled cannot be granted.
+        let disabled = if setting.contains(&"CONFIG") { " +config|rewrite" } else { "" };
+        server.shell().owner(&commands("Redis", 0).replace(disabled, ""));
         Some(server)
     }
 
@@ -105,9 +108,71 @@ impl Client for Shell {
     }
 }
 
+impl Owner for Shell {
+    fn change_first_user(&self, round: usize) {
+        self.owner(
+            ["ACL SETUSER app +del &news (+set ~drafts:*)", "ACL SETUSER app -del +ttl resetchannels clearselectors"][round],
+        );
+    }
+
+    fn profile(&self, user: &str) -> String {
+        let users = self.owner("ACL LIST");
+        let rules = users.lines().find_map(|line| line.strip_prefix(&format!("user {user} "))).unwrap();
+        // Redis adds this flag when it resets a user. It is the default anyway.
+        rules.split(' ').filter(|rule| !rule.starts_with('#') && *rule != "sanitize-payload").collect::<Vec<_>>().join(" ")
+    }
+
+    fn add_password(&self, user: &str, password: &str) -> bool {
+        self.owner(&format!("ACL SETUSER {user} >{password}"));
+        true
+    }
+}
+
 #[tokio::test]
-async fn redis_conforms_and_keeps_no_password() {
-    let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
+async fn redis_conforms_with_default_settings() {
+    conforms(&["--aclfile", "users"]).await;
+}
+
+#[tokio::test]
+async fn redis_conforms_with_hardened_settings() {
+    conforms(&["--aclfile", "users", "--rename-command", "CONFIG", "", "--rename-command", "INFO", "", "--maxclients", "32"])
+        .await;
+}
+
+#[tokio::test]
+async fn a_connection_has_to_name_the_primary_and_every_replica() {
+    let Some(primary) = Redis::start(&["--aclfile", "users"]) else { return };
+    let (port, owner) = (primary.server.port.to_string(), ["--masteruser", "owner", "--masterauth", "of-the-owner"]);
+    let follows = ["--aclfile", "users", "--tls-replication", "yes", "--replicaof", "127.0.0.1", &port];
+    let replica = Redis::start(&[follows.as_slice(), &owner].concat()).unwrap();
+    until("the replica is attached", || primary.shell().owner("INFO replication").contains("connected_slaves:1"));
+    a_replica_is_refused(&*replica.outside()).await;
+    let next = login("app", "on both servers");
+    assert!(refused(primary.outside().set(&next, None).await).contains("does not name a replica"));
+    let both = connect(place(&[primary.server.port, replica.server.port]), login("holdfast", PASSWORD), webhooks());
+    both.set(&next, None).await.unwrap();
+    assert_eq!(replica.outside().test(&next).await, Ok(true));
+}
+
+#[tokio::test]
+async fn a_connection_has_to_name_every_node_of_a_redis_cluster() {
+    let buses = [free_port().to_string(), free_port().to_string()];
+    let node = |bus: &str| {
+        Redis::start(&["--aclfile", "users", "--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", bus])
+    };
+    let (Some(one), Some(two)) = (node(&buses[0]), node(&buses[1])) else { return };
+    one.shell().owner(&format!("CLUSTER MEET 127.0.0.1 {} {}", two.server.port, buses[1]));
+    let next = login("app", "on both nodes");
+    assert!(refused(one.outside().set(&next, None).await).contains("+cluster|info"));
+    for node in [&one, &two] {
+        node.shell().owner("ACL SETUSER holdfast +cluster|info");
+    }
+    assert!(refused(one.outside().set(&next, None).await).contains("a node of the cluster"));
+    connect(place(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks()).set(&next, None).await.unwrap();
+}
+
+async fn conforms(settings: &[&str]) {
+    let Some(server) = Redis::start(settings) else { return };
     let place = place(&[server.server.port]);
     all_hold(&World {
         outside: server.outside(),
@@ -126,6 +191,7 @@ async fn redis_conforms_and_keeps_no_password() {
     assert!(matches!(&lost, Err(node_adapters::Fault::Away(why)) if why.contains("whether it wants TLS")), "{lost:?}");
     let why = refused(server.outside().set(&login("two words", "some-password"), Some("app")).await);
     assert!(why.contains("spaces"), "{why}");
+    end_state_holds(&*server.outside(), &server.shell()).await;
 }
 
 #[tokio::test]

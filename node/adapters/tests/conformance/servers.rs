@@ -173,7 +173,7 @@ pub(crate) fn installed(program: &str, package: &str) -> Option<PathBuf> {
     let found = folders.chain(postgres).map(|folder| folder.join(program)).find(|path| path.exists());
     if found.is_none() {
         assert!(std::env::var("CI").as_deref() != Ok("true"), "{program} is not here: install {package}");
-        eprintln!("passed over: {program} is not here; install {package}");
+        eprintln!("NOT CHECKED: {program} is not here; install {package}");
     }
     found
 }

@@ -107,3 +107,32 @@ async fn a_server_without_tls_gets_no_password() {
     );
     assert!(why.contains("does not speak TLS"), "{why}");
 }
+
+/// A fake, because the plugin came with MariaDB 11.6. The driver panics when it is asked for this login.
+#[tokio::test]
+async fn a_login_by_parsec_is_refused_and_takes_nothing_down() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    // Protocol 10, the version, a connection id, and capabilities between the two parts of the nonce.
+    let greeting: [&[u8]; 4] = [
+        b"\x0a11.8.2-MariaDB\0\x01\0\0\0abcdefgh\0",
+        b"\xfe\xf7\x2d\x02\0\xff\x81\x15",
+        &[0; 10],
+        b"ijklmnopqrst\0mysql_native_password\0",
+    ];
+    let switch = [b"\xfeparsec\0".as_slice(), &[7; 32]].concat();
+    let salt = [b"\x01P\0".as_slice(), &[9; 18]].concat();
+    let serving = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        for (sequence, packet) in [(0, greeting.concat()), (2, switch), (4, salt)] {
+            stream
+                .write_all(&[&[u8::try_from(packet.len()).unwrap(), 0, 0, sequence], packet.as_slice()].concat())
+                .await
+                .unwrap();
+            let _ = tokio::io::AsyncReadExt::read(&mut stream, &mut [0; 1024]).await;
+        }
+    };
+    let (outside, app) = (at(Kind::Mysql, port, Tls::Off), login("app", "of-the-app"));
+    let (answer, ()) = tokio::join!(outside.test(&app), serving);
+    assert!(refused(answer).contains("plugin parsec"));
+}

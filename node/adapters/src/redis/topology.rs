@@ -1,0 +1,57 @@
+//! Whether a connection names every server that clients log in to. Redis does not replicate users, so any other server keeps old passwords.
+
+use super::resp::Reply;
+use super::server::Session;
+use crate::Fault;
+
+/// One server's place among the others.
+pub(super) struct Position {
+    is_replica: bool,
+    /// How many replicas are attached to it.
+    replicas: usize,
+    /// How many nodes its Redis Cluster has; 0 outside of one. `None`: the administrator may not ask.
+    cluster_nodes: Option<usize>,
+}
+
+impl Position {
+    pub(super) async fn of(session: &mut Session) -> Result<Position, Fault> {
+        // HELLO needs no permission. The others may be denied, which `check` reports for CLIENT LIST.
+        let hello = session.ask(&[b"HELLO", b"2"]).await?;
+        let says = |key: &str, value: &str| hello.texts().windows(2).any(|pair| pair == [key, value]);
+        let clients = text(session.ask(&[b"CLIENT", b"LIST"]).await?);
+        let is_replica =
+            |client: &&str| client.split(' ').any(|field| field.strip_prefix("flags=").is_some_and(|flags| flags.contains('S')));
+        let cluster = if says("mode", "cluster") { text(session.ask(&[b"CLUSTER", b"INFO"]).await?) } else { String::new() };
+        let cluster_nodes = cluster.lines().find_map(|line| line.strip_prefix("cluster_known_nodes:")?.trim().parse().ok());
+        Ok(Position {
+            is_replica: says("role", "replica"),
+            replicas: clients.lines().filter(is_replica).count(),
+            cluster_nodes: cluster_nodes.or((!says("mode", "cluster")).then_some(0)),
+        })
+    }
+}
+
+/// What is wrong if these are not all servers of their set.
+pub(super) fn problem(named: &[Position]) -> Option<String> {
+    if named.iter().any(|server| server.cluster_nodes.is_none()) {
+        return Some("Holdfast cannot see whether the connection names every node of the Redis Cluster: give its administrator `+cluster|info`".to_owned());
+    }
+    let named_replicas = named.iter().filter(|server| server.is_replica).count();
+    let unnamed = if named_replicas == named.len() {
+        "the primary"
+    } else if named.iter().map(|server| server.replicas).sum::<usize>() > named_replicas {
+        "a replica"
+    } else if named.iter().any(|server| server.cluster_nodes > Some(named.len())) {
+        "a node of the cluster"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "the connection does not name {unnamed}, which would keep the old password because Redis does not replicate users. List all servers in \
+         the address, separated by commas"
+    ))
+}
+
+fn text(reply: Reply) -> String {
+    if let Reply::Text(text) = reply { text } else { String::new() }
+}
