@@ -81,9 +81,7 @@ impl Certificate {
     }
 
     fn check(self) -> Result<Certificate, Rejection> {
-        if self.principals.len() > limits::SSH_PRINCIPALS_MAX {
-            return Err(Rejection::invalid(format!("a certificate names {} principals at most", limits::SSH_PRINCIPALS_MAX)));
-        }
+        check_principal_count(self.principals.len())?;
         if self.size() > limits::SSH_TEXT_BYTES_MAX || self.texts().any(|text| text.contains(char::is_control)) {
             let most = limits::SSH_TEXT_BYTES_MAX;
             let why = format!("the texts of a certificate have {most} bytes at most, and no control characters");
@@ -131,6 +129,8 @@ impl SshRole {
             if !principals.contains(name) {
                 principals.push(name.clone());
             }
+            // Checked here, because each name is compared with all before it while the leader decides nothing else.
+            check_principal_count(principals.len())?;
         }
         if principals.is_empty() && is_user {
             principals.extend(self.default_users().map(str::to_owned));
@@ -150,6 +150,13 @@ impl SshRole {
             Some(other) => Err(Rejection::invalid(format!("{other} is not a valid value for valid_principals"))),
         }
     }
+}
+
+fn check_principal_count(count: usize) -> Result<(), Rejection> {
+    if count > limits::SSH_PRINCIPALS_MAX {
+        return Err(Rejection::invalid(format!("a certificate names {} principals at most", limits::SSH_PRINCIPALS_MAX)));
+    }
+    Ok(())
 }
 
 impl CertificateTerms {
