@@ -103,7 +103,7 @@ impl Output {
 
     /// Says that something was done: a sentence for people, a document for programs.
     pub(crate) fn done(&self, answer: &impl Serialize, sentence: &str) -> Result<(), Failure> {
-        self.show(answer, |out| if self.quiet { Ok(()) } else { writeln!(out, "{sentence}") })
+        self.show(answer, |out| if self.quiet { Ok(()) } else { writeln!(out, "{}", mask::harmless_lines(sentence)) })
     }
 
     /// Writes bytes as they are: no color is stripped, no newline added.
@@ -121,13 +121,13 @@ impl Output {
     /// A remark beside the answer, for people.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            to_stderr(&format!("note: {text}"));
+            to_stderr(&format!("note: {}", mask::harmless_lines(text)));
         }
     }
 
     /// A remark that `--quiet` does not silence.
     pub(crate) fn warn(&self, text: &str) {
-        to_stderr(&format!("warning: {text}"));
+        to_stderr(&format!("warning: {}", mask::harmless_lines(text)));
     }
 
     /// A bar for work that takes long, seen on a terminal only.

@@ -14,13 +14,23 @@ use std::collections::HashMap;
 /// the same kind with the same subject is one alert that counts up. `None` when it was counted so often that more says nothing.
 #[must_use]
 pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
-    let subject = limits::cut(subject.to_owned(), limits::ALERT_SUBJECT_BYTES_MAX);
+    let subject = limits::cut(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
     let repeated = state.guard.outbox.repeated(kind, &subject, state.stamp);
     if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX) {
         return None;
     }
-    let text = limits::cut(text.into(), limits::ALERT_TEXT_BYTES_MAX);
+    let text = limits::cut(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
     Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
+}
+
+/// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.
+fn printable(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for character in text.chars() {
+        let is_active = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if is_active { safe.extend(character.escape_default()) } else { safe.push(character) }
+    }
+    safe
 }
 
 /// Denials of the last minute, as the leader remembers them. They go with the leader: a burst is noticed by whoever saw it.

@@ -7,7 +7,7 @@ use super::now;
 use crate::{
     commands::secrets,
     exit::{Doing, Failure},
-    output::time,
+    output::{mask::harmless, time},
     settings::Session,
 };
 
@@ -28,6 +28,8 @@ pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result
 /// Says who still has to approve the emergency, and with which command.
 pub(super) fn sentence(emergency: &v1::Emergency) -> String {
     let v1::Emergency { id, environment, paths, asked_by, reason, .. } = emergency;
+    // A line break in it could forge a line of its own.
+    let reason = harmless(reason);
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
     let (count, until) = (secrets(paths.len()), time::local(emergency.expires_at_ms));
