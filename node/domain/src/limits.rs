@@ -18,6 +18,12 @@ pub use transit::*;
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 /// What sealing may add to a value: header, commitment, tag, and the encoding of a structured value.
 pub const SEALED_BYTES_MAX: usize = VALUE_BYTES_MAX + 1024;
+/// Deepest nesting in a field of a value. Common JSON parsers stop at 128 levels, and the APIs add some around the field.
+pub const VALUE_DEPTH_MAX: usize = 120;
+/// Most JSON values in all fields of a value. Vault's API and value rules parse them into a tree.
+pub const VALUE_ELEMENTS_MAX: usize = 131_072;
+/// Most JSON objects among them, most fields of a value, and most members of one object. A parsed object takes over 600 bytes.
+pub const VALUE_OBJECTS_MAX: usize = 16_384;
 /// Longest path, in bytes.
 pub const PATH_BYTES_MAX: usize = 512;
 /// Most segments in a path.

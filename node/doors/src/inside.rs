@@ -15,11 +15,13 @@
 
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
+use node_domain::Rejection;
 use node_domain::ids::TokenHash;
 use node_services::api::secrets::SecretsService;
 use node_services::connections::{Visitor, calls};
-use node_services::request::{Call, OneAddress, ServiceContext, Shown};
+use node_services::request::{Call, OneAddress, Oversized, ServiceContext, Shown};
 use node_services::traces::TRACEPARENT;
+use parking_lot::Mutex;
 use proto::v1;
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -30,7 +32,7 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::request::Parts;
-use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri};
 use tonic::service::Routes;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
@@ -69,6 +71,8 @@ impl Inside {
             token: header(&AUTHORIZATION),
             request_id: header(&REQUEST_ID),
             trace: header(&TRACEPARENT),
+            oversized: None,
+            last_refused: Arc::default(),
         }
     }
 }
@@ -85,6 +89,9 @@ pub(crate) struct Asker {
     token: Option<HeaderValue>,
     request_id: Option<HeaderValue>,
     trace: Option<HeaderValue>,
+    oversized: Option<Oversized>,
+    /// The newest call of this caller or of a clone that a service has refused.
+    last_refused: Arc<Mutex<Option<Uri>>>,
 }
 
 impl Asker {
@@ -119,6 +126,23 @@ impl Asker {
     /// The same caller with another request id.
     pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
         Asker { request_id: Some(id_as_header(id)), ..self }
+    }
+
+    /// The same caller, whose call the service refuses and records because its body was too large to parse.
+    pub(crate) fn oversized(self, rejection: Rejection) -> Asker {
+        Asker { oversized: Some(Oversized(Box::new(rejection))), ..self }
+    }
+
+    /// The name of the method that was refused last, such as `ListRoles`. Its service has recorded that.
+    pub(crate) fn last_refused(&self) -> Option<String> {
+        self.last_refused.lock().as_ref().and_then(|uri| uri.path().rsplit('/').next().map(str::to_owned))
+    }
+
+    /// A call of this caller for the request context itself, without a service.
+    pub(crate) fn direct<T>(&self, message: T) -> Call<T> {
+        let mut headers = HeaderMap::new();
+        self.add_headers(&mut headers);
+        Call::handed_on(headers, self.shown, self.introduction().1, message)
     }
 
     /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
@@ -175,10 +199,17 @@ impl Service<Request<Body>> for Asker {
         if let Some(shown) = self.shown {
             extensions.insert(shown);
         }
+        if let Some(oversized) = self.oversized.clone() {
+            extensions.insert(oversized);
+        }
         let introduced = self.visitor.clone().filter(|_| calls::introduces(request.uri().path()));
-        let answering = self.inside.routes.call(request);
+        let (uri, last_refused) = (request.uri().clone(), self.last_refused.clone());
+        let answering = crate::limits::grpc::serve(self.inside.routes.clone(), request);
         Box::pin(async move {
-            let answer = answering.await?;
+            let answer = answering.await;
+            if !calls::is_success(&answer) {
+                *last_refused.lock() = Some(uri);
+            }
             if let Some(visitor) = introduced.filter(|_| calls::is_success(&answer)) {
                 visitor.is_known_now();
             }

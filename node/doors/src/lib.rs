@@ -8,12 +8,14 @@
 #![allow(missing_docs, reason = "only the server uses this crate: as within one crate, what its name explains needs no comment")]
 #![allow(rustdoc::private_intra_doc_links, reason = "its comments are for those who read the code")]
 
+mod contract;
 pub mod http;
 pub mod inside;
+pub mod limits;
 pub mod vault;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, Either};
+use futures::future::BoxFuture;
 use node_services::connections::calls::Protocol;
 use std::convert::Infallible;
 use std::task::{Context, Poll};
@@ -38,7 +40,7 @@ impl Doors {
 impl Service<Request<Body>> for Doors {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Either<<Routes as Service<Request<Body>>>::Future, BoxFuture<'static, Result<Response<Body>, Infallible>>>;
+    type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         // Routes always are.
@@ -47,8 +49,8 @@ impl Service<Request<Body>> for Doors {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match Protocol::of(&request) {
-            Protocol::Grpc => Either::Left(self.grpc.call(request)),
-            Protocol::Http(_) => Either::Right(Box::pin(self.http.clone().answer(request).map(Ok))),
+            Protocol::Grpc => Box::pin(limits::grpc::serve(self.grpc.clone(), request).map(Ok)),
+            Protocol::Http(_) => Box::pin(self.http.clone().answer(request).map(Ok)),
         }
     }
 }

@@ -10,8 +10,7 @@ use std::error::Error;
 use std::time::Duration;
 use tonic::Status;
 
-/// The largest body: as much as a message of gRPC, which is a third larger as JSON.
-pub(crate) const BYTES_MAX: usize = 12 << 20;
+pub(crate) const BYTES_MAX: usize = crate::limits::BODY_BYTES_MAX;
 /// What is set aside for the body of an answer at first: to grow, it is copied, and its old place is cleared.
 pub(crate) const ANSWER_BYTES_USUAL: usize = 2048;
 /// How long the body of a request may take to arrive.

@@ -1,5 +1,6 @@
 //! Between the contract and the domain: parsing what came in, showing what goes out. Every text is checked here.
 
+pub(crate) use super::fields::check_fields;
 use crate::request::Asked;
 use bytes::Bytes;
 use ipnet::IpNet;
@@ -144,19 +145,6 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
         return Err(Rejection::Limit(format!("the value has {found} bytes, at most {most} are kept")));
     }
     Ok(plaintext)
-}
-
-pub(crate) fn check_fields(fields: &v1::Fields) -> Result<(), Rejection> {
-    for (name, json) in &fields.json {
-        if name.is_empty() || name.len() > limits::TAG_BYTES_MAX {
-            return Err(Rejection::invalid(format!("a field's name has 1 to {} bytes", limits::TAG_BYTES_MAX)));
-        }
-        // The text of the field is secret: say which field, not what is in it.
-        serde_json::from_str::<serde::de::IgnoredAny>(json).map_err(|error| {
-            Rejection::invalid(format!("field {name:?} is not JSON (line {}, column {})", error.line(), error.column()))
-        })?;
-    }
-    Ok(())
 }
 
 /// A plaintext as the contract shows it.

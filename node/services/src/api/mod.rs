@@ -8,6 +8,7 @@ pub(crate) mod cluster;
 pub mod convert;
 pub(crate) mod environments;
 mod feature_requests;
+mod fields;
 pub mod identity;
 pub(crate) mod keys;
 pub(crate) mod leases;

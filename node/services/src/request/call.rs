@@ -1,6 +1,6 @@
 //! What handlers take and give, whichever protocol a request came by.
 
-use crate::request::caller::Shown;
+use crate::request::caller::{Oversized, Shown};
 use axum::http::HeaderMap;
 use node_core::status::Refused;
 use rustls_pki_types::CertificateDer;
@@ -23,6 +23,8 @@ pub struct Call<T> {
     pub(crate) has_one_address: bool,
     /// Its token, where that was looked up already.
     pub(crate) shown: Option<Shown>,
+    /// Why the message was not decoded, if it was too large.
+    pub(crate) oversized: Option<Oversized>,
 }
 
 impl<T> Call<T> {
@@ -33,6 +35,6 @@ impl<T> Call<T> {
 
     /// A call that a door for plain HTTP hands on, with these headers of its request.
     pub fn handed_on(headers: HeaderMap, shown: Option<Shown>, address: Option<IpAddr>, message: T) -> Call<T> {
-        Call { message, headers, address, certificates: None, has_one_address: true, shown }
+        Call { message, headers, address, certificates: None, has_one_address: true, shown, oversized: None }
     }
 }

@@ -33,6 +33,10 @@ pub struct Shown {
 #[derive(Clone, Copy, Debug)]
 pub struct OneAddress;
 
+/// With a call: its message exceeded a limit and was not decoded. The handler gets only the names in it, and records this refusal.
+#[derive(Clone, Debug)]
+pub struct Oversized(pub Box<Rejection>);
+
 /// Who asks, and until when.
 #[derive(Clone, Debug)]
 pub struct Caller {
@@ -77,9 +81,10 @@ impl Caller {
     /// Whether anything is done for this call before it is decided.
     ///
     /// # Errors
-    /// When it asks too much.
+    /// When it asks too much, or will be refused for its size or its metadata.
     pub fn admitted(&self) -> Result<(), Rejection> {
-        self.throttled.as_ref().map_or(Ok(()), |throttled| Err(throttled.rejection.clone()))
+        let refusal = self.throttled.as_ref().map(|throttled| &throttled.rejection).or(self.flaw.as_ref());
+        refusal.cloned().map_or(Ok(()), Err)
     }
 
     /// The caller's token, as `view` knows it.

@@ -113,17 +113,21 @@ impl ServiceContext {
     }
 
     fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let Call { message, headers, address, certificates, has_one_address, shown } = call;
-        (self.caller_of(Call { message: (), headers, address, certificates, has_one_address, shown }, operation), message)
+        let Call { message, headers, address, certificates, has_one_address, shown, oversized } = call;
+        (
+            self.caller_of(Call { message: (), headers, address, certificates, has_one_address, shown, oversized }, operation),
+            message,
+        )
     }
 
     /// Who makes a call, and how long he waits.
     fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
         let shown = self.shown(&call);
-        let Call { headers, address, has_one_address, .. } = call;
+        let Call { headers, address, has_one_address, oversized, .. } = call;
         let asked_id =
             headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
         let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
+        let flaw = oversized.map(|oversized| *oversized.0).or(flaw);
         let asked_id = asked_id.filter(|_| !planted::is_back("request-forgotten"));
         let id = asked_id.flatten().unwrap_or_else(uuid::Uuid::new_v4);
         let timeout = headers.get("grpc-timeout").and_then(|value| value.to_str().ok()).and_then(timeout);

@@ -37,8 +37,9 @@ impl<T> From<Request<T>> for Call<T> {
         let address = request.remote_addr().map(|address| address.ip().to_canonical());
         let (certificates, shown) = (request.peer_certs(), request.extensions().get().copied());
         let has_one_address = request.extensions().get::<OneAddress>().is_some();
-        let (metadata, _, message) = request.into_parts();
-        Call { message, headers: metadata.into_headers(), address, certificates, has_one_address, shown }
+        let (metadata, mut extensions, message) = request.into_parts();
+        let oversized = extensions.remove();
+        Call { message, headers: metadata.into_headers(), address, certificates, has_one_address, shown, oversized }
     }
 }
 

@@ -6,13 +6,14 @@ mod call;
 mod caller;
 mod context;
 pub mod grpc;
+pub mod json_limits;
 pub mod refusals;
 pub mod streams;
 pub mod throttle;
 mod unwrap_locks;
 
 pub use call::{Call, Reply};
-pub use caller::{Asked, Caller, OneAddress, Shown};
+pub use caller::{Asked, Caller, OneAddress, Oversized, Shown};
 pub use context::{Done, ServiceContext, TRIES};
 pub use grpc::{gated, served, sized};
 pub use unwrap_locks::UnwrapLocks;

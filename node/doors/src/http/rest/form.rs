@@ -75,7 +75,7 @@ pub(super) fn enum_word(prefix: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::rest::contract;
+    use crate::contract;
 
     #[test]
     fn whatever_counts_from_1970_is_a_time_and_durations_say_their_unit() {

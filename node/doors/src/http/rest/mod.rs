@@ -1,7 +1,6 @@
 //! The REST API, `/api/v1`: every operation of the contract, made from its description and one [`table`].
 
 mod call;
-mod contract;
 mod form;
 mod openapi;
 mod parts;
@@ -13,6 +12,7 @@ mod writing;
 
 use super::body::{self, ANSWER_BYTES_USUAL, Refused};
 use crate::inside::{Asker, Inside, id_as_header};
+use crate::{contract, limits};
 use axum::Router;
 use axum::extract::{FromRequestParts, RawPathParams, Request};
 use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE, RETRY_AFTER, TRANSFER_ENCODING};
@@ -22,6 +22,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, get, on};
 use call::Call;
 use node_core::status::OUTCOME;
+use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
 use proto_text::{decode, has_mark};
 use std::collections::BTreeSet;
@@ -89,7 +90,12 @@ async fn respond(operation: &'static Operation, call: &'static Call, asker: Aske
     answer
 }
 
-async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker, request: Request) -> Result<Response, Refused> {
+async fn answer(
+    operation: &'static Operation,
+    call: &'static Call,
+    mut asker: Asker,
+    request: Request,
+) -> Result<Response, Refused> {
     let (mut parts, body) = request.into_parts();
     let mut message = DynamicMessage::new(call.method.input());
     if operation.body == Body::None {
@@ -98,7 +104,12 @@ async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker
         }
     } else {
         let text = document(&parts.headers, body).await?;
-        message = if text.len() > READ_AT_ONCE_MAX {
+        let most = body_limits(operation);
+        message = if let Err(excess) = most.check(text.as_bytes()) {
+            // The service gets the names in the address, for the record.
+            asker = asker.oversized(limits::refusal(most, excess));
+            Ok(message)
+        } else if text.len() > READ_AT_ONCE_MAX {
             let reading = tokio::task::spawn_blocking(move || read_body(operation, &text, message));
             reading.await.map_err(|error| Status::internal(error.to_string()))?
         } else {
@@ -114,6 +125,15 @@ async fn answer(operation: &'static Operation, call: &'static Call, asker: Asker
     }
     let answer = call.ask(asker, message).await.map_err(|status| condition.refused(status))?;
     Ok(condition.answer(&answer, json(&answer)))
+}
+
+fn body_limits(operation: &Operation) -> &'static JsonLimits {
+    match operation.call {
+        "Secrets.Put" | "Secrets.Patch" => &limits::VALUE,
+        "Secrets.Transact" => &limits::TRANSACTION,
+        call if call.starts_with("Transit.") => &limits::BATCH,
+        _ => &limits::SETTINGS,
+    }
 }
 
 fn json(message: &DynamicMessage) -> Response {
@@ -166,6 +186,9 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
     }
     let mut seen = BTreeSet::new();
     let query = parts.uri.query().unwrap_or_default();
+    if query.split('&').nth(limits::ITEMS_MAX).is_some() {
+        return Err(Refused::invalid(format!("the request is too large: it has more than {} parameters", limits::ITEMS_MAX)));
+    }
     for (name, text) in url::form_urlencoded::parse(query.as_bytes()) {
         let is_single = message.descriptor().fields().any(|field| form::name(&field) == name && !field.is_list());
         if operation.body != Body::None {

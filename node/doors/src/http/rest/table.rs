@@ -273,7 +273,7 @@ pub(super) const SEAL: &str = "/seal";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::rest::contract;
+    use crate::contract;
     use std::collections::BTreeSet;
 
     #[test]

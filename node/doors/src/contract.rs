@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 /// The package that clients see.
-pub(super) const PACKAGE: &str = "holdfast.v1";
+pub(crate) const PACKAGE: &str = "holdfast.v1";
 
 static POOL: LazyLock<DescriptorPool> =
     LazyLock::new(|| DescriptorPool::decode(proto::DESCRIPTORS).expect("the contract was compiled"));
@@ -21,22 +21,21 @@ static COMMENTS: LazyLock<HashMap<(String, Vec<i32>), String>> = LazyLock::new(|
     said.map(|(file, path, comment)| ((file, path), comment.split_whitespace().collect::<Vec<_>>().join(" "))).collect()
 });
 
-#[cfg(test)]
-pub(super) fn services() -> impl Iterator<Item = prost_reflect::ServiceDescriptor> {
+pub(crate) fn services() -> impl Iterator<Item = prost_reflect::ServiceDescriptor> {
     POOL.services().filter(|service| service.package_name() == PACKAGE)
 }
 
-pub(super) fn messages() -> impl Iterator<Item = MessageDescriptor> {
+pub(crate) fn messages() -> impl Iterator<Item = MessageDescriptor> {
     POOL.all_messages().filter(|message| message.package_name() == PACKAGE && !message.is_map_entry())
 }
 
 /// The method of this name: `Secrets.Get`.
-pub(super) fn method(call: &str) -> Option<MethodDescriptor> {
+pub(crate) fn method(call: &str) -> Option<MethodDescriptor> {
     let (service, name) = call.split_once('.')?;
     POOL.get_service_by_name(&format!("{PACKAGE}.{service}"))?.methods().find(|method| method.name() == name)
 }
 
 /// What the contract says of the part at this place of a file.
-pub(super) fn comment(file: &str, path: &[i32]) -> Option<&'static str> {
+pub(crate) fn comment(file: &str, path: &[i32]) -> Option<&'static str> {
     COMMENTS.get(&(file.to_owned(), path.to_vec())).map(String::as_str)
 }

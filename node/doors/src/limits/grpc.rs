@@ -1,0 +1,96 @@
+//! Checks the message of a gRPC call before the service decodes it. REST and Vault's API call the services through here, too.
+
+use super::protobuf::Schema;
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use node_core::status::Refused;
+use node_domain::Rejection;
+use node_services::connections::calls::{introduces, is_success};
+use node_services::request::Oversized;
+use node_services::request::grpc::RECEIVE_BYTES_MAX;
+use std::collections::HashMap;
+use std::sync::LazyLock;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::Service;
+use tonic::codegen::http::{Request, Response};
+use tonic::service::Routes;
+
+/// What precedes a message: whether it is compressed, and its length.
+const PREFIX_BYTES: usize = 5;
+/// Services that can act without a record, or count an attempt. Like logins, they are not called with a reduced message.
+const UNRECORDED: [&str; 2] = ["/holdfast.v1.Seal/", "/holdfast.v1.Keys/"];
+
+/// The limits of each method that takes one message, by its path.
+static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
+    let services = crate::contract::services();
+    let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
+    let single = methods.filter(|method| !method.is_client_streaming());
+    single
+        .map(|method| (format!("/{}/{}", method.parent_service().full_name(), method.name()), Schema::of(&method.input())))
+        .collect()
+});
+
+/// Calls a service. If the message exceeds a limit, the service gets only its names, and records the refusal.
+pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Response<Body> {
+    let request = match checked(request).await {
+        Ok(request) => request,
+        Err(status) => return status.into_http(),
+    };
+    let oversized = request.extensions().get::<Oversized>().cloned();
+    let Ok(answer) = routes.call(request).await;
+    match oversized {
+        Some(oversized) if is_success(&answer) => refusal(oversized).into_http(),
+        _ => answer,
+    }
+}
+
+async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
+    let Some(schema) = SCHEMAS.get(request.uri().path()) else { return Ok(request) };
+    let (mut parts, body) = request.into_parts();
+    let mut frame = first_message(body).await?;
+    let message = frame.get(PREFIX_BYTES..).unwrap_or_default();
+    if let Err(excess) = schema.check(message) {
+        frame = framed(&schema.names_only(message));
+        parts.extensions.insert(Oversized(Box::new(Rejection::invalid(format!("the request is too large: {excess}")))));
+    }
+    let path = parts.uri.path();
+    if let Some(oversized) = parts.extensions.get::<Oversized>()
+        && (introduces(path) || UNRECORDED.iter().any(|service| path.starts_with(service)))
+    {
+        return Err(refusal(oversized.clone()));
+    }
+    Ok(Request::from_parts(parts, Body::new(Full::new(frame))))
+}
+
+/// Reads a body to its end, and returns its first message with the prefix. Of a message that is too large it returns only the prefix,
+/// by which the service refuses it.
+async fn first_message(mut body: Body) -> Result<Bytes, Status> {
+    let mut frame = Vec::new();
+    // The prefix, and then the whole frame.
+    let mut wanted = PREFIX_BYTES;
+    while let Some(chunk) = body.frame().await {
+        let Ok(mut chunk) = chunk?.into_data() else { continue };
+        while !chunk.is_empty() && frame.len() < wanted {
+            frame.extend_from_slice(&chunk.split_to(chunk.len().min(wanted - frame.len())));
+            if let [_, a, b, c, d] = *frame.as_slice() {
+                let announced = u32::from_be_bytes([a, b, c, d]) as usize;
+                if announced > RECEIVE_BYTES_MAX {
+                    return Ok(frame.into());
+                }
+                wanted += announced;
+                frame.reserve_exact(announced);
+            }
+        }
+    }
+    Ok(frame.into())
+}
+
+fn framed(message: &[u8]) -> Bytes {
+    let length = u32::try_from(message.len()).expect("a message of names is short");
+    [&[0][..], &length.to_be_bytes(), message].concat().into()
+}
+
+fn refusal(Oversized(rejection): Oversized) -> Status {
+    Refused::Rejected(rejection).into()
+}
