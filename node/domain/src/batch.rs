@@ -1,7 +1,9 @@
 //! What travels in one Raft entry: decisions that all rest on one revision.
 
 use crate::event::Event;
+use crate::identity::IdentityEvent;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
+use crate::role_ids;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Deserialize, Serialize};
@@ -30,7 +32,7 @@ pub struct Decision {
     pub request: RequestId,
     /// Keyed hash of the request's content, to tell a repeated request from a reused id.
     pub fingerprint: u64,
-    /// `node/address` of the caller.
+    /// `node/address` of the caller, after a flag if the journal [masks role ids](role_ids) in the events.
     pub source: String,
     /// Invariant: never empty.
     pub events: Vec<Event>,
@@ -45,10 +47,19 @@ impl Batch {
 }
 
 impl Decision {
+    /// How many of the last records only accompany the request: a counted use of the token, a new address, alerts.
+    #[must_use]
+    pub fn trailing_records(&self) -> u64 {
+        let accompanies = |event: &&Event| event.is_aside() || matches!(event, Event::Identity(IdentityEvent::TokenUsed { .. }));
+        self.events.iter().skip(1).rev().take_while(accompanies).count() as u64
+    }
+
     /// The canonical journal leaf of the event at `at`, which is record `seq`.
     #[must_use]
     pub fn leaf(&self, at: usize, seq: Revision, cluster: &ClusterId, epoch: u32) -> Vec<u8> {
-        let event = &self.events[at];
+        let unflagged = self.source.strip_prefix(role_ids::FLAG);
+        let masked = unflagged.and_then(|_| role_ids::masked(&self.events[at]));
+        let event = masked.as_ref().unwrap_or(&self.events[at]);
         let what = event.about_what();
         let (outcome, reason) = match event {
             Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, rejection.to_string()),
@@ -70,7 +81,7 @@ impl Decision {
             accessor: self.accessor.map_or([0; 12], |accessor| accessor.0),
             request: self.request,
             actor: self.actor.as_ref().map_or("-", PrincipalName::as_str),
-            source: &self.source,
+            source: unflagged.unwrap_or(&self.source),
             environment: what.environment,
             subject: what.subject,
             reason: &reason,

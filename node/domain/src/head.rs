@@ -7,8 +7,10 @@ use crate::decide::{Answer, Context, FOUNDER, authenticate, decide_as, guard, id
 use crate::event::Event;
 use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, TokenHash};
 use crate::limits;
+use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
 use crate::rejection::Rejection;
+use crate::role_ids;
 use crate::state::{Misfit, State};
 use crate::token::Token;
 use proto_record::codec;
@@ -85,7 +87,10 @@ impl Head {
         events.extend(counted.and_then(identity::login::used));
         events.extend(guard::notice::of_decision(&self.state, &context, token.as_deref(), &mut self.recent, &events));
         let actor = actor(&quoted, token.as_deref(), &events);
-        let source = limits::cut(ask.source, limits::SOURCE_BYTES_MAX);
+        let mut source = limits::cut(ask.source, limits::SOURCE_BYTES_MAX);
+        if self.state.members().level() >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
+            source.insert(0, role_ids::FLAG);
+        }
         let decision = Decision {
             stamp,
             actor,

@@ -293,7 +293,8 @@ impl Proposer {
         }
         match head.decide(self.pace.next(&*self.clock), ask, command) {
             Ok((decision, answer)) => {
-                let index = head.revision().0;
+                // The caller is told the record of the request itself. Its batch is applied as a whole, so waiting for it is enough.
+                let index = head.revision().0 - decision.trailing_records();
                 self.gathering.interest.is_change |= decision.events.iter().any(node_domain::Event::is_change);
                 if let ReplyTo::Peer(Forwarded { node, hears_commits, .. }) = reply {
                     self.gathering.interest.asking.insert(node);

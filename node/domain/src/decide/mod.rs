@@ -294,7 +294,7 @@ impl Desk<'_> {
         let permit = self.state.authorize(&self.asking(), capability, Some(environment), path.clone());
         let permit = permit.map_err(|rejection| self.sharpened(environment, path.as_str(), rejection))?;
         // After the rules, so that whoever may do nothing there is not told that it is sealed; root is no exception.
-        self.state.keys.check_open(environment)?;
+        self.state.check_open_at(environment, path.as_str())?;
         self.check_vault_setting(capability, environment, path.as_str())?;
         Ok(permit)
     }

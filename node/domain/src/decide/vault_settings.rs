@@ -156,8 +156,11 @@ impl Desk<'_> {
         before: Option<&Arc<Secret>>,
         after: &About,
     ) -> Result<(), Rejection> {
-        if giving_by(Capability::Update, environment, path.as_str()) != Some(Giving::Mount) || self.holds_root() {
-            return Ok(());
+        match giving_by(Capability::Update, environment, path.as_str()).filter(|_| !self.holds_root()) {
+            Some(Giving::Mount) => {}
+            // A role id is another setting whose meaning is known only from the new metadata.
+            Some(Giving::RoleId) => return after.custom.get(MACHINE).map_or(Ok(()), |name| self.check_machine(name)),
+            _ => return Ok(()),
         }
         let (mount, said) = (&path.as_str()[MOUNTS.len()..], &after.custom);
         let place = Place::of(said);

@@ -3,6 +3,7 @@
 use super::capability::Capability;
 use super::grants::Grants;
 use super::judge::Asking;
+use super::vault_settings::{HOME, MACHINES, ROLE_IDS, showing_role_id};
 use crate::ids::EnvironmentName;
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ impl<'a> Sight<'a> {
         self.grants.rule_count() <= RULES_LOOKED_AT_MAX
             && !self.asking.is_bound_elsewhere(Some(&self.environment))
             && self.grants.judge_all_under(Capability::List, &self.environment, prefix, &self.asking.circumstances()).is_allowed()
+            && !self.may_show_role_ids(prefix)
     }
 
     /// Whether this very path may be listed.
@@ -37,5 +39,16 @@ impl<'a> Sight<'a> {
         let environment = Some(&self.environment);
         !self.asking.is_bound_elsewhere(environment)
             && self.grants.judge(Capability::List, environment, path, &self.asking.circumstances()).is_allowed()
+            && showing_role_id(path).filter(|_| self.environment.as_str() == HOME).is_none_or(|name| self.manages_login(name))
+    }
+
+    fn may_show_role_ids(&self, prefix: &str) -> bool {
+        let overlaps = |folder: &&str| folder.starts_with(prefix) || prefix.starts_with(*folder);
+        self.environment.as_str() == HOME && [ROLE_IDS, MACHINES].iter().any(overlaps)
+    }
+
+    fn manages_login(&self, name: &str) -> bool {
+        !self.asking.is_bound_elsewhere(None)
+            && self.grants.judge(Capability::Identities, None, name, &self.asking.circumstances()).is_allowed()
     }
 }

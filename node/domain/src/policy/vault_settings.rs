@@ -84,7 +84,13 @@ pub const BARE: &str = "no_default_policy";
 /// Setting of a machine or user: how many requests each of its tokens is good for.
 pub const TOKEN_USES: &str = "token_uses";
 /// The folder of role ids that somebody chose for machines: the role id follows.
-const ROLE_IDS: &str = "role-ids/";
+pub(crate) const ROLE_IDS: &str = "role-ids/";
+/// Setting of a machine: the role id that was chosen for it.
+pub const ROLE_ID: &str = "role_id";
+/// Setting of a machine and of its chosen role id: no record in the journal contains that id.
+pub const UNRECORDED: &str = "role_id_unrecorded";
+/// Setting of a machine: it logs in by its role id alone.
+pub const NO_SECRET_ID: &str = "no_secret_id";
 /// Setting of such a role id: the name of its machine.
 pub const MACHINE: &str = "machine";
 /// Setting of a machine: the networks from which it logs in, with commas between. Without it, these are the networks of its tokens.
@@ -346,6 +352,9 @@ pub(crate) fn besides<'s>(
     if let Some(key) = identity_key(path).filter(|_| capability == Read || changes(capability)) {
         return Some(Besides { any_of: &[Identities], environment: None, subject: format!("entity/oidc/keys/{key}") });
     }
+    if let Some(name) = showing_role_id(path).filter(|_| matches!(capability, Read | Capability::List)) {
+        return Some(Besides { any_of: &[Identities], environment: None, subject: name.to_owned() });
+    }
     if !changes(capability) {
         return None;
     }
@@ -368,6 +377,19 @@ pub(crate) fn besides<'s>(
         _ => name.to_owned(),
     };
     Some(Besides { any_of, environment: None, subject })
+}
+
+/// The name of a setting in [`HOME`] whose path or metadata can show a role id. Seeing it needs `identities` on that name.
+pub(crate) fn showing_role_id(path: &str) -> Option<&str> {
+    path.strip_prefix(ROLE_IDS).or_else(|| path.strip_prefix(MACHINES))
+}
+
+/// Whether a path of [`HOME`] belongs to the mount with these settings.
+pub(crate) fn is_in_mount(said: &BTreeMap<String, String>, path: &str) -> bool {
+    let Place::In(engine, folder) = Place::of(said) else { return false };
+    let Some(name) = folder.strip_prefix(engine).and_then(|rest| rest.strip_prefix('/')) else { return false };
+    let name = if engine == DATABASE { name.replace('/', ".") } else { name.to_owned() };
+    !name.is_empty() && before_name(engine, path).is_some_and(|start| path[start.len()..].starts_with(&name))
 }
 
 /// The key of identity tokens that a path is about, among those of all keys that sign for others.

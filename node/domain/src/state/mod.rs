@@ -9,6 +9,7 @@ mod pieces;
 mod receipts;
 mod recovery;
 mod tokens;
+mod vault_settings;
 
 use apply::row;
 

@@ -110,7 +110,7 @@ impl Watch {
         let sight = self.caller.token(view).and_then(|token| {
             let asking = self.caller.asking(view, token);
             view.state.authorize_listing(&asking, &self.environment, self.folder.clone().into())?;
-            view.state.keys().check_open(&self.environment)?;
+            view.state.check_open_at(&self.environment, self.folder.as_str())?;
             Ok(view.state.sight(&asking, &self.environment))
         });
         sight.map_err(Refused::from)

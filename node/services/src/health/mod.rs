@@ -10,6 +10,7 @@ pub mod indicators;
 mod numbers;
 pub mod port;
 mod recovery;
+mod role_ids;
 pub mod room;
 mod root_token;
 mod rotation;
@@ -32,6 +33,7 @@ use node_domain::ids::Stamp;
 use parking_lot::Mutex;
 use raft::{Replica, Role};
 use recovery::Recovery;
+use role_ids::RoleIdWatch;
 use root_token::RootTokenWatch;
 use rotation::Rotations;
 use serde::Serialize;
@@ -178,6 +180,7 @@ pub struct Health {
     backup: BackupConfig,
     surroundings: Arc<Surroundings>,
     root_tokens: RootTokenWatch,
+    role_ids: RoleIdWatch,
     newest: Mutex<Option<(Instant, Arc<Report>)>>,
 }
 
@@ -186,7 +189,7 @@ impl Health {
         let surroundings = Arc::new(Surroundings::of(config));
         let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
         let (root_tokens, newest) = (RootTokenWatch::default(), Mutex::new(None));
-        Health { watched, zone, backup, surroundings, root_tokens, newest }
+        Health { watched, zone, backup, surroundings, root_tokens, role_ids: RoleIdWatch::default(), newest }
     }
 
     /// Looks at what lies around the node, until it is dropped by whoever runs it.
@@ -237,6 +240,7 @@ impl Health {
             archiving: Archiving::of(&watched.archive, view.state.areas().archive.newest().0),
         };
         let mut indicators = seen.indicators();
+        indicators.extend(self.role_ids.indicator(&view.state));
         indicators.extend(watched.features.indicators(&view.state, now));
         let failed =
             |name| indicators.iter().any(|indicator: &Indicator| indicator.name == name && indicator.status == Grade::Fail);

@@ -173,8 +173,8 @@ pub(in crate::decide) fn log_in_once(
     // The same words whatever is wrong.
     let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has ended".into());
     let password = found.ok_or_else(unknown)?;
-    state.keys.check_open(environment)?;
     let place = Place::new(environment, &password.role, Part::Password)?;
+    state.check_open_at(environment, place.subject.as_str())?;
     done(SshEvent::PasswordUsed { place, accessor })
 }
 

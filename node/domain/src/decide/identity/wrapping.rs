@@ -99,6 +99,7 @@ fn check_readable(state: &State, context: &Context, wrapped: &Wrapped) -> Result
     let home = state.environment(&of.environment)?;
     // Wherever it was moved to.
     let found = home.secret_by_id(of.secret).and_then(|secret| Some((secret, secret.version(of.version)?)));
+    found.map_or(Ok(()), |(secret, _)| state.check_open_at(&of.environment, secret.path.as_str()))?;
     let standing = found.map_or(VersionState::Destroyed, |(_, version)| version.state);
     let expired = found.is_some_and(|(secret, version)| secret.end_of(version).is_some_and(|end| end <= context.stamp));
     if standing == VersionState::Live && !expired {

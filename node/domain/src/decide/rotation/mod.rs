@@ -75,7 +75,7 @@ impl Desk<'_> {
     fn governed(&self, environment: &EnvironmentName, subject: &str, permit: Result<(), Rejection>) -> Result<(), Rejection> {
         permit.map_err(|rejection| self.sharpened(environment, subject, rejection))?;
         self.state.environment(environment)?;
-        self.state.keys.check_open(environment)
+        self.state.check_open_at(environment, subject)
     }
 
     /// Whoever governs anything there may ask for the list; the door shows him what he governs.

@@ -9,7 +9,7 @@ use node_domain::Rejection;
 use node_domain::identity::{IdentityCommand, IdentityState, Machine, SecretId, SecretIdTerms, SecretIdWish, machine_principal};
 use node_domain::ids::{Accessor, IdentityName, TokenHash};
 use node_domain::limits;
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, ROLE_IDS_LEVEL};
 use proto::v1;
 use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, random};
@@ -93,7 +93,10 @@ served! {
 impl MachinesService {
     async fn create(&self, call: Call<v1::CreateMachineRequest>) -> Reply<v1::Machine> {
         let (caller, message) = self.0.receive_change(call, Operation::MachineCreate);
+        self.0.risen(ROLE_IDS_LEVEL).await;
         let role_id = random(self.0.sealing.entropy());
+        let is_masked = self.0.view().state.members().level() >= ROLE_IDS_LEVEL;
+        let role_id = if is_masked { node_domain::role_ids::unrecorded(role_id) } else { role_id };
         let parse = || {
             Ok::<_, Rejection>(identity(IdentityCommand::CreateMachine {
                 name: IdentityName::parse(&message.name)?,
