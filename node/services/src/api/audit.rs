@@ -1,6 +1,7 @@
 //! The service of the journal: query, tail, export, head, and who has read what. Looking at the journal is journalled too.
 
 mod counts;
+mod detail;
 mod filter;
 mod older;
 
@@ -312,6 +313,7 @@ fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         accessor: if leaf.accessor == [0; 12] { String::new() } else { Accessor(leaf.accessor).to_string() },
         policies: leaf.policies,
         archived: false,
+        detail: detail::of(&leaf),
     })
 }
 

@@ -221,7 +221,19 @@ async fn query(session: &Session, request: v1::QueryRequest) -> Result<Vec<v1::A
 fn show(session: &Session, records: &[v1::AuditRecord]) -> Result<(), Failure> {
     let documents: Vec<_> = records.iter().map(document).collect();
     session.out.show(&json!({ "records": documents }), |out| {
-        let titles = ["RECORD", "TIME", "ACTOR", "OPERATION", "OUTCOME", "ENVIRONMENT", "SUBJECT", "ACCESSOR", "RULES", "REASON"];
+        let titles = [
+            "RECORD",
+            "TIME",
+            "ACTOR",
+            "OPERATION",
+            "OUTCOME",
+            "ENVIRONMENT",
+            "SUBJECT",
+            "ACCESSOR",
+            "RULES",
+            "SOURCE",
+            "REASON OR DETAIL",
+        ];
         table::rows(out, &titles, records.iter().map(row))
     })?;
     let archived = records.iter().filter(|record| record.archived).count();
@@ -231,7 +243,7 @@ fn show(session: &Session, records: &[v1::AuditRecord]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn row(record: &v1::AuditRecord) -> [String; 10] {
+fn row(record: &v1::AuditRecord) -> [String; 11] {
     let subject = match record.version {
         0 => record.subject.clone(),
         version => format!("{}@v{version}", record.subject),
@@ -246,8 +258,20 @@ fn row(record: &v1::AuditRecord) -> [String; 10] {
         subject,
         record.accessor.clone(),
         record.policies.to_string(),
-        record.reason.clone(),
+        record.source.clone(),
+        if record.reason.is_empty() { summary(&record.detail) } else { record.reason.clone() },
     ]
+}
+
+/// The start of a record's detail, without the quotes of JSON.
+fn summary(detail: &str) -> String {
+    const CHARACTERS_MAX: usize = 200;
+    let inside = detail.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(detail);
+    let text = inside.replace("\":", "=").replace('"', "");
+    match text.char_indices().nth(CHARACTERS_MAX) {
+        Some((end, _)) => format!("{}… (all of it: -o json)", &text[..end]),
+        None => text,
+    }
 }
 
 fn document(record: &v1::AuditRecord) -> Value {
@@ -268,6 +292,9 @@ fn document(record: &v1::AuditRecord) -> Value {
         "accessor": record.accessor,
         "policies": record.policies,
     });
+    if let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
+        document["detail"] = detail;
+    }
     if record.archived {
         document["archived"] = true.into();
     }

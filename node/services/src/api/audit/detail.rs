@@ -1,0 +1,129 @@
+//! The detail of a record as JSON: what was changed or issued.
+//!
+//! It is derived from the event, so new kinds of events have one without code here. Hashes, keys and ciphertext are left out.
+
+use crate::api::policy_rules::show_rule;
+use node_domain::areas::AreaEvent;
+use node_domain::areas::pki::PkiEvent;
+use node_domain::operation::Operation;
+use node_domain::policy::Rule;
+use node_domain::{Event, role_ids};
+use proto_record::codec::{self, Kind};
+use proto_record::leaf::{Leaf, Outcome};
+use serde_json::{Map, Value, json};
+use storage_crypto::hex;
+use x509_parser::extensions::GeneralName;
+
+/// A larger detail is only in the export.
+const BYTES_MAX: usize = 128 << 10;
+/// What the record shows already, and what proves an identity.
+const OMITTED: [&str; 10] =
+    ["on", "operation", "password", "place", "recovery", "request", "role_id", "sealed", "secret", "totp"];
+/// Fields that are a time in microseconds.
+const TIMES: [&str; 7] = ["begins", "created", "ends", "expires", "expires_latest", "revoked", "updated"];
+/// Lengths of byte arrays that are ids: accessors and UUIDs. Longer ones are hashes, keys or certificates.
+const ID_BYTES: [usize; 2] = [12, 16];
+
+/// Empty for a read or a refusal, and for an event that this release cannot decode.
+pub(super) fn of(leaf: &Leaf<'_>) -> String {
+    if leaf.outcome != Outcome::Done || leaf.operation == Operation::SecretRead as u16 {
+        return String::new();
+    }
+    let Ok(event) = codec::decode::<Event>(Kind::Event, leaf.detail) else { return String::new() };
+    // Records of earlier releases contain role ids.
+    let event = role_ids::masked(&event).unwrap_or(event);
+    let mut detail = match &event {
+        Event::Observed { .. } => Value::Null,
+        Event::PolicyPut { rules, version, .. } => {
+            json!({ "rules": rules.iter().map(rule).collect::<Vec<_>>(), "version": version })
+        }
+        Event::Area(AreaEvent::Pki(PkiEvent::Issued { certificate, .. })) => {
+            let mut shown = serde_json::to_value(certificate).unwrap_or_else(|_| json!({}));
+            shown["alternative_names"] = alternative_names(&certificate.der).into();
+            shown
+        }
+        _ => without_variant_names(serde_json::to_value(&event).unwrap_or_default()),
+    };
+    if let Some(fields) = detail.as_object_mut() {
+        fields.retain(|name, value| name != "environment" && value.as_str() != Some(leaf.subject));
+    }
+    let text = cleaned("", detail).filter(Value::is_object).map(|detail| detail.to_string()).unwrap_or_default();
+    if text.len() > BYTES_MAX { json!({ "omitted_bytes": text.len() }).to_string() } else { text }
+}
+
+fn rule(rule: &Rule) -> Value {
+    let shown = show_rule(rule);
+    let mut rule = json!({
+        "environment": shown.environment,
+        "path": shown.path,
+        "capabilities": shown.capabilities,
+        "conditions": serde_json::to_value(&rule.conditions).unwrap_or_default(),
+    });
+    rule["effect"] = if shown.deny { "deny" } else { "allow" }.into();
+    rule
+}
+
+fn alternative_names(der: &[u8]) -> Vec<String> {
+    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(der) else { return Vec::new() };
+    let Ok(Some(names)) = certificate.subject_alternative_name() else { return Vec::new() };
+    let shown = |name: &GeneralName<'_>| match name {
+        GeneralName::DNSName(text) | GeneralName::RFC822Name(text) | GeneralName::URI(text) => (*text).to_owned(),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(std::net::IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(std::net::IpAddr::from));
+            address.map_or_else(|_| hex::encode(bytes), |address| address.to_string())
+        }
+        other => other.to_string(),
+    };
+    names.value.general_names.iter().map(shown).collect()
+}
+
+/// The fields of an event, without the enum variants around them. The operation of the record says the same.
+fn without_variant_names(mut value: Value) -> Value {
+    while let Value::Object(fields) = &mut value
+        && fields.len() == 1
+        && fields.keys().all(|name| name.starts_with(char::is_uppercase))
+    {
+        value = fields.values_mut().next().map(Value::take).unwrap_or_default();
+    }
+    value
+}
+
+/// The field `name` as an auditor reads it. `None` if it is empty or not shown.
+fn cleaned(name: &str, value: Value) -> Option<Value> {
+    match value {
+        Value::Null => None,
+        Value::String(text) if text.is_empty() => None,
+        Value::Number(number) if TIMES.contains(&name) => {
+            let time = jiff::Timestamp::from_microsecond(number.as_i64().filter(|time| *time > 0)?).ok()?;
+            Some(time.to_string().into())
+        }
+        Value::Array(items) => match as_bytes(&items).filter(|_| name != "versions") {
+            Some(bytes) => ID_BYTES.contains(&bytes.len()).then(|| hex::encode(&bytes).into()),
+            None => Some(items.into_iter().filter_map(|item| cleaned("", item)).collect::<Vec<_>>())
+                .filter(|items| !items.is_empty())
+                .map(Value::from),
+        },
+        // Users choose these keys.
+        Value::Object(fields) if ["bound_claims", "critical_options", "custom", "extensions", "metadata"].contains(&name) => {
+            (!fields.is_empty()).then(|| fields.into())
+        }
+        Value::Object(fields) => {
+            let shown = fields.into_iter().filter(|(name, value)| !is_omitted(name, value));
+            let shown = shown.filter_map(|(name, value)| cleaned(&name, value).map(|value| (name, value)));
+            Some(shown.collect::<Map<_, _>>()).filter(|fields| !fields.is_empty()).map(Value::from)
+        }
+        other => Some(other),
+    }
+}
+
+/// `secret` is the number of a secret in some events, and the terms of a new secret id in others.
+fn is_omitted(name: &str, value: &Value) -> bool {
+    OMITTED.contains(&name) && !(name == "secret" && value.is_object())
+}
+
+/// A list of at least 12 small numbers is a byte array.
+fn as_bytes(items: &[Value]) -> Option<Vec<u8>> {
+    let bytes = items.iter().map(|item| u8::try_from(item.as_u64()?).ok());
+    (items.len() >= ID_BYTES[0]).then(|| bytes.collect()).flatten()
+}
