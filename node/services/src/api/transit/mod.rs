@@ -8,6 +8,7 @@ mod opening;
 mod show;
 mod taking;
 mod texts;
+mod usage;
 
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};

@@ -2,6 +2,7 @@
 
 use super::TransitService;
 use super::opening::{Item, Keyring};
+use super::usage::Usage;
 use crate::request::{Call, Reply};
 use crate::transit::{Bound, Manner, decrypt, encrypt, from_base64, hmac, is_hmac, parsed, sign, to_base64, verify, written};
 use base64::Engine;
@@ -79,24 +80,23 @@ impl TransitService {
     pub(super) async fn encrypt(&self, call: Call<v1::EncryptRequest>) -> Reply<v1::EncryptResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitEncrypt);
         let version = newest_of(message.items.iter().map(|item| item.key_version));
-        let ring = self.used(&caller, &message, Deed::Encrypt, version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Encrypt, version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::EncryptRequest| {
             let one = |(at, item): (usize, &v1::PlainText)| {
                 let bound = Bound { context: &item.context, associated: &item.associated_data };
                 Ok(encrypt_one(ring, at, bound, &item.text, item.key_version)?.unwrap_or_else(failed))
             };
             message.items.iter().enumerate().map(one).collect::<Result<Vec<_>, Refused>>()
         };
-        Ok(v1::EncryptResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::EncryptResponse { items, index })
     }
 
     pub(super) async fn decrypt(&self, call: Call<v1::DecryptRequest>) -> Reply<v1::DecryptResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitDecrypt);
         let version = version_in(message.items.iter().map(|item| &item.ciphertext));
-        let ring = self.used(&caller, &message, Deed::Decrypt, version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Decrypt, version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::DecryptRequest| {
             let one = |(at, item): (usize, &v1::SealedText)| {
                 Ok(match decrypt_one(ring, at, item)? {
                     Ok(mut text) => v1::OpenedText { text: std::mem::take(&mut *text).into(), error: String::new() },
@@ -105,15 +105,15 @@ impl TransitService {
             };
             message.items.iter().enumerate().map(one).collect::<Result<Vec<_>, Refused>>()
         };
-        Ok(v1::DecryptResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::DecryptResponse { items, index })
     }
 
     pub(super) async fn rewrap(&self, call: Call<v1::DecryptRequest>) -> Reply<v1::EncryptResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitRewrap);
         let version = newest_of(message.items.iter().map(|item| item.key_version));
-        let ring = self.used(&caller, &message, Deed::Rewrap, version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Rewrap, version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::DecryptRequest| {
             let one = |(at, item): (usize, &v1::SealedText)| {
                 let text = match decrypt_one(ring, at, item)? {
                     Ok(text) => text,
@@ -124,15 +124,15 @@ impl TransitService {
             };
             message.items.iter().enumerate().map(one).collect::<Result<Vec<_>, Refused>>()
         };
-        Ok(v1::EncryptResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::EncryptResponse { items, index })
     }
 
     pub(super) async fn data_key(&self, call: Call<v1::DataKeyRequest>) -> Reply<v1::DataKeyResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitDataKey);
         let deed = if message.wrapped { Deed::WrappedDataKey } else { Deed::DataKey };
-        let ring = self.used(&caller, &message, deed, message.key_version, 1).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed, version: message.key_version, items: 1 };
+        let work = |ring: &mut Keyring, message: &v1::DataKeyRequest| {
             let drawn = Zeroizing::new(random::<64>(ring.sealing().entropy()));
             let bytes = match message.bits {
                 0 | 256 => 32,
@@ -145,21 +145,21 @@ impl TransitService {
             let sealed = sealed.map_err(Refused::invalid_argument)?;
             let text = if message.wrapped { Vec::new() } else { drawn[..bytes].to_vec() };
             let v1::CipherText { ciphertext, key_version, .. } = sealed;
-            Ok(v1::DataKeyResponse { ciphertext, key_version, text: text.into(), index })
+            Ok(vec![v1::DataKeyResponse { ciphertext, key_version, text: text.into(), index: 0 }])
         };
-        ring.work(work).await
+        let (mut keys, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::DataKeyResponse { index, ..keys.pop().unwrap_or_default() })
     }
 
     pub(super) async fn sign(&self, call: Call<v1::SignRequest>) -> Reply<v1::SignResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitSign);
-        let ring = self.used(&caller, &message, Deed::Sign, message.key_version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Sign, version: message.key_version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::SignRequest| {
             if !ring.key.terms.kind.signs() {
                 let kind = ring.key.terms.kind.word();
                 return Err(Refused::invalid_argument(format!("key type {kind} does not support signing")));
             }
-            let manner = manner(&message)?;
+            let manner = manner(message)?;
             let mut items = Vec::with_capacity(message.items.len());
             for item in &message.items {
                 let key = ring.protecting(message.key_version, "signing")?;
@@ -174,18 +174,18 @@ impl TransitService {
             }
             Ok(items)
         };
-        Ok(v1::SignResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::SignResponse { items, index })
     }
 
     pub(super) async fn hmac(&self, call: Call<v1::SignRequest>) -> Reply<v1::SignResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitHmac);
-        let ring = self.used(&caller, &message, Deed::Hmac, message.key_version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Hmac, version: message.key_version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::SignRequest| {
             let mut items = Vec::with_capacity(message.items.len());
             for item in &message.items {
                 let made = ring.protecting(message.key_version, "HMAC")?.and_then(|key| {
-                    let tag = hmac(hash(&message), key.hmac_key(), &item.text)?;
+                    let tag = hmac(hash(message), key.hmac_key(), &item.text)?;
                     let signature = written(key.version.number, &to_base64(&tag));
                     Ok(v1::SignatureText { signature, key_version: key.version.number, ..v1::SignatureText::default() })
                 });
@@ -193,23 +193,23 @@ impl TransitService {
             }
             Ok(items)
         };
-        Ok(v1::SignResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::SignResponse { items, index })
     }
 
     pub(super) async fn verify(&self, call: Call<v1::SignRequest>) -> Reply<v1::VerifyResponse> {
         let (caller, message) = self.0.receive(call, Operation::TransitVerify);
         let version = version_in(message.items.iter().map(|item| &item.signature));
-        let ring = self.used(&caller, &message, Deed::Verify, version, message.items.len()).await?;
-        let index = ring.index;
-        let work = move |ring: &mut Keyring| {
+        let usage = Usage { deed: Deed::Verify, version, items: message.items.len() };
+        let work = |ring: &mut Keyring, message: &v1::SignRequest| {
             if !message.hmac && !ring.key.terms.kind.signs() {
                 let kind = ring.key.terms.kind.word();
                 return Err(Refused::invalid_argument(format!("key type {kind} does not support verification")));
             }
-            let manner = if message.hmac { None } else { Some(manner(&message)?) };
+            let manner = if message.hmac { None } else { Some(manner(message)?) };
             let mut items = Vec::with_capacity(message.items.len());
             for item in &message.items {
-                let verified = verify_one(ring, manner.as_ref(), hash(&message), item)?;
+                let verified = verify_one(ring, manner.as_ref(), hash(message), item)?;
                 items.push(match verified {
                     Ok(valid) => v1::VerifiedText { valid, error: String::new() },
                     Err(error) => v1::VerifiedText { valid: false, error },
@@ -217,7 +217,8 @@ impl TransitService {
             }
             Ok(items)
         };
-        Ok(v1::VerifyResponse { items: ring.work(work).await?, index })
+        let (items, index) = self.perform(&caller, message, usage, work).await?;
+        Ok(v1::VerifyResponse { items, index })
     }
 }
 
