@@ -170,11 +170,34 @@ pub(super) struct Refusal {
     pub(super) is_own: bool,
     /// Whether the secret has another version than the client expects.
     pub(super) is_mismatch: bool,
+    /// Whether a service made it, and so has recorded it.
+    pub(super) is_of_service: bool,
+    /// The permission that this API found missing. It is recorded if the request ends with this refusal.
+    pub(super) denial: Option<Box<Denial>>,
+}
+
+/// A missing permission. An empty environment is the system.
+#[derive(Debug)]
+pub(super) struct Denial {
+    pub(super) capability: String,
+    pub(super) environment: String,
+    pub(super) subject: String,
+    pub(super) why: String,
 }
 
 impl Refusal {
     pub(super) fn new(code: StatusCode, errors: Vec<String>) -> Refusal {
-        Refusal { code, errors, data: None, warnings: Vec::new(), retry_seconds: None, is_own: true, is_mismatch: false }
+        Refusal {
+            code,
+            errors,
+            data: None,
+            warnings: Vec::new(),
+            retry_seconds: None,
+            is_own: true,
+            is_mismatch: false,
+            is_of_service: false,
+            denial: None,
+        }
     }
 
     /// What was asked can never be right.
@@ -243,6 +266,16 @@ impl Refusal {
     pub(super) fn recorded(self) -> Refusal {
         Refusal { is_own: false, ..self }
     }
+
+    /// The same, where a service has recorded the failure.
+    pub(super) fn of_service(self) -> Refusal {
+        Refusal { is_of_service: true, ..self.recorded() }
+    }
+
+    /// The same, to be recorded as this denial.
+    pub(super) fn for_lack_of(self, denial: Denial) -> Refusal {
+        Refusal { denial: Some(Box::new(denial)), ..self.recorded() }
+    }
 }
 
 impl From<Status> for Refusal {
@@ -262,7 +295,7 @@ impl From<Status> for Refusal {
         let retry_ms =
             status.metadata().get(node_core::status::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
         let retry_seconds = retry_ms.map(|ms| ms.div_ceil(1000));
-        Refusal { retry_seconds, is_own: false, ..Refusal::new(code, vec![said]) }
+        Refusal { retry_seconds, ..Refusal::new(code, vec![said]).of_service() }
     }
 }
 

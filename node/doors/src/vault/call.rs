@@ -172,7 +172,9 @@ impl Call {
 
     /// Texts: a list, or one text with commas.
     pub(super) fn texts(&self, name: &str) -> Result<Option<Vec<String>>, Refusal> {
-        let words = match self.field(name) {
+        let listed = self.field(name);
+        super::admission::check_list(name, listed.as_ref())?;
+        let words = match listed {
             None => return Ok(None),
             Some(Value::String(text)) => text.split(',').map(str::to_owned).collect(),
             Some(Value::Array(items)) => items

@@ -12,7 +12,8 @@ use serde_json::Value;
 
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     vault.risen().await;
-    let (caller, _) = vault.door.receive(vault.asked_by(call, &call.token, v1::GetRequest::default()), Operation::CubbyholeRead);
+    let (caller, _) =
+        vault.door.receive_change(vault.asked_by(call, &call.token, v1::GetRequest::default()), Operation::CubbyholeRead);
     if call.verb == Verb::List {
         let folder = folder_to_holdfast(path);
         return Answer::keys(listed(&vault.door.kept_paths(&caller, &folder).await?, &folder));

@@ -7,7 +7,9 @@
 //! - What only Vault's clients know of is kept as secrets of the environment `vault` ([`shelf`]).
 
 mod acl;
+mod admission;
 mod answer;
+mod audit;
 mod auth;
 mod call;
 mod cubbyhole;
@@ -18,6 +20,7 @@ mod jwk;
 mod kv;
 mod mounts;
 mod namespaces;
+mod operations;
 mod paths;
 mod pki;
 mod quotas;
@@ -26,12 +29,12 @@ mod ssh;
 mod sys;
 mod times;
 mod transit;
+mod visibility;
 
 use super::inside::{Inside, client};
-use answer::{Answer, Refusal};
+use answer::{Answer, Denial, Refusal};
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use axum::routing::any;
 use call::Call;
 use futures::FutureExt;
@@ -102,11 +105,11 @@ async fn answer_running(State(vault): State<Arc<Vault>>, request: Request) -> Re
 impl Vault {
     async fn answer(&self, request: Request) -> Result<Answer, Refusal> {
         self.founded().await;
+        let request = self.admit(request).boxed().await?;
         let mut call = Call::read(&self.inside, request, self.door.authn.clock.now()).await?;
         if let Err(refusal) = self.find_namespace(&mut call) {
             // Strangers do not learn which environments there are.
-            self.recognize(&call).await?;
-            return Err(refusal);
+            return Err(self.on_record(&call, refusal).await);
         }
         let (asked, namespace) = (call.whole(&call.path), call.namespace.clone());
         let of_logins = namespace.clone().filter(|_| call.path.starts_with("auth/"));
@@ -115,16 +118,14 @@ impl Vault {
             auth::spell_policies(self, &mut call);
         }
         self.check_quotas(&call, asked, namespace.is_some()).await?;
-        if let Some(namespace) = &of_logins {
-            self.check_named(&call, namespace).await?;
+        if let Some(namespace) = &of_logins
+            && let Err(refusal) = self.check_named(&call, namespace).await
+        {
+            return Err(self.on_record(&call, refusal).await);
         }
         let answer = match self.route(&call).await {
-            // No service was asked: the caller still has to be known, and his request to be on the journal.
-            Err(refusal) if refusal.is_own && !self.is_for_strangers(&call.path) => {
-                self.recognize(&call).await?;
-                return Err(refusal);
-            }
-            answer => answer?,
+            Ok(answer) => answer,
+            Err(refusal) => return Err(self.on_record(&call, refusal).await),
         };
         let answer = if let Some(namespace) = of_logins { namespaces::shown_in(&namespace, answer) } else { answer };
         match call.wrap_ms {
@@ -187,6 +188,7 @@ impl Vault {
         path: &str,
     ) -> impl Future<Output = Result<(), Refusal>> + Send {
         async move {
+            self.check_any(call, environment, &[(capability, path)]).boxed().await?;
             let asked = v1::TestPolicyRequest {
                 capability: capability.to_owned(),
                 environment: environment.to_owned(),
@@ -196,9 +198,7 @@ impl Vault {
             let answer = client!(call.asker(), policies_client::PoliciesClient).test(asked).await?.into_inner();
             match answer.judgements.into_iter().find(|judgement| !judgement.allowed) {
                 None => Ok(()),
-                Some(denied) => {
-                    Err(Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denied.why)]).recorded())
-                }
+                Some(denied) => Err(Refusal::denied(Denial::of_request(capability, denied.why))),
             }
         }
     }
@@ -283,7 +283,7 @@ impl Vault {
             return Ok(());
         }
         let request = self.asked_by(call, &call.token, v1::GetPolicyRequest { name: name.to_string() });
-        let (caller, asked) = self.door.receive(request, Operation::PolicyPut);
+        let (caller, asked) = self.door.receive_change(request, Operation::PolicyPut);
         let made = self.door.submit(&caller, &asked, Ok(Command::AwaitPolicy { name })).await;
         match made {
             // That there is none is for whoever wants to give it to hear.
@@ -295,6 +295,7 @@ impl Vault {
     /// The caller's token. Afterwards the journal says that he was here.
     fn recognize(&self, call: &Call) -> impl Future<Output = Result<v1::Token, Refusal>> + Send {
         async move {
+            self.refuse_unauthenticated(call).boxed().await?;
             if self.bare(call).is_some() {
                 // This token may not look itself up. It may list environments, as every token, and that puts the caller on record.
                 client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;

@@ -238,7 +238,7 @@ impl Vault {
         metrics::counter!("holdfast_throttled_total").increment(1);
         if settings.is_recorded {
             // This is for the record. Even a caller without a valid token is told about the quota.
-            drop(self.recognize(call).await);
+            self.record_quota(call).await;
         }
         Err(Refusal::throttled(format!("request path {:?}: rate limit quota exceeded", asked.path), wait))
     }

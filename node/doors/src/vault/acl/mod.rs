@@ -11,6 +11,7 @@ mod agreement_tests;
 mod keys;
 mod namespaces;
 mod patterns;
+mod plain_hcl;
 mod reach;
 mod regions;
 mod syntax;

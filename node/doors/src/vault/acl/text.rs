@@ -35,6 +35,7 @@ fn parts(text: &str) -> Result<Vec<Value>, String> {
 
 /// Forms that only HCL 2 has, such as `path = { … }`. Vault refuses them, and stored policies may have them.
 fn parts_of_hcl_2(text: &str) -> Option<Vec<Value>> {
+    super::plain_hcl::is_plain(text).then_some(())?;
     let body = hcl::parse(text).ok().filter(has_few_labels)?;
     body.into_iter().map(|part| hcl::from_body(hcl::Body::from(part)).ok()).collect()
 }

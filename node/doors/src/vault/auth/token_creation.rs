@@ -87,7 +87,10 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     let own = vault.recognize(call).await?;
     let holds_root = own.policies.iter().any(|policy| policy == ROOT);
     let is_alone = call.is_on("no_parent")?;
-    let needs_sudo = |what: &str| Refusal::bad(format!("root or sudo privileges required to {what}")).recorded();
+    let needs_sudo = |what: &str| {
+        let why = format!("root or sudo privileges required to {what}");
+        Refusal::bad(&why).for_lack_of(crate::vault::answer::Denial::of_request("tokens", why))
+    };
     if text.is_some() && !holds_root {
         return Err(needs_sudo("specify token id"));
     }

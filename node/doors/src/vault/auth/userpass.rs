@@ -9,7 +9,10 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::shelf::{Entry, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
+use node_domain::Command;
+use node_domain::identity::IdentityCommand;
 use node_domain::ids::IdentityName;
+use node_services::api::identity;
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -123,10 +126,20 @@ async fn write(vault: &Vault, call: &Call, user: String, part: &str) -> Result<A
         let password = password.ok_or_else(|| Refusal::bad("missing password"))?;
         // First, so that a user never exists without his limits.
         keep(vault, call, &user, kept).await?;
-        let asked = v1::CreateUserRequest { name: user, password, grants: Some(wanted), requires_totp: false };
-        client!(call.asker(), users_client::UsersClient).create(asked).await?;
+        let asked = v1::CreateUserRequest { name: user.clone(), password, grants: Some(wanted), requires_totp: false };
+        let created = client!(call.asker(), users_client::UsersClient).create(asked).await;
+        if created.as_ref().is_err_and(|status| matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument)) {
+            drop(keep(vault, call, &user, Entry::new()).await);
+        }
+        created?;
         return written(call);
     };
+    if !is_given(&known.grants, &wanted) {
+        // Otherwise the settings and the password would be changed by a request that is refused.
+        let grants = identity::grants(Some(&wanted)).map_err(|why| Refusal::bad(why.to_string()))?;
+        let command = IdentityCommand::SetUserGrants { name: known.name.clone(), grants };
+        vault.check_command(call, &Command::Identity(Box::new(command))).await?;
+    }
     keep(vault, call, &user, kept).await?;
     if let Some(password) = password {
         let asked = v1::SetPasswordRequest { name: user.clone(), password, current: String::new() };

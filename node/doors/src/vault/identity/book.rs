@@ -14,7 +14,7 @@ use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -66,7 +66,8 @@ impl Book<'_> {
         // Whoever may change nothing here is not told what there is.
         self.vault.check_may(self.call, "identities", "", about).await.map_err(quiet)?;
         let asked = v1::GetPolicyRequest { name: about.to_owned() };
-        let (caller, asked) = self.vault.door.receive(self.vault.asked_by(self.call, &self.call.token, asked), operation);
+        // With a fingerprint, the leader recognizes the change when this node sends it again after an election.
+        let (caller, asked) = self.vault.door.receive_change(self.vault.asked_by(self.call, &self.call.token, asked), operation);
         let mut view = self.vault.door.view();
         for left in (0..TRIES).rev() {
             // What cannot be done on old news may well be possible.
@@ -153,10 +154,10 @@ impl Book<'_> {
     /// Ids that the client names, each once.
     pub(super) fn ids(&self, field: &str, what: &str) -> Result<Option<Vec<EntityId>>, Refusal> {
         let Some(texts) = self.call.texts(field)? else { return Ok(None) };
-        let mut ids = Vec::with_capacity(texts.len());
+        let (mut ids, mut seen) = (Vec::with_capacity(texts.len()), BTreeSet::new());
         for text in texts {
             let id = id_of(&text).ok_or_else(|| Refusal::bad(format!("{what} {text:?}")))?;
-            if !ids.contains(&id) {
+            if seen.insert(id) {
                 ids.push(id);
             }
         }
@@ -173,9 +174,9 @@ fn busy() -> Refusal {
 }
 
 /// A denial that does not say what it is about: the client may have named an id alone.
-fn quiet(refusal: Refusal) -> Refusal {
+fn quiet(mut refusal: Refusal) -> Refusal {
     if refusal.code == StatusCode::FORBIDDEN {
-        return Refusal::new(StatusCode::FORBIDDEN, vec!["permission denied".into()]).recorded();
+        refusal.errors = vec!["permission denied".into()];
     }
     refusal
 }

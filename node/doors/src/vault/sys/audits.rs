@@ -23,7 +23,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     let path = path.trim_matches('/');
     match (call.verb, path) {
         (Verb::Read, "") => {
-            vault.recognize(call).await?;
+            vault.check_may(call, "audit", "", "").await?;
             let first = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
             let all = std::iter::once((JOURNAL.to_owned(), first)).chain(vault.shelf(SHELF));
             let all = all.map(|(path, about)| (format!("{path}/"), shown(&path, &about)));

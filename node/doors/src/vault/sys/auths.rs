@@ -17,8 +17,11 @@ const OWN: [&str; 9] = ["certs", "config", "groups", "login", "oidc", "role", "r
 /// All of them, by path. In a namespace, its own ones take the place of those of the cluster.
 pub(super) fn all(vault: &Vault, call: &Call) -> Value {
     let start = call.whole("");
-    let (own, others): (Vec<_>, Vec<_>) =
-        vault.logins().into_iter().partition(|(path, _)| !start.is_empty() && path.starts_with(&start));
+    let (own, others): (Vec<_>, Vec<_>) = vault
+        .logins()
+        .into_iter()
+        .filter(|(path, _)| vault.shows_login(call, path))
+        .partition(|(path, _)| !start.is_empty() && path.starts_with(&start));
     let all = others.into_iter().chain(own).map(|(path, mut about)| {
         let kind = about.get("type").cloned().unwrap_or_default();
         if path == "token" {
@@ -101,7 +104,7 @@ fn gives_way(first: &str, path: &str) -> bool {
 }
 
 async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    let about = vault.logins().remove(path);
+    let about = vault.logins().remove(path).filter(|_| vault.shows_login(call, path));
     let about = about.ok_or_else(|| no_mount(call, &format!("auth/{path}/")))?;
     if call.verb != Verb::Read {
         let about = tuned(call, about)?;

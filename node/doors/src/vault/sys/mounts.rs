@@ -2,7 +2,7 @@
 
 use super::policies;
 use super::tuning::{no_mount, tuned};
-use crate::vault::answer::{Answer, Envelope, Refusal};
+use crate::vault::answer::{Answer, Denial, Envelope, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, add_remembered, described, engine};
 use crate::vault::paths::to_holdfast;
@@ -30,7 +30,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     match call.verb {
         Verb::Read => {
             vault.recognize(call).await?;
-            let found = vault.mounts(call).remove(&format!("{path}/"));
+            let found = vault.mounts(call).remove(&format!("{path}/")).filter(|mount| vault.shows_mount(call, mount));
             let unknown = || Refusal::bad(format!("No secret engine mount at {path}/")).recorded();
             found.map(|mount| Answer::open(mount.show())).ok_or_else(unknown)
         }
@@ -41,7 +41,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
 }
 
 fn all(vault: &Vault, call: &Call) -> Value {
-    let mut all: Map<String, Value> = vault.mounts(call).into_iter().map(|(path, mount)| (path, mount.show())).collect();
+    let visible = vault.mounts(call).into_iter().filter(|(_, mount)| vault.shows_mount(call, mount));
+    let mut all: Map<String, Value> = visible.map(|(path, mount)| (path, mount.show())).collect();
     let about = entry([("description", "system endpoints used for control, policy and debugging".into())]);
     all.insert("sys/".into(), described("system", "sys/", &about));
     all.insert(CUBBYHOLE.into(), cubbyhole());
@@ -75,14 +76,18 @@ pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answe
     let refused = || {
         let why =
             format!("preflight capability check returned 403, please ensure client's policies grant access to path \"{path}/\"");
-        Refusal::new(axum::http::StatusCode::FORBIDDEN, vec![why]).recorded()
+        let denial = Denial::of_request("read", "no mount there is visible to the token");
+        Refusal::new(axum::http::StatusCode::FORBIDDEN, vec![why]).for_lack_of(denial)
     };
     if format!("{path}/").starts_with(CUBBYHOLE) {
         let mut shown = cubbyhole();
         shown["path"] = CUBBYHOLE.into();
         return Ok(Answer::data(shown));
     }
-    let (mount, _) = vault.mount_of(call, path.trim_end_matches('/')).ok_or_else(refused)?;
+    let (mount, _) = vault
+        .mount_of(call, path.trim_end_matches('/'))
+        .filter(|(mount, _)| vault.shows_mount(call, mount))
+        .ok_or_else(refused)?;
     let mut shown = mount.show();
     shown["path"] = mount.path.into();
     Ok(Answer::data(shown))
@@ -230,7 +235,7 @@ async fn leave(vault: &Vault, call: &Call, path: &str, mut about: Entry) -> Resu
 }
 
 async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    let mount = vault.mounts(call).remove(&format!("{path}/"));
+    let mount = vault.mounts(call).remove(&format!("{path}/")).filter(|mount| vault.shows_mount(call, mount));
     let mount = mount.ok_or_else(|| no_mount(call, &format!("{path}/")))?;
     if call.verb == Verb::Read {
         vault.recognize(call).await?;

@@ -4,8 +4,9 @@ use super::mounts::only_at_root;
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
+use crate::vault::paths::to_holdfast;
 use crate::vault::quotas::{Quota, SETTINGS, SHELF};
-use crate::vault::shelf::{entry, mark};
+use crate::vault::shelf::{HOME, entry, mark};
 use serde_json::{Map, Value, json};
 
 /// The only type of quotas that there is.
@@ -15,7 +16,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     let (kind, name) = path.split_once('/').unwrap_or((path, ""));
     match (kind, name, call.verb) {
         ("config", "", Verb::Read) => {
-            vault.recognize(call).await?;
+            check_may_see(vault, call, name).await?;
             let quotas = vault.quotas();
             let settings = &quotas.settings;
             Ok(Answer::data(json!({
@@ -26,12 +27,12 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         }
         ("config", "", Verb::Write) => configure(vault, call).await,
         (KIND, "", Verb::List) => {
-            vault.recognize(call).await?;
+            check_may_see(vault, call, name).await?;
             Answer::keys(vault.quotas().all.iter().map(|(name, _)| name.clone()).collect())
         }
         (KIND, "", _) => Err(Refusal::unsupported_path()),
         (KIND, name, Verb::Read) => {
-            vault.recognize(call).await?;
+            check_may_see(vault, call, name).await?;
             let quotas = vault.quotas();
             let found = quotas.all.iter().find(|(known, _)| known == name);
             found.map(|(name, quota)| Answer::data(shown(name, quota))).ok_or_else(Refusal::missing)
@@ -40,6 +41,11 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         (KIND, name, Verb::Delete) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
         _ => Err(Refusal::unsupported_path()),
     }
+}
+
+/// Quotas name the mounts and roles of all namespaces. They are shown to callers who may list the entries that store them.
+async fn check_may_see(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> {
+    vault.check_may(call, "list", HOME, &format!("{SHELF}/{}", to_holdfast(name))).await
 }
 
 fn shown(name: &str, quota: &Quota) -> Value {

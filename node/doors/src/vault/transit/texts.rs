@@ -102,7 +102,7 @@ impl Batch {
         if !self.is_batch {
             return match results.into_iter().next() {
                 Some(Ok(data)) => Ok(Told::One(Answer::data(data))),
-                Some(Err(why)) => Err(Refusal::bad(why).recorded()),
+                Some(Err(why)) => Err(Refusal::bad(why).of_service()),
                 None => Err(Refusal::bad("missing batch input to process").recorded()),
             };
         }

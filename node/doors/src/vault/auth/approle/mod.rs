@@ -1,5 +1,6 @@
 //! `auth/approle/`: roles are machines, and their logins those of machines.
 
+mod role_ids;
 mod secret_ids;
 
 use super::grants::{grants, is_given, period_ms, renewed_each, show_as_older, show_grants, written};
@@ -11,11 +12,12 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::shelf::{Entry, count, entry, mark, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
-use node_domain::identity::Machine;
+use node_domain::Command;
+use node_domain::identity::{IdentityCommand, Machine};
 use node_domain::ids::{Accessor, IdentityName};
 use node_domain::operation::ENTITIES_LEVEL;
-use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE};
-use node_services::api::convert;
+use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE, NO_SECRET_ID};
+use node_services::api::{convert, identity};
 use proto::v1;
 use secret_ids::{destroy, find, issue, secret_ids};
 use serde_json::{Map, Value, json};
@@ -42,9 +44,7 @@ const PERIOD: &str = "period_ms";
 /// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
 const OLD_NAMES: [(&str, &str); 2] = [("period", "token_period"), ("policies", "token_policies")];
 
-/// Says of a role that it takes no secret id.
-const NO_SECRET_ID: &str = "no_secret_id";
-/// The secret id of every such role. Holdfast wants one at each login, so this API shows one that is no secret.
+/// The secret id of every role that takes none. Holdfast wants one at each login, so this API shows one that is no secret.
 const OPEN: &str = "bind_secret_id=false";
 
 const INVALID: &str = "invalid role or secret ID";
@@ -101,6 +101,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     let mut next = || segments.next().unwrap_or_default();
     let (area, name, part, more) = (next(), next(), next(), next());
     let role = Role { vault, call, name, machine: mount.identity(name) };
+    if area == "role" && !name.is_empty() {
+        // The first call of a service is often a read, and its denial would not say what the client wanted.
+        vault.check_any(call, "", &[("identities", role.machine.as_str())]).await?;
+    }
     match (area, part, more, call.verb) {
         ("login", "", "", Verb::Write) => login(vault, call, mount).await,
         ("tidy", "", "", Verb::Write) if name == "secret-id" => vault.recognize(call).await.map(|_| Answer::tidied()),
@@ -114,7 +118,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
             let chosen = role.settings().remove("role_id");
             Ok(Answer::data(json!({ "role_id": chosen.unwrap_or(own) })))
         }
-        ("role", "role-id", "", Verb::Write) => choose_role_id(&role).await,
+        ("role", "role-id", "", Verb::Write) => role_ids::choose(&role).await,
         ("role", "secret-id", "", Verb::Write) => issue(&role, String::new()).await,
         ("role", "secret-id", "", Verb::List) => {
             let hidden = role.takes_no_secret_id().then(|| role.accessor(OPEN).to_string());
@@ -250,6 +254,7 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         return Err(Refusal::bad("at least one constraint should be enabled on the role: bind_secret_id, or token_bound_cidrs"));
     }
     await_policies(role.vault, call, &mut wanted.policies).await?;
+    check_grants(role, known.as_ref(), &wanted).await?;
     if was_open && !is_open {
         // First of all changes. If a later one failed, everybody could still log in, and nobody would notice.
         set_open(role, false).await?;
@@ -278,6 +283,21 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         set_open(role, true).await?;
     }
     written(call)
+}
+
+/// Refuses grants that the service would refuse, before the settings of the role are written.
+async fn check_grants(role: &Role<'_>, known: Option<&Machine>, wanted: &v1::Grants) -> Result<(), Refusal> {
+    if known.is_some_and(|known| is_given(&known.grants, wanted)) {
+        return Ok(());
+    }
+    let name = IdentityName::parse(&role.machine).map_err(|bad| Refusal::bad(bad.to_string()))?;
+    let grants = identity::grants(Some(wanted)).map_err(|why| Refusal::bad(why.to_string()))?;
+    let command = if known.is_some() {
+        IdentityCommand::SetMachineGrants { name, grants }
+    } else {
+        IdentityCommand::CreateMachine { name, role_id: [0; 16], grants, secret_ttl_ms: 0, secret_uses: 0 }
+    };
+    role.vault.check_command(role.call, &Command::Identity(Box::new(command))).await
 }
 
 /// Changes the settings that a machine does not have itself, as the request says.
@@ -436,24 +456,4 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) ->
         }
     }
     Ok(())
-}
-
-/// A role id that somebody chose stands for the random one of the machine.
-async fn choose_role_id(role: &Role<'_>) -> Result<Answer, Refusal> {
-    only_without_namespace(role.call)?;
-    let chosen = role.call.nonempty_text("role_id")?.ok_or_else(|| Refusal::bad("missing role_id"))?;
-    role.check().await?;
-    let by_choice = role.vault.shelved(ROLE_IDS, &chosen).and_then(|entry| entry.get(MACHINE).cloned());
-    let by_itself = machine_of(role.vault, &chosen).map(|machine| machine.name.to_string());
-    if by_choice.into_iter().chain(by_itself).any(|whose| whose != role.machine) {
-        return Err(Refusal::bad("role_id already in use").recorded());
-    }
-    role.vault.shelve(role.call, ROLE_IDS, &chosen, entry([(MACHINE, role.machine.clone())]), "").await?;
-    let mut settings = role.settings();
-    let before = settings.insert("role_id".into(), chosen.clone());
-    role.vault.shelve(role.call, ROLES, &role.machine, settings, "").await?;
-    if let Some(before) = before.filter(|before| *before != chosen) {
-        role.vault.unshelve(role.call, ROLE_IDS, &before).await?;
-    }
-    Ok(Answer::Nothing)
 }

@@ -300,7 +300,7 @@ impl Desk<'_> {
         }
         let asked = v1::IssuerRequest { name: name.to_string() };
         let asked = self.vault.asked_by(self.call, &self.call.token, asked);
-        let (caller, asked) = self.vault.door.receive(asked, Operation::IssuerPut);
+        let (caller, asked) = self.vault.door.receive_change(asked, Operation::IssuerPut);
         let command = grants(Some(given)).map(|grants| {
             let issuer = Issuer {
                 name,

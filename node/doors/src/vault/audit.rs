@@ -1,0 +1,173 @@
+//! Records the refusals that this API makes itself, under the operation that the client asked for.
+//!
+//! A service records its own refusals. This API also checks permissions and input before it calls one, and the journal would otherwise
+//! show only the successful steps before such a refusal.
+
+use super::Vault;
+use super::answer::{Denial, Refusal};
+use super::call::{Call, Verb};
+use super::operations::Asked;
+use super::shelf::HOME;
+use axum::http::StatusCode;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use node_core::status::Refused;
+use node_domain::ids::EnvironmentName;
+use node_domain::operation::Operation;
+use node_domain::policy::{Asking, Capability};
+use node_domain::{Command, Rejection};
+use node_services::request::Caller;
+use proto::v1;
+
+impl Vault {
+    /// Makes sure that the journal has the refusal. A caller without a valid token is told only that.
+    pub(super) async fn on_record(&self, call: &Call, mut refusal: Refusal) -> Refusal {
+        let mut asked = Asked::by(self, call);
+        if let Some(denial) = refusal.denial.take() {
+            let rejection = self.denied(call, &mut asked, *denial);
+            return self.record(call, asked, rejection).await.err().unwrap_or(refusal);
+        }
+        // The text of the refusal may quote the body, which can be secret.
+        let rejection = Rejection::invalid(format!("{} was refused with status {}", asked.request, refusal.code.as_u16()));
+        if self.is_for_strangers(&call.path) {
+            return refusal;
+        }
+        if refusal.is_own {
+            return self.record(call, asked, rejection).await.err().unwrap_or(refusal);
+        }
+        let is_change = !matches!(call.verb, Verb::Read | Verb::List);
+        // A request often starts with a lookup. If that is denied, its record does not say what the client wanted.
+        let is_lookup = |method: &str| {
+            (method.starts_with("List") && call.verb != Verb::List)
+                || (is_change && (method.starts_with("Get") || method == "Lookup"))
+        };
+        let missing = match call.asker().last_refused() {
+            _ if self.is_stranger(call) => None,
+            Some(method) if refusal.code == StatusCode::FORBIDDEN && is_lookup(&method) => {
+                let capability = asked.operation.capability().unwrap_or(Capability::Read).word();
+                Some(self.denied(call, &mut asked, Denial::of_request(capability, "a lookup that the request needs was denied")))
+            }
+            None if is_change && !refusal.is_of_service && refusal.code.is_client_error() => Some(rejection),
+            _ => None,
+        };
+        if let Some(rejection) = missing {
+            drop(self.record(call, asked, rejection).await);
+        }
+        refusal
+    }
+
+    /// Records that a request was refused because of a quota.
+    pub(super) async fn record_quota(&self, call: &Call) {
+        let asked = Asked::by(self, call);
+        let rejection = Rejection::Limit(format!("{} exceeded a rate limit quota", asked.request));
+        drop(self.record(call, asked, rejection).await);
+    }
+
+    /// Refuses a caller without a valid token, and records what was asked.
+    pub(super) async fn refuse_unauthenticated(&self, call: &Call) -> Result<(), Refusal> {
+        if !self.is_stranger(call) {
+            return Ok(());
+        }
+        // The leader records this reason only if it knows a token that has not reached this node.
+        self.record(call, Asked::by(self, call), Rejection::invalid("the node did not know the token yet, and tries again")).await
+    }
+
+    /// Refuses a caller who has none of these capabilities, each on its path. No environment is the system. An allowed caller costs no
+    /// record, and is checked again by the service that does the work.
+    pub(super) async fn check_any(&self, call: &Call, environment: &str, needed: &[(&str, &str)]) -> Result<(), Refusal> {
+        self.refuse_unauthenticated(call).await?;
+        let denial = || {
+            let all: Option<Vec<_>> = needed.iter().map(|(right, path)| self.denial(call, right, environment, path)).collect();
+            all?.into_iter().next()
+        };
+        if denial().is_some() {
+            self.catch_up(call).await;
+        }
+        denial().map_or(Ok(()), |denial| Err(Refusal::denied(denial)))
+    }
+
+    /// Refuses a change that the leader would refuse, before settings are written for it.
+    pub(super) async fn check_command(&self, call: &Call, command: &Command) -> Result<(), Refusal> {
+        let asked = Asked::by(self, call);
+        let (caller, _) = self.caller(call, &asked);
+        if self.door.foresee(&caller, command).is_some() {
+            self.catch_up(call).await;
+        }
+        let Some(rejection) = self.door.foresee(&caller, command) else { return Ok(()) };
+        self.record(call, asked, rejection.clone()).await?;
+        Err(Refused::from(rejection).into())
+    }
+
+    /// Why this node's state does not give the caller a capability.
+    fn denial(&self, call: &Call, capability: &str, environment: &str, path: &str) -> Option<Denial> {
+        let ((credential, address), view) = (call.introduction(), self.door.view());
+        let now = view.state.stamp().max(call.now);
+        let token = view.state.authenticate(credential.as_ref(), address, now).ok()?;
+        let home = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
+        let asking = Asking { token, address, now };
+        match view.state.authorize(&asking, Capability::parse(capability).ok()?, home.as_ref(), path) {
+            Err(Rejection::Denied { capability, subject, why, .. }) => {
+                Some(Denial { capability, environment: environment.to_owned(), subject, why })
+            }
+            _ => None,
+        }
+    }
+
+    /// The permission may have been granted a moment ago, through another node.
+    async fn catch_up(&self, call: &Call) {
+        let (caller, _) = self.door.receive(call.asker().direct(v1::LookupSelfRequest {}), Operation::CatchUp);
+        if caller.admitted().is_ok() {
+            self.door.catch_up(&caller).await;
+        }
+    }
+
+    fn denied(&self, call: &Call, asked: &mut Asked, denial: Denial) -> Rejection {
+        let Denial { capability, environment, subject, why } = denial;
+        let (view, (credential, _)) = (self.door.view(), call.introduction());
+        let token = credential.and_then(|hash| view.state.token(&hash));
+        let principal = token.map(|token| token.principal.to_string()).unwrap_or_default();
+        if !subject.is_empty() {
+            (asked.environment, asked.subject) = (environment, subject);
+        }
+        let place = match asked.environment.as_str() {
+            "" => "the system".to_owned(),
+            // Not the bare name: a mistyped mount is checked there, and must not raise the alert for crossing into another environment.
+            HOME => format!("the environment {HOME}"),
+            name => name.to_owned(),
+        };
+        let why = format!("{why} ({})", asked.request);
+        Rejection::Denied { principal, capability, subject: asked.subject.clone(), environment: place, why }
+    }
+
+    fn caller(&self, call: &Call, asked: &Asked) -> (Caller, v1::GetRequest) {
+        let about = v1::GetRequest { environment: asked.environment.clone(), path: asked.subject.clone(), version: 0 };
+        self.door.receive(call.asker().direct(about), asked.operation)
+    }
+
+    /// # Errors
+    /// When the token is not valid, the caller is rate limited, or there is no leader.
+    fn record<'a>(&'a self, call: &'a Call, asked: Asked, rejection: Rejection) -> BoxFuture<'a, Result<(), Refusal>> {
+        async move {
+            let (caller, about) = self.caller(call, &asked);
+            match self.door.decided(&caller, &about, Err(rejection)).await? {
+                Err(first @ (Rejection::NotAuthenticated | Rejection::Throttled { .. })) => Err(Refused::from(first).into()),
+                _ => Ok(()),
+            }
+        }
+        .boxed()
+    }
+}
+
+impl Refusal {
+    /// The refusal of a caller who lacks a permission.
+    pub(super) fn denied(denial: Denial) -> Refusal {
+        Refusal::new(StatusCode::FORBIDDEN, vec![format!("permission denied: {}", denial.why)]).for_lack_of(denial)
+    }
+}
+
+impl Denial {
+    /// The lack of a permission that no single rule stands for. The record names the path of the request.
+    pub(super) fn of_request(capability: &str, why: impl Into<String>) -> Denial {
+        Denial { capability: capability.to_owned(), environment: String::new(), subject: String::new(), why: why.into() }
+    }
+}

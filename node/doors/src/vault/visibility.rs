@@ -1,0 +1,38 @@
+//! Which mounts and login methods a token is shown. One that is bound to environments sees only theirs; every other token sees all.
+
+use super::Vault;
+use super::call::Call;
+use super::mounts::Mount;
+use super::shelf::HOME;
+
+impl Vault {
+    pub(super) fn shows_mount(&self, call: &Call, mount: &Mount) -> bool {
+        let bound = self.bound_environments(call);
+        if bound.is_empty() {
+            return true;
+        }
+        let is_bound_to = |name: &str| bound.iter().any(|own| own == name);
+        if !mount.is_made() {
+            return is_bound_to(&mount.place.environment);
+        }
+        let path = call.whole(&mount.path);
+        match path.split_once('/') {
+            Some((namespace, rest)) if !rest.is_empty() && self.has_environment(namespace) => is_bound_to(namespace),
+            // A mount of the whole cluster.
+            _ => is_bound_to(HOME),
+        }
+    }
+
+    /// `path` includes the namespace.
+    pub(super) fn shows_login(&self, call: &Call, path: &str) -> bool {
+        let bound = self.bound_environments(call);
+        let is_own = path.split_once('/').is_some_and(|(namespace, _)| bound.iter().any(|own| own == namespace));
+        bound.is_empty() || path == "token" || is_own
+    }
+
+    fn bound_environments(&self, call: &Call) -> Vec<String> {
+        let ((credential, _), view) = (call.introduction(), self.door.view());
+        let token = credential.and_then(|hash| view.state.token(&hash));
+        token.iter().flat_map(|token| &token.terms.environments).map(ToString::to_string).collect()
+    }
+}
