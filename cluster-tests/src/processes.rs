@@ -109,6 +109,15 @@ impl ProcessCluster {
         resident.expect("the kernel says what a process takes") * 1024
     }
 
+    /// The id of its process.
+    ///
+    /// # Panics
+    /// When the node is not running.
+    #[must_use]
+    pub fn process_id(&self, node: usize) -> u32 {
+        self.children[node].as_ref().expect("only a running node has a process").id()
+    }
+
     /// How long processors have worked for it so far.
     ///
     /// # Panics

@@ -1,6 +1,8 @@
 //! Plain HTTP on the port for clients.
 
 mod curl;
+mod every_route;
+mod limits_and_audit;
 mod pki;
 mod prompt;
 mod ssh;

@@ -1,0 +1,257 @@
+//! Every string, list and map is sent at ten times its limit. Each must be refused for its size, cheaply.
+//!
+//! Measured on the node's process, from sending the request to the end of the answer: the processor time of all threads (in ticks of
+//! 10 ms, with TLS and the journal record), and the growth of peak resident memory. The node is the build under test, usually
+//! unoptimized. Where ten times the limit is more than the largest body or address, the request is just over that size.
+
+use super::wire::{Answer, Caller, delimited, map_entry, number};
+use super::{RestRoute, methods, name_of, rest_routes, start, vault_routes};
+use cluster_tests::processes::ProcessCluster;
+use node_doors::limits::{BATCH, SETTINGS, VALUE, bytes_max, items_max};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use std::time::Duration;
+use tonic::Code;
+
+const CPU_MAX: Duration = Duration::from_millis(100);
+/// Peak memory may grow by this many times the request …
+const MEMORY_FACTOR: u64 = 4;
+/// … plus what the allocator and the kernel round up to, which matters only for small requests.
+const MEMORY_SLACK: u64 = 4 << 20;
+/// The node's data segment, with its thread stacks and what its allocator reserves.
+const MEMORY_CAP: u64 = 1 << 30;
+/// The node also works in the background, so a measurement that is too high is repeated.
+const TRIES: usize = 3;
+const LARGEST_BODY: usize = (12 << 20) + 1024;
+const LONGEST_ADDRESS: usize = 60_000;
+
+/// A field, by the fields that lead to it, with too many items or too long a string.
+struct Case {
+    path: Vec<FieldDescriptor>,
+    is_list: bool,
+}
+
+fn cases(message: &MessageDescriptor, above: &[FieldDescriptor]) -> Vec<Case> {
+    let mut all = Vec::new();
+    for field in message.fields() {
+        let path = [above, std::slice::from_ref(&field)].concat();
+        if field.is_list() || field.is_map() {
+            all.push(Case { path: path.clone(), is_list: true });
+        }
+        match field.kind() {
+            Kind::Message(inner) if !field.is_map() => all.extend(cases(&inner, &path)),
+            Kind::Message(_) | Kind::String | Kind::Bytes => all.push(Case { path, is_list: false }),
+            _ => {}
+        }
+    }
+    all
+}
+
+impl Case {
+    fn field(&self) -> &FieldDescriptor {
+        self.path.last().unwrap()
+    }
+
+    fn label(&self) -> String {
+        let names: Vec<&str> = self.path.iter().map(FieldDescriptor::name).collect();
+        format!("{} ({})", names.join("."), if self.is_list { "items" } else { "bytes" })
+    }
+
+    fn size(&self) -> usize {
+        match self.field().parent_message().name() {
+            _ if self.is_list => 10 * items_max(self.field()),
+            "Value" | "Fields" => 10 * node_domain::limits::VALUE_BYTES_MAX,
+            _ => LARGEST_BODY.min(10 * bytes_max(self.field())),
+        }
+    }
+
+    fn protobuf(&self) -> Vec<u8> {
+        let (field, size) = (self.field(), self.size());
+        let inner = match field.kind() {
+            _ if field.is_map() && self.is_list => {
+                (0..size).flat_map(|key| map_entry(field.number(), &key.to_string(), b"1")).collect()
+            }
+            _ if field.is_map() => map_entry(field.number(), "key", &vec![b'a'; size]),
+            _ if !self.is_list => delimited(field.number(), &vec![b'a'; size]),
+            Kind::Message(_) | Kind::String | Kind::Bytes => delimited(field.number(), b"").repeat(size),
+            _ => number(field.number(), 1).repeat(size),
+        };
+        self.path.iter().rev().skip(1).fold(inner, |inner, outer| delimited(outer.number(), &inner))
+    }
+
+    /// The body, without the first `skipped` fields of the path.
+    fn json(&self, skipped: usize) -> String {
+        let (field, size) = (self.field(), self.size());
+        let mut json = match field.kind() {
+            _ if field.is_map() && self.is_list => members(size),
+            _ if field.is_map() => format!(r#"{{"key":{}}}"#, string(size)),
+            _ if !self.is_list => string(size),
+            Kind::Message(_) => items("{}", size),
+            Kind::String | Kind::Bytes => items(r#""""#, size),
+            _ => items("1", size),
+        };
+        for (depth, field) in self.path.iter().enumerate().skip(skipped).rev() {
+            if field.is_list() && !(self.is_list && depth + 1 == self.path.len()) {
+                json = format!("[{json}]");
+            }
+            // In JSON these messages stand for their content.
+            if !["Value", "Fields", "Tags", "Custom"].contains(&field.parent_message().name()) {
+                json = format!(r#"{{"{}":{json}}}"#, field.name());
+            }
+        }
+        json
+    }
+
+    /// Address and body. `None` for a field that the route has no place for.
+    fn rest(&self, route: &RestRoute) -> Option<(String, String)> {
+        let (name, long) = (self.field().name(), "a".repeat(LONGEST_ADDRESS));
+        let has = |depth: usize| {
+            route.members.iter().flatten().any(|member| self.path.get(depth).is_some_and(|field| field.name() == member))
+        };
+        let (path, body) = match (0..2).find(|depth| has(*depth)) {
+            Some(skipped) => (route.path.clone(), self.json(skipped)),
+            None if route.path.contains(&format!("{{{name}}}")) => {
+                (route.path.replace(&format!("{{{name}}}"), &long), String::new())
+            }
+            None if route.members.is_none() && self.path.len() == 1 => {
+                let name = if self.field().is_map() { format!("{name}[key]") } else { name.to_owned() };
+                let query = if self.is_list {
+                    format!("{name}=1&").repeat(LONGEST_ADDRESS / (name.len() + 8))
+                } else {
+                    format!("{name}={long}")
+                };
+                (format!("{}?{query}", route.path), String::new())
+            }
+            None => return None,
+        };
+        let filled = path.split('/').map(|segment| {
+            if segment.starts_with('{') {
+                segment.split_once('}').map_or(String::new(), |(_, rest)| format!("1{rest}"))
+            } else {
+                segment.to_owned()
+            }
+        });
+        Some((filled.collect::<Vec<_>>().join("/"), body))
+    }
+}
+
+fn string(bytes: usize) -> String {
+    format!("\"{}\"", "a".repeat(bytes))
+}
+
+fn items(item: &str, count: usize) -> String {
+    format!("[{}{item}]", format!("{item},").repeat(count - 1))
+}
+
+fn members(count: usize) -> String {
+    format!("{{{}}}", (0..count).map(|key| format!(r#""{key}":"1""#)).collect::<Vec<_>>().join(","))
+}
+
+struct Meter<'a> {
+    cluster: &'a ProcessCluster,
+    requests: usize,
+    slowest: (Duration, String),
+    failures: Vec<String>,
+}
+
+impl Meter<'_> {
+    async fn check(&mut self, label: String, bytes: usize, send: impl AsyncFn() -> Answer, is_refusal: impl Fn(&Answer) -> bool) {
+        self.requests += 1;
+        let mut cost = String::new();
+        for _ in 0..TRIES {
+            // Resets the peak. Only root may, for a process that hides its memory; otherwise growth beyond the earlier peak is measured.
+            let _ = std::fs::write(format!("/proc/{}/clear_refs", self.cluster.process_id(0)), "5");
+            let before = (self.cluster.processor_time(0), self.cluster.peak_memory_bytes(0));
+            let answer = send().await;
+            let (cpu, grown) =
+                (self.cluster.processor_time(0) - before.0, self.cluster.peak_memory_bytes(0).saturating_sub(before.1));
+            if !is_refusal(&answer) {
+                return self.failures.push(format!("{label}: {} {:.200}", answer.status, answer.text));
+            }
+            if cpu <= CPU_MAX && grown <= MEMORY_FACTOR * bytes as u64 + MEMORY_SLACK {
+                self.slowest = self.slowest.clone().max((cpu, label));
+                return;
+            }
+            cost = format!("{label}: {bytes} bytes took {cpu:?} and {grown} bytes of memory");
+        }
+        self.failures.push(cost);
+    }
+
+    async fn grpc(&mut self, root: &Caller) {
+        let is_refusal = |answer: &Answer| {
+            answer.status == Code::OutOfRange as u16
+                || (answer.status == Code::InvalidArgument as u16 && answer.text.contains("too large"))
+        };
+        for method in methods() {
+            for case in cases(&method.input(), &[]) {
+                let (label, message) = (format!("gRPC {} {}", name_of(&method), case.label()), case.protobuf());
+                self.check(label, message.len(), async || root.grpc(&method, &message).await, is_refusal).await;
+            }
+        }
+    }
+
+    async fn rest(&mut self, root: &Caller) {
+        for route in rest_routes(root).await {
+            for case in cases(&route.method.input(), &[]) {
+                let Some((path, body)) = case.rest(&route) else { continue };
+                let label = format!("REST {} {}", name_of(&route.method), case.label());
+                let is_refusal = |answer: &Answer| is_too_large(answer) || (body.is_empty() && answer.status == 400);
+                let send = async || root.http(&route.verb, &path, body.clone().into()).await;
+                self.check(label, path.len() + body.len(), send, is_refusal).await;
+            }
+        }
+    }
+
+    /// These limits apply to a body whatever its fields are called, so one field of each shape stands for all.
+    async fn vault(&mut self, root: &Caller) {
+        let bodies = [SETTINGS, VALUE, BATCH].map(|most| {
+            let depth = 10 * most.depth;
+            let shapes = [
+                ("string", string(LARGEST_BODY.min(10 * most.bytes))),
+                ("list", items("0", 10 * most.items)),
+                ("map", members(10 * most.members)),
+                ("objects", items(&items(r#"{"":0}"#, 100), most.objects / 10)),
+                ("depth", "[".repeat(depth) + &"]".repeat(depth)),
+            ];
+            shapes.map(|(shape, json)| (shape, format!(r#"{{"data":{json}}}"#)))
+        });
+        for route in vault_routes().iter().filter(|route| ["POST", "PATCH"].contains(&route.verb.as_str())) {
+            let starts = |starts: &[&str]| starts.iter().any(|start| route.path[4..].starts_with(start));
+            let class = if starts(&["transit/", "sys/tools/hash"]) { 2 } else { usize::from(starts(&["secret/", "plain/"])) };
+            for (shape, body) in &bodies[class] {
+                let label = format!("Vault {} {} ({shape})", route.verb, route.path);
+                self.check(
+                    label,
+                    body.len(),
+                    async || root.http(&route.verb, &route.path, body.clone().into()).await,
+                    is_too_large,
+                )
+                .await;
+            }
+        }
+    }
+}
+
+fn is_too_large(answer: &Answer) -> bool {
+    answer.status == 413 || ([400, 422].contains(&answer.status) && answer.text.contains("too large"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_field_at_ten_times_its_limit_is_refused_cheaply() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    // By default the allocator reserves 1 GiB at once, which the cap would not bound.
+    cluster.set_variable("MIMALLOC_ARENA_RESERVE", Some("64MiB"));
+    let root = start(&mut cluster).await;
+    let cap = Rlimit { current: Some(MEMORY_CAP), maximum: Some(MEMORY_CAP) };
+    prlimit(Pid::from_raw(cluster.process_id(0).try_into().unwrap()), Resource::Data, cap).unwrap();
+
+    let mut meter = Meter { cluster: &cluster, requests: 0, slowest: Default::default(), failures: Vec::new() };
+    meter.grpc(&root).await;
+    println!("gRPC: {} requests; slowest {:?}", std::mem::take(&mut meter.requests), std::mem::take(&mut meter.slowest));
+    meter.rest(&root).await;
+    println!("REST: {} requests; slowest {:?}", std::mem::take(&mut meter.requests), std::mem::take(&mut meter.slowest));
+    meter.vault(&root).await;
+    println!("Vault: {} requests; slowest {:?}", meter.requests, meter.slowest);
+    assert!(meter.failures.is_empty(), "{}", meter.failures.join("\n"));
+}

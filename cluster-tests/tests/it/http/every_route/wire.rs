@@ -1,0 +1,116 @@
+//! Clients that send any bytes, and the encoding of protobuf fields.
+
+use cluster_tests::processes::ProcessCluster;
+use http_body_util::{BodyExt, Full};
+use prost_reflect::{Kind, MessageDescriptor, MethodDescriptor};
+use proto_client::{Client, Token};
+use serde_json::Value;
+use tonic::Status;
+use tonic::codegen::{Bytes, Service, http};
+
+/// An HTTP status or a gRPC code, with the body or the message.
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub(super) status: u16,
+    pub(super) text: String,
+}
+
+/// The holder of one token. It keeps its connections, so that handshakes are not measured.
+pub(super) struct Caller {
+    pub(super) client: Client,
+    base: String,
+    token: String,
+    /// HTTP/1.1 takes long addresses. HTTP/2 delivers an answer that comes before the body has been sent.
+    versions: [reqwest::Client; 2],
+}
+
+impl Caller {
+    pub(super) async fn new(cluster: &ProcessCluster, token: &str) -> Caller {
+        let authority = reqwest::Certificate::from_pem(&std::fs::read(cluster.kit().join("ca.pem")).unwrap()).unwrap();
+        let builder = || reqwest::Client::builder().tls_certs_only([authority.clone()]).no_proxy();
+        Caller {
+            client: cluster.client(None).await.with_token(&Token::parse(token).unwrap()).unwrap(),
+            base: format!("https://{}", cluster.client_address(0)),
+            token: token.to_owned(),
+            versions: [builder().http1_only(), builder().http2_prior_knowledge()].map(|builder| builder.build().unwrap()),
+        }
+    }
+
+    pub(super) async fn http(&self, verb: &str, path: &str, body: Vec<u8>) -> Answer {
+        let is_merge = verb == "PATCH" && path.starts_with("/v1/");
+        let request = self.versions[usize::from(!body.is_empty())].request(verb.parse().unwrap(), format!("{}{path}", self.base));
+        let request = request.header("content-type", if is_merge { "application/merge-patch+json" } else { "application/json" });
+        let answer = request.bearer_auth(&self.token).body(body).send().await.unwrap();
+        Answer { status: answer.status().as_u16(), text: answer.text().await.unwrap_or_default() }
+    }
+
+    pub(super) async fn grpc(&self, method: &MethodDescriptor, message: &[u8]) -> Answer {
+        let frame = [&[0][..], &u32::try_from(message.len()).unwrap().to_be_bytes(), message].concat();
+        let request = http::Request::post(format!("/{}/{}", method.parent_service().full_name(), method.name()));
+        let request = request.header("content-type", "application/grpc").header("te", "trailers");
+        let request = request.body(tonic::body::Body::new(Full::new(Bytes::from(frame)))).unwrap();
+        let mut service = self.client.service();
+        std::future::poll_fn(|context| Service::<http::Request<tonic::body::Body>>::poll_ready(&mut service, context))
+            .await
+            .unwrap();
+        let (head, body) = service.call(request).await.unwrap().into_parts();
+        let status = match Status::from_header_map(&head.headers) {
+            Some(status) => status,
+            None => Status::from_header_map(body.collect().await.unwrap().trailers().unwrap()).unwrap(),
+        };
+        Answer { status: status.code() as u16, text: status.message().to_owned() }
+    }
+}
+
+/// A string, bytes or message field.
+pub(super) fn delimited(number: u32, content: &[u8]) -> Vec<u8> {
+    let mut field = Vec::with_capacity(content.len() + 8);
+    prost::encoding::encode_varint(u64::from(number << 3 | 2), &mut field);
+    prost::encoding::encode_varint(content.len() as u64, &mut field);
+    field.extend_from_slice(content);
+    field
+}
+
+pub(super) fn number(number: u32, value: u64) -> Vec<u8> {
+    let mut field = Vec::new();
+    prost::encoding::encode_varint(u64::from(number << 3), &mut field);
+    prost::encoding::encode_varint(value, &mut field);
+    field
+}
+
+pub(super) fn map_entry(number: u32, key: &str, value: &[u8]) -> Vec<u8> {
+    delimited(number, &[delimited(1, key.as_bytes()), delimited(2, value)].concat())
+}
+
+/// Encodes a message that is written as REST takes it.
+pub(super) fn encode(message: &MessageDescriptor, sample: &Value) -> Vec<u8> {
+    let only = |name: &str| message.get_field_by_name(name).unwrap().number();
+    match message.name() {
+        "Value" => return delimited(only("bytes"), sample.as_str().unwrap().as_bytes()),
+        "Fields" => {
+            let fields = sample.as_object().unwrap().iter();
+            return fields.flat_map(|(name, value)| map_entry(only("json"), name, value.to_string().as_bytes())).collect();
+        }
+        _ => {}
+    }
+    let mut bytes = Vec::new();
+    for (name, value) in sample.as_object().unwrap() {
+        let field = message.get_field_by_name(name).unwrap_or_else(|| panic!("{} has no field {name}", message.name()));
+        for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+            bytes.extend(match (field.kind(), item) {
+                (_, Value::Object(entries)) if field.is_map() => entries
+                    .iter()
+                    .flat_map(|(key, value)| map_entry(field.number(), key, value.as_str().unwrap().as_bytes()))
+                    .collect(),
+                (Kind::Message(inner), _) => delimited(field.number(), &encode(&inner, item)),
+                (_, Value::String(text)) if name == "report" => {
+                    delimited(field.number(), &storage_crypto::hex::decode(text).unwrap())
+                }
+                (_, Value::String(text)) => delimited(field.number(), text.as_bytes()),
+                (_, Value::Bool(flag)) => number(field.number(), u64::from(*flag)),
+                _ => number(field.number(), item.as_u64().unwrap()),
+            });
+        }
+    }
+    bytes
+}
