@@ -44,9 +44,12 @@ enum Command {
         #[arg(long)]
         list: bool,
     },
-    /// Run the tests that need no cluster; `all`: everything that a submission must pass (ops/test.sh).
+    /// Run the quick tests, which need neither the server nor a cluster.
+    ///
+    /// `test server [FILTER]` runs the server's unit tests, `test area NAME` all tests of one area such as ssh, and `test all` everything
+    /// that a change must pass (ops/test.sh).
     Test {
-        /// Words that the name of a test holds, or `all`.
+        /// A part of the names of the tests to run, or `server`, `area NAME` or `all`.
         filter: Vec<String>,
     },
     /// Write golden files and the reference pages of the manual as the code has them now.
@@ -58,8 +61,7 @@ fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Verify { list: true, .. } => print_rules(&mut out).map(|()| true),
         Command::Verify { only, except, .. } => verify(&only, &except, &mut out),
-        Command::Test { filter } if filter == ["all"] => tasks::all(&workspace::root()),
-        Command::Test { filter } => tasks::quick(&workspace::root(), &filter, &mut out),
+        Command::Test { filter } => test(&filter, &mut out),
         Command::Bless => tasks::bless(&mut out),
     };
     match result {
@@ -70,6 +72,17 @@ fn main() -> ExitCode {
             let _ = writeln!(io::stderr(), "error: {error}");
             ExitCode::from(2)
         }
+    }
+}
+
+fn test(words: &[String], out: &mut impl Write) -> io::Result<bool> {
+    let root = workspace::root();
+    match (words.first().map(String::as_str), words.get(1..).unwrap_or_default()) {
+        (Some("all"), []) => tasks::all(&root),
+        (Some("server"), filter) => tasks::server(&root, filter),
+        (Some("area"), [name]) => tasks::area(&root, name),
+        (Some("area"), _) => Err(io::Error::other("name one area, as in `cargo xtask test area ssh`")),
+        _ => tasks::quick(&root, words, out),
     }
 }
 

@@ -22,10 +22,30 @@ pub(crate) fn quick(root: &Path, filter: &[String], out: &mut impl io::Write) ->
     let passed = cargo_test(root, QUICK, FEWER, &arguments)?;
     writeln!(
         out,
-        "{:.0} s; `cargo xtask test all` adds the checks and the tests of whole clusters",
+        "{:.0} s; `cargo xtask test server` runs the unit tests of the server, `cargo xtask test all` everything",
         started.elapsed().as_secs_f64()
     )?;
     Ok(passed)
+}
+
+/// Runs the unit tests of the server's crates; `filter` is given to them.
+pub(crate) fn server(root: &Path, filter: &[String]) -> io::Result<bool> {
+    // Selecting packages would change the features of their dependencies, and build those again.
+    cargo(root, &["test", "--quiet", "--workspace", "--lib"], filter)
+}
+
+/// Runs every test with `name` in its path: rules, unit tests, the command line and whole clusters.
+pub(crate) fn area(root: &Path, name: &str) -> io::Result<bool> {
+    // Cluster tests start the programs.
+    if !cargo(root, &["build", "--workspace", "--bins", "--tests"], &[])? {
+        return Ok(false);
+    }
+    let tests = ["test", "--quiet", "--workspace", "--tests", "--", name];
+    let listed = Command::new("cargo").args(tests).arg("--list").current_dir(root).output()?;
+    if !String::from_utf8_lossy(&listed.stdout).lines().any(|line| line.ends_with(": test")) {
+        return Err(io::Error::other(format!("no test has \"{name}\" in its name")));
+    }
+    cargo(root, &tests, &[])
 }
 
 /// Runs what every submission must pass.
@@ -56,6 +76,10 @@ pub(crate) fn bless(out: &mut impl io::Write) -> io::Result<bool> {
     }
     writeln!(out, "read `git diff` before you commit: a line that a release has written must not change")?;
     Ok(true)
+}
+
+fn cargo(root: &Path, arguments: &[&str], more: &[String]) -> io::Result<bool> {
+    Ok(Command::new("cargo").args(arguments).args(more).current_dir(root).status()?.success())
 }
 
 fn cargo_test(root: &Path, packages: &[&str], settings: &[(&str, &str)], arguments: &[String]) -> io::Result<bool> {
