@@ -1,58 +1,122 @@
 #!/usr/bin/env bash
-# Everything that a submission must pass: the checks, then every test. Installs what it needs where it may.
+# Everything that a change must pass, in phases. Prints the time of each, and what could not be checked.
+#
+#   ops/test.sh             all phases but the optional ones
+#   ops/test.sh PHASE...    only these; ops/docs/develop/testing.md describes them
+#   ops/test.sh --list      their names
+#
+# With CI=true a test fails when its server is missing. Otherwise it is listed as NOT CHECKED.
+# shellcheck disable=SC2329 # phases are called by name
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-missing=()
-command -v mkfs.ext4 > /dev/null || missing+=(e2fsprogs)
-command -v python3 > /dev/null || missing+=(python3)
-command -v curl > /dev/null || missing+=(curl)
-# Libraries that read what `holdfast export` writes.
-python3 -c 'import dotenv, yaml' 2> /dev/null || missing+=(python3-dotenv python3-yaml)
-# Databases whose users rotate in the tests, which start them by themselves.
-[ -d /usr/lib/postgresql ] || missing+=(postgresql)
-[ -x /usr/sbin/mariadbd ] || missing+=(mariadb-server)
-command -v redis-server > /dev/null || missing+=(redis-server)
-[ -x /usr/sbin/pgbouncer ] || missing+=(pgbouncer)
-# The directory (LDAP) that knows people's passwords; the tests start it by themselves.
-[ -x /usr/sbin/slapd ] || missing+=(slapd)
-# The host that lets in whoever has a signed key; the tests start it by themselves.
-command -v ssh > /dev/null || missing+=(openssh-client)
-[ -x /usr/sbin/sshd ] || missing+=(openssh-server)
-if [ ${#missing[@]} -gt 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then
-    apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
-fi
+phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos)
+# These need micromamba, and download several hundred MB.
+optional=(mysql kubernetes)
 
-# Libraries of Node that read it, where the machine has npm.
-if command -v npm > /dev/null; then
-    readers=$(realpath -m "${CARGO_TARGET_DIR:-target}")/node-readers
-    [ -d "$readers/node_modules/js-yaml" ] || npm install --silent --no-audit --no-fund --prefix "$readers" dotenv@17.4.2 js-yaml@4.3.3 || true
-    export NODE_PATH=$readers/node_modules
-fi
-
-# Each thing is built once here: what a second build would reuse only fills the disk.
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
+# Dependencies are built as by a plain `cargo build --workspace`, and shared with it. Our own crates are built apart: once, without debug
+# information, and linted on the way. Cargo has to see the arguments of clippy too, or each of its commands builds them again.
 export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
-# Whole clusters run here, so each crate is optimized across its parts. That is what Cargo means by `false`; the profile says `off`.
-export CARGO_PROFILE_DEV_LTO=false
-# Each crate is linted as it is built. Cargo has to see the arguments of clippy, too: otherwise it takes them for changed, and each of its
-# commands builds all crates again.
 export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings
 
-cargo xtask verify --except clippy,doc
-# What could not be checked is said again at the end.
-unchecked=""
-ops/deny.sh || { [ $? = 3 ] || exit 1; unchecked="NOT CHECKED: all known faults of packages; ops/deny.sh says why."; }
-ops/check-alerts.sh || { [ $? = 3 ] || exit 1; unchecked+=" NOT CHECKED: the alert rules; ops/check-alerts.sh says why."; }
-# The tests of whole clusters run the programs themselves. Both are built together: by itself each would have another tokio, and with it
-# everything that uses it.
-cargo build --workspace --bins --tests --examples
-cargo test --workspace --quiet --config "target.'cfg(unix)'.runner = ['$PWD/ops/test-program.sh']"
-# What earlier releases stored, opened and read by the programs that were built for the tests.
-HOLDFAST_BIN=${CARGO_TARGET_DIR:-target}/debug ops/released/check.sh
-# What the manual shows a newcomer, with the same programs.
-HOLDFAST_BIN=${CARGO_TARGET_DIR:-target}/debug ops/newcomer.sh
-# A password that changes five times under a pool of connections, and a leader that dies on the way.
-HOLDFAST_BIN=${CARGO_TARGET_DIR:-target}/debug ops/drill-rotation.sh short
-# Faults at real nodes for a moment; what this machine does not allow is skipped, and said.
-HOLDFAST_BIN=${CARGO_TARGET_DIR:-target}/debug ops/chaos-smoke.sh 10s
-[ -z "$unchecked" ] || echo "$unchecked" >&2
+# Tests that have a phase of their own, as filters of cargo-nextest.
+with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))'
+with_mysql='test(mysql8)'
+with_kubernetes='test(kube_apiserver)'
+# These assert how long something takes, or that the leader stays the same.
+timed='binary_id(cluster-tests::it) & (
+    test(asking::) | test(guard::whoever_asks_too_much) | test(http::a_stranger_with_half_a_request) | test(http::prompt::)
+    | test(http::whoever_knows_one_node) | test(identity::clocks::) | test(maintenance::a_leader_whose_disk_hangs) | test(memory::)
+    | test(older_disk::) | test(strangers::) | test(surroundings::a_client_goes_on) | test(surroundings::the_clone_of_a_member)
+)'
+
+# Programs and tests are built together: apart, each would get other features of its dependencies.
+phase_build() { cargo build --workspace --bins --tests --examples --keep-going; }
+phase_verify() { "$HOLDFAST_BIN/ops-xtask" verify --except clippy,doc; }
+phase_scripts() { ops/checks/scripts.sh; }
+phase_packages() { partly "security advisories; ops/deny.sh says why" ops/deny.sh; }
+phase_alerts() { partly "the alert rules; ops/check-alerts.sh says why" ops/check-alerts.sh; }
+phase_rust() { nextest "not (($timed) | $with_moto | $with_mysql | $with_kubernetes)"; }
+phase_timing() { nextest "$timed" --test-threads "$(nproc)"; }
+phase_aws() { ops/with-moto.sh bash -c 'ops/test-kms.sh && ops/test-s3.sh'; }
+phase_doctests() { cargo test --workspace --doc --quiet; }
+phase_released() { ops/released/check.sh; }
+phase_newcomer() { ops/newcomer.sh; }
+phase_compat() { ops/compat.sh 1 500; }
+phase_rotation() { ops/drill-rotation.sh short; }
+phase_chaos() { ops/chaos-smoke.sh 10s; }
+phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
+phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
+
+not_checked() { echo "NOT CHECKED: $1" >> "$unchecked"; }
+
+# partly WHAT COMMAND...: the command exits with 3 when all is well, but it could not check WHAT.
+partly() {
+    local code=0
+    "${@:2}" || code=$?
+    if [ "$code" = 3 ]; then not_checked "$1"; else return "$code"; fi
+}
+
+# nextest FILTER [OPTION...]: runs these Rust tests, and notes what those that passed could not check.
+nextest() {
+    local code=0
+    "$target/python-tools/bin/cargo-nextest" nextest run --workspace --config-file .cargo/nextest.toml --filterset "$@" || code=$?
+    mv target/nextest/default/junit.xml "$target/nextest-$phase.xml"
+    grep -o 'NOT CHECKED: [^<]*' "$target/nextest-$phase.xml" >> "$unchecked" || true
+    return "$code"
+}
+
+# with_conda VARIABLE FILTER PACKAGE...: runs these Rust tests with the folder of the packages' programs in VARIABLE.
+with_conda() {
+    local programs=${!1:-$target/tools/$phase/bin}
+    if [ ! -d "$programs" ]; then
+        command -v micromamba > /dev/null || { not_checked "phase $phase; it needs micromamba, or a folder of programs in $1"; return; }
+        micromamba create --quiet --yes --prefix "$(dirname "$programs")" --channel conda-forge "${@:3}"
+    fi
+    export "$1=$programs"
+    nextest "$2"
+}
+
+# Runs one phase in a subshell that stops at its first error, and notes the time and the result.
+run() {
+    local phase=$1 began=$SECONDS result=passed
+    printf '\n== %s\n' "$phase"
+    set +e
+    (set -e; "phase_$phase")
+    # shellcheck disable=SC2181 # in a condition, `set -e` would have no effect in the subshell
+    [ $? = 0 ] || { result=FAILED; failed+=("$phase"); }
+    set -e
+    printf '%-11s %5d s  %s\n' "$phase" $((SECONDS - began)) "$result" | tee -a "$summary"
+}
+
+if [ "${1:-}" = --list ]; then
+    echo "${phases[*]}; optional: ${optional[*]}"
+    exit
+fi
+for name in "$@"; do
+    declare -F "phase_$name" > /dev/null || { echo "error: there is no phase \"$name\". Phases: $("$0" --list)" >&2; exit 2; }
+done
+
+summary=$(mktemp) unchecked=$(mktemp) failed=()
+trap 'rm -f "$summary" "$unchecked"' EXIT
+if [ $# = 0 ]; then
+    not_checked "the optional phases; run them with: ops/test.sh ${optional[*]}"
+    set -- "${phases[@]}"
+fi
+
+# Downloads overlap the build. Every phase but these three uses what it builds.
+ops/checks/install.sh &
+installer=$!
+if printf '%s\n' "$@" | grep -qvxE 'scripts|packages|alerts'; then run build; fi
+wait "$installer"
+if [ ${#failed[@]} = 0 ]; then
+    for name in "$@"; do [ "$name" = build ] || run "$name"; done
+fi
+
+printf '\n== summary\n'
+cat "$summary"
+printf '%-11s %5d s\n' total "$SECONDS"
+sort -u "$unchecked"
+[ ${#failed[@]} = 0 ] || { echo "error: to repeat what failed, run: ops/test.sh ${failed[*]}" >&2; exit 1; }

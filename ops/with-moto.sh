@@ -4,15 +4,15 @@
 set -euo pipefail
 
 # Built before the server runs, so that it runs for seconds only; with the whole workspace, so that nothing is built twice.
-${CARGO:-cargo} build --workspace --bins
-${CARGO:-cargo} test --workspace --test it --no-run
+${CARGO:-cargo} build --workspace --bins --test it
 
 target=${CARGO_TARGET_DIR:-target}
 venv=$target/moto-venv
 mkdir -p "$target"
 if [ ! -x "$venv/bin/moto_server" ]; then
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet 'moto[server]==5.2.5'
+    python3 -m venv --without-pip "$venv"
+    # The extra "server" would bring the libraries of all other services too.
+    "$("$(dirname "$0")/checks/python-env.sh")/bin/uv" pip install --quiet --system-certs --python "$venv" 'moto[s3]==5.2.5' flask flask-cors
 fi
 export MOTO_PYTHON=$venv/bin/python
 

@@ -168,7 +168,7 @@ def main() -> int:
     wanted = [system for system in wanted if system.kind in options.systems and options.parts != ["crowd"]]
     missing = [system for system in wanted if not system.is_here()]
     for system in missing:
-        print(f"NOT TRIED: {system.kind}, because {' or '.join(system.needs)} is not here", flush=True)
+        print(f"NOT CHECKED: {system.kind}, because {' or '.join(system.needs)} is not here", flush=True)
     work = list(planned(options, [system for system in wanted if system not in missing]))
     if not work and not missing:
         print("error: --only finds no cell of these parts", file=sys.stderr)

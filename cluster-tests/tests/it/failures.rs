@@ -75,7 +75,7 @@ async fn cutting_the_power_of_all_disks_at_once_loses_nothing_acknowledged() {
         match LoopDisk::create(directory.path(), &format!("disk{node}"), 512) {
             Ok(disk) => disks.push(disk),
             Err(reason) => {
-                println!("SKIPPED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
+                println!("NOT CHECKED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
                 return;
             }
         }

@@ -51,7 +51,8 @@ mod tickets;
 fn has_server(variable: &str) -> bool {
     let has = std::env::var_os(variable).is_some();
     if !has {
-        println!("passed over: {variable} names no server");
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "{variable} names no server: run `ops/test.sh aws`");
+        println!("NOT CHECKED: {variable} names no server");
     }
     has
 }

@@ -128,7 +128,7 @@ async fn a_leader_whose_disk_hangs_makes_way_and_comes_back_when_it_writes_again
         match LoopDisk::create(directory.path(), &format!("disk{node}"), 512) {
             Ok(disk) => disks.push(disk),
             Err(reason) => {
-                println!("SKIPPED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
+                println!("NOT CHECKED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
                 return;
             }
         }

@@ -108,7 +108,7 @@ fn keys_of(cluster: &ProcessCluster) -> Vec<Planted> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
     if !cores_are_files() {
-        eprintln!("skipped: this system does not write core files beside the process that dies");
+        eprintln!("NOT CHECKED: this system does not write core files beside the process that dies");
         return;
     }
     let directory = tempfile::tempdir().unwrap();

@@ -92,7 +92,7 @@ fn installed(program: &str) -> Option<PathBuf> {
     let found = folders.map(|folder| folder.join(program)).find(|path| path.exists());
     if found.is_none() {
         assert!(std::env::var("CI").as_deref() != Ok("true"), "{program} is not here: install postgresql");
-        println!("passed over: {program} is not here; install postgresql");
+        println!("NOT CHECKED: {program} is not here; install postgresql");
     }
     found
 }

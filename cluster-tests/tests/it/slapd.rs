@@ -71,7 +71,7 @@ impl Slapd {
     pub(super) fn start() -> Option<Slapd> {
         if !Path::new(SERVER).exists() {
             assert!(std::env::var("CI").as_deref() != Ok("true"), "{SERVER} is not here: install slapd");
-            println!("passed over: {SERVER} is not here; install slapd");
+            println!("NOT CHECKED: {SERVER} is not here; install slapd");
             return None;
         }
         let folder = tempfile::tempdir().unwrap();

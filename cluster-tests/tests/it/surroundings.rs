@@ -210,7 +210,9 @@ async fn a_node_whose_disk_is_full_ends_with_the_reason_and_comes_back_with_ever
     let directory = tempfile::tempdir().unwrap();
     let disk = match LoopDisk::create(directory.path(), "small", 64) {
         Ok(disk) => disk,
-        Err(reason) => return println!("SKIPPED: no loop-mounted disk here ({reason}); this test needs root and loop devices"),
+        Err(reason) => {
+            return println!("NOT CHECKED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
+        }
     };
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.set("storage.segment_bytes=1048576");

@@ -51,7 +51,7 @@ impl LoopFs {
         match made.and_then(|()| fs.mount()) {
             Ok(()) => Some(fs),
             Err(reason) => {
-                println!("SKIPPED: no file system can be mounted here: {reason}");
+                println!("NOT CHECKED: no file system can be mounted here: {reason}");
                 None
             }
         }

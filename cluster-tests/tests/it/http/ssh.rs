@@ -19,7 +19,7 @@ fn sshd() -> Option<&'static Path> {
     let is_here = path.exists();
     if !is_here {
         assert!(std::env::var("CI").as_deref() != Ok("true"), "sshd is not here: install openssh-server");
-        println!("passed over: sshd is not here; install openssh-server");
+        println!("NOT CHECKED: sshd is not here; install openssh-server");
     }
     is_here.then_some(path)
 }

@@ -15,7 +15,8 @@ async fn new_key(client: &Client) -> String {
 #[tokio::test]
 async fn aws_kms_conforms() {
     let Ok(endpoint) = std::env::var(ENDPOINT) else {
-        println!("passed over: {ENDPOINT} names no server");
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "{ENDPOINT} names no server: run `ops/test.sh aws`");
+        println!("NOT CHECKED: {ENDPOINT} names no server");
         return;
     };
     let config = some_credentials().await;

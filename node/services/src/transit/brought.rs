@@ -176,7 +176,7 @@ mod tests {
             made.args(arguments.split(' ')).args(["-q", "-N", "", "-f"]).arg(&path);
             // `ops/test.sh` installs it.
             if made.status().is_err() {
-                println!("skipped: there is no ssh-keygen");
+                println!("NOT CHECKED: there is no ssh-keygen");
                 return;
             }
             let text = std::fs::read_to_string(&path).unwrap();
