@@ -10,12 +10,15 @@ mod receipts;
 mod recovery;
 mod tokens;
 mod vault_settings;
+mod vault_mounts;
 
 use apply::row;
 
 pub use apply::Misfit;
 pub use pieces::{BadPieces, Piece};
 pub use receipts::{Receipt, Receipts};
+pub use vault_mounts::AuthMount;
+pub(crate) use vault_mounts::TokenLimits;
 
 use crate::areas::Areas;
 use crate::folder::Folder;

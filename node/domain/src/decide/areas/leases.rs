@@ -97,9 +97,11 @@ impl Desk<'_> {
     fn create_credentials(&self, environment: EnvironmentName, name: &IdentityName, user: String, ttl_ms: u64) -> Decided {
         self.permit(Capability::Read, &environment, path_of(name.as_str())?)?;
         let role = self.state.creds_role(&environment, name)?;
-        let ttl_ms = if ttl_ms == 0 { role.ttl_ms } else { ttl_ms };
-        if !(limits::LEASE_MS_MIN..=role.ttl_ms_max).contains(&ttl_ms) {
-            let most = role.ttl_ms_max / 1000;
+        let (_, of_mount) = self.state.database_role_in_mount(&environment, name.as_str());
+        let max_ms = of_mount.map_or(role.ttl_ms_max, |ms| ms.min(role.ttl_ms_max));
+        let ttl_ms = if ttl_ms == 0 { role.ttl_ms.min(max_ms) } else { ttl_ms };
+        if !(limits::LEASE_MS_MIN..=max_ms).contains(&ttl_ms) {
+            let most = max_ms / 1000;
             return Err(Rejection::invalid(format!("credentials of {name} last 1 to {most} seconds, not {}", ttl_ms / 1000)));
         }
         if user.is_empty() || user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control) {
@@ -126,7 +128,7 @@ impl Desk<'_> {
             request: self.context.request,
             ttl_ms: role.ttl_ms,
             expires: now.plus_ms(ttl_ms),
-            latest: now.plus_ms(role.ttl_ms_max),
+            latest: now.plus_ms(max_ms),
         };
         let lease = LeaseName::new(name, self.seq(0).0);
         done(LeasesEvent::Begun { environment, lease, beginning: Box::new(beginning) })

@@ -6,6 +6,7 @@ use crate::event::Event;
 use crate::identity::Grants;
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
+use crate::policy::ROOT;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::{Login, Terms, Token};
@@ -26,6 +27,7 @@ impl Grants {
     /// The token of a login. It has no parent: it is its own.
     pub(super) fn token(&self, hash: TokenHash, principal: PrincipalName, login: Login, mfa: bool, context: &Context) -> Token {
         let renewable = self.ttl_ms_max > self.ttl_ms;
+        let longest_ms = if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms };
         Token {
             accessor: Accessor::of(&hash),
             hash,
@@ -36,10 +38,10 @@ impl Grants {
             created: context.stamp,
             login,
             mfa,
-            expires: Some(context.stamp.plus_ms(self.ttl_ms)),
+            expires: Some(context.stamp.plus_ms(self.ttl_ms.min(longest_ms))),
             terms: Terms {
                 renewal_ms: if renewable { self.ttl_ms } else { 0 },
-                expires_latest: Some(context.stamp.plus_ms(self.ttl_ms.max(self.ttl_ms_max))),
+                expires_latest: Some(context.stamp.plus_ms(longest_ms)),
                 uses_left: None,
                 networks: self.networks.clone(),
                 environments: self.environments.clone(),
@@ -133,7 +135,11 @@ impl Desk<'_> {
         let said = (wish.ttl_ms_max > 0).then_some(wish.ttl_ms_max);
         // What outlives its maker lasts as long as a login at most, unless root makes it.
         let as_login = (wish.orphan && !self.holds_root()).then_some(limits::LOGIN_TTL_MS_MAX);
-        let latest = said.into_iter().chain(as_login).min().map(|ms| now.plus_ms(ms));
+        // As in Vault, root may create root tokens without an expiry and periodic tokens, whatever `auth/token` is tuned to.
+        let is_endless_root = wish.ttl_ms == 0 && wish.policies.iter().any(|policy| policy.as_str() == ROOT);
+        let is_exempt = self.holds_root() && said.is_none() && (is_endless_root || wish.renewal_ms > 0);
+        let of_mount = self.state.token_store_limits().max_ms().filter(|_| !is_exempt);
+        let latest = said.into_iter().chain(as_login).chain(of_mount).min().map(|ms| now.plus_ms(ms));
         let first = if wish.ttl_ms > 0 { wish.ttl_ms } else { wish.renewal_ms };
         let asked = (first > 0).then(|| now.plus_ms(first));
         let parents = if wish.orphan { None } else { self.token.expires };

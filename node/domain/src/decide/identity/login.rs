@@ -1,7 +1,7 @@
 //! Logging in: requests that come without a token and lead to one.
 
 use super::notes::noted;
-use super::vault_settings::settled;
+use super::vault_settings::{limited, settled};
 use crate::decide::{Answer, Context, Decided};
 use crate::event::Event;
 use crate::identity::{FailedBy, IdentityEvent, LoginCommand};
@@ -65,10 +65,11 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
             // In the words of every other failure: whoever is shut out has not shown that he is meant to know it.
             Some(Ok((_, token))) if state.is_disabled(&token) => Err(refusal(login)),
             Some(Ok((event, token))) => {
-                let (token, note) = match login {
+                let noted_token = match login {
                     LoginCommand::Directory(login) => super::directories::settled(login, token),
-                    _ => settled(state, token),
+                    _ => (settled(state, token), None),
                 };
+                let (token, note) = limited(state, context.address, noted_token)?;
                 let mut events = vec![Event::Identity(event)];
                 events.extend(noted(state, super::admit(state, context, token)?, note));
                 Ok((events, Answer::Done))

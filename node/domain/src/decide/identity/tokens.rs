@@ -48,7 +48,10 @@ impl Desk<'_> {
         let longest = token.terms.renewal_ms;
         let increment = if increment_ms == 0 { longest } else { increment_ms.min(longest) };
         let parents = token.terms.parent.and_then(|parent| self.state.token_by_accessor(&parent)?.expires);
-        let ends = [Some(now.plus_ms(increment)), token.terms.expires_latest, parents];
+        // The mount may have been tuned since the token was created.
+        let limits = self.state.token_limits(token);
+        let increment = limits.max_ms().map_or(increment, |max_ms| increment.min(max_ms));
+        let ends = [Some(now.plus_ms(increment)), token.terms.expires_latest, parents, limits.deadline(token.created)];
         // Never shorter than it is: what it has made would outlive it.
         let expires = ends.into_iter().flatten().min().max(token.expires).unwrap_or(now);
         done(IdentityEvent::TokenRenewed { accessor: token.accessor, principal: token.principal.clone(), expires })

@@ -1,0 +1,164 @@
+//! Which mount of the Vault API a login or a database role belongs to, and the limits that were set there.
+//!
+//! The limits are looked up by identity, not by the path of a request, so they apply through every API.
+
+use super::State;
+use crate::folder::Folder;
+use crate::identity::mount_names::{APPROLE, BUILT_IN, USERPASS, start_of_names};
+use crate::ids::{EnvironmentName, Stamp};
+use crate::policy::vault_settings::{
+    DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, ROLES_ELSEWHERE, USERS,
+};
+use crate::token::{Login, Token};
+use std::collections::BTreeMap;
+
+type Settings = BTreeMap<String, String>;
+
+/// The auth mount of a user, machine, issuer or certificate role.
+#[derive(Debug, PartialEq, Eq)]
+pub struct AuthMount {
+    /// Its path below `auth/`.
+    pub path: String,
+    /// Where the settings of the user or role are stored, in the environment `vault`.
+    pub role_entry: String,
+}
+
+impl AuthMount {
+    /// Setting of a role: it has no TTL of its own, so the default of the mount applies.
+    pub const NO_TTL: &str = "no_ttl";
+    /// Setting of a role: the period in which its tokens must be renewed, in milliseconds.
+    pub const PERIOD_MS: &str = "period_ms";
+    /// Setting of a role: a maximum lifetime that also applies to periodic tokens, in milliseconds.
+    pub const EXPLICIT_MAX_MS: &str = "explicit_max_ttl_ms";
+    /// Setting of a role: each token is valid only from the address that logged in.
+    pub const BIND_IP: &str = "strictly_bind_ip";
+    /// Setting of a role or a mount: `service` or `batch`, and for a mount also `default-batch`.
+    pub const TOKEN_TYPE: &str = "token_type";
+
+    /// Where the configuration of a JWT, Kubernetes or LDAP mount is stored, in the environment `vault`.
+    #[must_use]
+    pub fn config_entry(&self) -> String {
+        format!("{LOGINS_ELSEWHERE}{}", self.path)
+    }
+}
+
+/// The settings that limit a token: those of its auth mount, and those of its user or role.
+#[derive(Default)]
+pub(crate) struct TokenLimits<'a> {
+    mount: Option<&'a Settings>,
+    role: Option<&'a Settings>,
+}
+
+impl TokenLimits<'_> {
+    pub(crate) fn role_has(&self, setting: &str) -> bool {
+        self.role.is_some_and(|role| role.contains_key(setting))
+    }
+
+    /// Users store their period under the name that Vault has for it.
+    pub(crate) fn is_periodic(&self) -> bool {
+        self.role_has(AuthMount::PERIOD_MS) || self.role_has("token_period")
+    }
+
+    pub(crate) fn default_ms(&self) -> Option<u64> {
+        lease_ms(self.mount?, "default_lease_ttl")
+    }
+
+    pub(crate) fn max_ms(&self) -> Option<u64> {
+        lease_ms(self.mount?, "max_lease_ttl")
+    }
+
+    /// When a token that was created at `created` expires at the latest. The maximum of the mount limits each period of a periodic
+    /// token, but not their number.
+    pub(crate) fn deadline(&self, created: Stamp) -> Option<Stamp> {
+        let explicit = self.role.and_then(|role| number(role, AuthMount::EXPLICIT_MAX_MS));
+        let of_mount = self.max_ms().filter(|_| !self.is_periodic());
+        explicit.into_iter().chain(of_mount).min().map(|ms| created.plus_ms(ms))
+    }
+
+    /// A type that the mount fixes wins over that of the role, and that of the role over the default of the mount.
+    pub(crate) fn is_batch(&self) -> bool {
+        let [mount, role] = [self.mount, self.role].map(|settings| Some(settings?.get(AuthMount::TOKEN_TYPE)?.as_str()));
+        matches!(
+            (mount, role),
+            (Some("batch"), _) | (Some("default-batch"), None) | (None | Some("default-batch"), Some("batch"))
+        )
+    }
+}
+
+impl State {
+    /// The auth mount of the user, machine, issuer or certificate role with this name. `None` for tokens that come from no login.
+    #[must_use]
+    pub fn auth_mount(&self, login: Login, name: &str) -> Option<AuthMount> {
+        let kinds: &[&str] = match login {
+            Login::Machine => &[APPROLE],
+            Login::Password => &[USERPASS],
+            Login::Certificate => &["cert"],
+            Login::Jwt => &["jwt", "kubernetes", "ldap", "oidc"],
+            _ => return None,
+        };
+        let enabled = self.vault_mounts(LOGINS).into_iter().find_map(|(path, settings)| {
+            let kind = settings.get(LOGIN_TYPE)?.as_str();
+            let has_prefix = kinds.contains(&kind) && !(kind == path && BUILT_IN.contains(&kind));
+            Some((path, name.strip_prefix(&start_of_names(path)).filter(|_| has_prefix)?))
+        });
+        // Roles of the built-in mounts have no prefix. Only its entry tells a role of `kubernetes` from one of `jwt`.
+        let has_role = |mount: &str| self.vault_setting(&format!("{ROLES_ELSEWHERE}{mount}/{name}")).is_some();
+        let is_kubernetes = login == Login::Jwt && has_role("kubernetes") && !has_role("jwt");
+        let (path, role) = enabled.unwrap_or((if is_kubernetes { "kubernetes" } else { kinds[0] }, name));
+        let role_entry = match login {
+            Login::Machine => format!("{MACHINES}{name}"),
+            Login::Password => format!("{USERS}{name}"),
+            _ => format!("{ROLES_ELSEWHERE}{path}/{role}"),
+        };
+        Some(AuthMount { path: path.to_owned(), role_entry })
+    }
+
+    pub(crate) fn token_limits(&self, token: &Token) -> TokenLimits<'_> {
+        let principal = token.principal.as_str();
+        let name = match token.login {
+            // Without a latest expiry, it was exempt when it was created.
+            Login::Token if token.terms.expires_latest.is_some() => return self.token_store_limits(),
+            Login::Password => principal,
+            Login::Machine => principal.strip_prefix("machine/").unwrap_or(principal),
+            _ => principal.split('/').nth(1).unwrap_or_default(),
+        };
+        let Some(found) = self.auth_mount(token.login, name) else { return TokenLimits::default() };
+        TokenLimits { mount: self.vault_setting(&format!("{LOGINS}{}", found.path)), role: self.vault_setting(&found.role_entry) }
+    }
+
+    /// The limits of `auth/token`, for tokens that are created with another token.
+    pub(crate) fn token_store_limits(&self) -> TokenLimits<'_> {
+        TokenLimits { mount: self.vault_setting(&format!("{LOGINS}token")), role: None }
+    }
+
+    /// The name that a database role has in its mount, and the `max_lease_ttl` of that mount in milliseconds.
+    #[must_use]
+    pub fn database_role_in_mount<'n>(&self, environment: &EnvironmentName, role: &'n str) -> (&'n str, Option<u64>) {
+        let mounts = if environment.as_str() == HOME { self.vault_mounts(MOUNTS) } else { Vec::new() };
+        let found = mounts.into_iter().find_map(|(_, settings)| {
+            let prefix = settings.get(FOLDER)?.strip_prefix(DATABASE)?.strip_prefix('/')?.replace('/', ".");
+            Some((role.strip_prefix(&prefix)?, lease_ms(settings, "max_lease_ttl")))
+        });
+        found.unwrap_or((role, None))
+    }
+
+    fn vault_setting(&self, path: &str) -> Option<&Settings> {
+        self.said_at(&EnvironmentName::parse(HOME).ok()?, path)
+    }
+
+    /// The enabled mounts whose entries are in this folder, by path.
+    fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
+        let (Some(home), Ok(parsed)) = (self.environments.get(HOME), Folder::parse(folder)) else { return Vec::new() };
+        let enabled = home.under(&parsed, "").filter(|entry| entry.live().is_some() && !entry.about.custom.contains_key(OFF));
+        enabled.map(|entry| (&entry.path.as_str()[folder.len()..], &entry.about.custom)).collect()
+    }
+}
+
+fn number(settings: &Settings, name: &str) -> Option<u64> {
+    settings.get(name)?.parse().ok().filter(|number| *number > 0)
+}
+
+/// Mounts store their durations in seconds.
+fn lease_ms(mount: &Settings, name: &str) -> Option<u64> {
+    number(mount, name).map(|seconds| seconds.saturating_mul(1000))
+}
