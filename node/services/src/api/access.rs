@@ -74,7 +74,9 @@ impl TokensService {
             Ok::<_, Rejection>(Command::Identity(Box::new(IdentityCommand::RenewToken { accessor, increment_ms })))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
-        shown(&done, renewed)
+        let token = shown(&done, renewed)?;
+        let warnings = super::warnings::of_renewed_token(increment_ms, done.view.state.stamp().as_ms(), &token);
+        Ok(v1::Token { warnings, ..token })
     }
 
     async fn list(&self, call: Call<v1::ListTokensRequest>) -> Reply<v1::ListTokensResponse> {
@@ -135,15 +137,17 @@ pub async fn make_token(
             "this request made its token before; the text was in the first answer only: revoke it and ask anew",
         )
     })?;
-    let details = Some(convert::show_token(token));
-    let made = v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None };
+    let details = convert::show_token(token);
+    let (warnings, details) = (super::warnings::of_new_token(&message, &details), Some(details));
+    let made =
+        v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None, warnings: warnings.clone() };
     if message.wrap_ttl_ms == 0 {
         return Ok(made);
     }
     let about = format!("token of {}", message.principal);
     let contents = v1::unwrap_response::Contents::Token(made);
     let wrapped = door.wrap(&caller.again().doing(Operation::Wrap), about, contents, (message.wrap_ttl_ms, None)).await?;
-    Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped) })
+    Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped), warnings })
 }
 
 /// A token as the view that holds the answer's record knows it.

@@ -266,6 +266,7 @@ pub(crate) fn environments(names: &[String]) -> Result<Vec<EnvironmentName>, Rej
 
 pub fn show_token(token: &Token) -> v1::Token {
     v1::Token {
+        warnings: Vec::new(),
         accessor: token.accessor.to_string(),
         principal: token.principal.to_string(),
         policies: token.policies.iter().map(ToString::to_string).collect(),

@@ -1,5 +1,6 @@
 //! The services of credentials for a while.
 
+mod allowed_roles;
 mod making;
 mod shown;
 
@@ -135,7 +136,10 @@ impl LeasesService {
         let (environment, name) = parsed?;
         let found = done.view.state.areas().leases.lease(&environment, &name);
         let found = found.ok_or_else(|| Rejection::not_found("lease", &name))?;
-        Ok(v1::Lease { index: done.index, ..shown::lease(found) })
+        let mut lease = v1::Lease { index: done.index, ..shown::lease(found) };
+        let lifetime = (done.view.state.stamp().as_ms(), lease.expires_at_ms);
+        lease.warnings.extend(super::warnings::shorter_lifetime(message.increment_ms, lifetime, "the maximum TTL of its role"));
+        Ok(lease)
     }
 
     async fn revoke(&self, call: Call<v1::RevokeLeasesRequest>) -> Reply<v1::RevokeLeasesResponse> {

@@ -26,6 +26,7 @@ pub(crate) mod simulation;
 pub(crate) mod snapshots;
 pub mod transit;
 pub mod value_rules;
+pub mod warnings;
 pub(crate) mod watch;
 pub mod writing;
 

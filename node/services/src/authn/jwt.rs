@@ -1,18 +1,15 @@
 //! Signed tokens of other issuers: signature, times, issuer, audience, bound claims.
 
+use super::jwt_rules::{JwtRules, SUPPORTED};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
-use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
+use jsonwebtoken::{DecodingKey, Header, Validation};
 use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::Stamp;
 use serde_json::{Map, Value};
 
-/// Algorithms that count: each has a public key. `none` and those with a shared secret never do.
-const ALGORITHMS: [Algorithm; 3] = [Algorithm::RS256, Algorithm::ES256, Algorithm::EdDSA];
-/// How far the clocks of issuer and node may be apart, in seconds.
-const LEEWAY_SECONDS: u64 = 60;
 /// Largest token that is looked at, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 
@@ -40,21 +37,34 @@ pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, Wrong> {
         return wrong(FailedBy::Signature, format!("it has more than {BYTES_MAX} bytes"));
     }
     let header = header(jwt)?;
-    if !ALGORITHMS.contains(&header.alg) {
-        return wrong(FailedBy::Signature, "its algorithm is none of RS256, ES256, EdDSA");
+    if !SUPPORTED.contains(&header.alg) {
+        return wrong(FailedBy::Signature, format!("its algorithm {:?} is not supported", header.alg));
     }
     Ok(header.kid)
 }
 
 /// Checks a token of `issuer` with its keys, at `now` by this node's clock.
 pub fn verify(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<Verified, Wrong> {
-    let (claims, expires) = signed(issuer, jwt, keys, now)?;
+    let (claims, expires) = signed(issuer, &JwtRules::default(), jwt, keys, now)?;
     fitting(issuer, &claims, expires)
 }
 
 /// What a token says that `issuer` has signed for its audience, and when it expires. Whom it is about makes no difference.
-pub(crate) fn signed(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<(Map<String, Value>, Stamp), Wrong> {
+pub(crate) fn signed(
+    issuer: &Issuer,
+    rules: &JwtRules,
+    jwt: &str,
+    keys: &JwkSet,
+    now: Stamp,
+) -> Result<(Map<String, Value>, Stamp), Wrong> {
     let key_id = key_id(jwt)?;
+    let algorithm = header(jwt)?.alg;
+    if !rules.algorithms.contains(&algorithm) {
+        return wrong(
+            FailedBy::Signature,
+            format!("its algorithm {algorithm:?} is not among {:?} (jwt_supported_algs)", rules.algorithms),
+        );
+    }
     let mut claims = wrong(FailedBy::Keys, "the issuer has no such key");
     for key in keys_for(keys, key_id.as_deref()) {
         claims = signed_claims(issuer, jwt, key);
@@ -64,7 +74,7 @@ pub(crate) fn signed(issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> R
         }
     }
     let claims = claims?;
-    let expires = end(&claims, now)?;
+    let expires = end(&claims, rules, now)?;
     Ok((claims, expires))
 }
 
@@ -83,16 +93,16 @@ pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Sta
 }
 
 /// When a token expires by its own claims. One that is not valid at `now` is refused.
-fn end(claims: &Map<String, Value>, now: Stamp) -> Result<Stamp, Wrong> {
+fn end(claims: &Map<String, Value>, rules: &JwtRules, now: Stamp) -> Result<Stamp, Wrong> {
     let now = now.as_ms() / 1000;
     let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "it has no time at which it ends"), Ok)?;
-    if now >= expires.saturating_add(LEEWAY_SECONDS) {
+    if now >= expires.saturating_add(rules.after_expiry_seconds) {
         return wrong(FailedBy::Time, "its time is up");
     }
-    if seconds(claims, "nbf").is_some_and(|from| from > now + LEEWAY_SECONDS) {
+    if seconds(claims, "nbf").is_some_and(|from| from > now.saturating_add(rules.before_start_seconds)) {
         return wrong(FailedBy::Time, "its time has not come");
     }
-    Ok(Stamp(expires.saturating_add(LEEWAY_SECONDS).saturating_mul(1_000_000)))
+    Ok(Stamp(expires.saturating_add(rules.after_expiry_seconds).saturating_mul(1_000_000)))
 }
 
 /// The claims of a token, without a check of its signature.
@@ -103,7 +113,7 @@ pub fn said(jwt: &str) -> Map<String, Value> {
 
 /// Refuses a token that has expired or never does, without a check of its signature.
 pub(super) fn check_time(jwt: &str, now: Stamp) -> Result<(), Wrong> {
-    end(&said(jwt), now).map(drop)
+    end(&said(jwt), &JwtRules::default(), now).map(drop)
 }
 
 /// Refuses a token whose claims are not those that the issuer is bound to.
@@ -175,7 +185,7 @@ fn seconds(claims: &Map<String, Value>, name: &str) -> Option<u64> {
 }
 
 /// A claim by its name, or by its place (RFC 6901) where the name starts with a slash: `/kubernetes.io/namespace`.
-pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
     let Some(path) = name.strip_prefix('/') else { return claims.get(name) };
     let mut parts = path.split('/').map(|part| part.replace("~1", "/").replace("~0", "~"));
     let first = claims.get(&parts.next()?)?;
@@ -202,6 +212,7 @@ fn is(found: &Value, wanted: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use jsonwebtoken::Algorithm;
     use serde_json::json;
 
     #[test]

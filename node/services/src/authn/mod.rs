@@ -6,6 +6,7 @@ pub mod claims;
 pub(crate) mod codes;
 pub mod directories;
 pub mod jwt;
+pub mod jwt_rules;
 pub mod key_sets;
 pub(crate) mod passwords;
 pub(crate) mod token_reviews;

@@ -154,7 +154,9 @@ impl LoginService {
                 (fetched, _) => fetched?,
             },
         };
-        Ok(jwt::verify(issuer, text, &keys, self.0.authn.clock.now())?)
+        let rules = self.0.jwt_rules(issuer).await?;
+        let (claims, expires) = jwt::signed(issuer, &rules, text, &keys, self.0.authn.clock.now())?;
+        Ok(jwt::fitting(issuer, &claims, expires)?)
     }
 }
 

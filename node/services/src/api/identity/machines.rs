@@ -169,9 +169,16 @@ impl MachinesService {
         })?;
         let machine = done.view.state.identity().machine(&secret.machine);
         let role_id = machine.map_or_else(String::new, |machine| hex::encode(&machine.role_id));
-        let details = Some(show_secret(done.view.state.identity(), secret));
+        let details = show_secret(done.view.state.identity(), secret);
+        let (warnings, details) = (crate::api::warnings::of_secret_id(&message, &details), Some(details));
         let secret_id = text.to_string();
-        let made = v1::IssueSecretIdResponse { secret_id, details: details.clone(), role_id: role_id.clone(), wrapped: None };
+        let made = v1::IssueSecretIdResponse {
+            secret_id,
+            details: details.clone(),
+            role_id: role_id.clone(),
+            wrapped: None,
+            warnings: warnings.clone(),
+        };
         if message.wrap_ttl_ms == 0 {
             return Ok(made);
         }
@@ -179,7 +186,7 @@ impl MachinesService {
         let contents = v1::unwrap_response::Contents::SecretId(made);
         let wrapped =
             Some(self.0.wrap(&caller.again().doing(Operation::Wrap), about, contents, (message.wrap_ttl_ms, None)).await?);
-        Ok(v1::IssueSecretIdResponse { secret_id: String::new(), details, role_id, wrapped })
+        Ok(v1::IssueSecretIdResponse { secret_id: String::new(), details, role_id, wrapped, warnings })
     }
 
     async fn list_secret_ids(&self, call: Call<v1::MachineRequest>) -> Reply<v1::ListSecretIdsResponse> {

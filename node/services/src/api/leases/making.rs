@@ -39,7 +39,8 @@ pub(super) async fn make(
     let login = draw(&message.role, door.sealing.entropy()).map_err(|why| Refused::fault("draw a password", &why))?;
     for _ in 0..TRIES {
         let began = Instant::now();
-        let done = door.submit(&caller, message, command(message, &login.user)).await?;
+        let command = super::allowed_roles::checked(door, &caller, message, command(message, &login.user)).await;
+        let done = door.submit(&caller, message, command).await?;
         let owner = &caller.token_of_answer(&done.view)?.principal;
         let lease = done.view.state.areas().leases.asked_by(owner, &caller.ask.request).cloned();
         match lease {

@@ -20,6 +20,7 @@ pub(super) fn role(environment: &EnvironmentName, role: &CredsRole) -> v1::Crede
 
 pub(super) fn lease(lease: &Lease) -> v1::Lease {
     v1::Lease {
+        warnings: Vec::new(),
         environment: lease.environment.to_string(),
         name: lease.name.to_string(),
         connection: lease.beginning.connection.to_string(),

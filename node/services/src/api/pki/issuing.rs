@@ -51,7 +51,9 @@ impl PkiService {
             issuer: message.issuer.clone(),
             about: About::New(Box::new(message.clone())),
         });
-        self.made(caller, message, order.map_err(Rejection::from)).await
+        let now_ms = self.0.authn.clock.now().as_ms();
+        let issued = self.made(caller, message, order.map_err(Rejection::from)).await?;
+        Ok(crate::api::warnings::with_certificate(message.wish.as_ref(), now_ms, issued))
     }
 
     pub(super) async fn signed(
@@ -72,7 +74,9 @@ impl PkiService {
             issuer: message.issuer.clone(),
             about: About::Known(Box::new(message.clone())),
         });
-        self.made(caller, message, order.map_err(Rejection::from)).await
+        let now_ms = self.0.authn.clock.now().as_ms();
+        let issued = self.made(caller, message, order.map_err(Rejection::from)).await?;
+        Ok(crate::api::warnings::with_certificate(message.wish.as_ref(), now_ms, issued))
     }
 
     /// Signs, has it recorded, and shows it. Where the role has changed meanwhile, it is signed anew.
@@ -163,6 +167,7 @@ fn shown(known: &Authority, made: Made, index: u64) -> v1::IssuedCertificate {
         r#type: kind.family.word().to_owned(),
         bits: kind.bits,
         index,
+        warnings: Vec::new(),
     }
 }
 

@@ -116,7 +116,8 @@ impl LoginService {
             return Err(Flaw::Wrong((FailedBy::Keys, "its keys have no address".to_owned())));
         };
         let keys = authn.key_sets.fetch(keys, key.as_deref()).await?;
-        let (mut claims, expires) = jwt::signed(issuer, &traded.jwt, &keys, authn.clock.now())?;
+        let rules = self.0.jwt_rules(issuer).await?;
+        let (mut claims, expires) = jwt::signed(issuer, &rules, &traded.jwt, &keys, authn.clock.now())?;
         browsers::check(&claims, &shown.nonce, &client.id, shown.since)?;
         let names = issuer.bound_claims.keys().map(String::as_str).chain([shown.named_by.as_str()]);
         let wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();

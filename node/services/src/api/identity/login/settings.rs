@@ -1,11 +1,15 @@
 //! What clients of Vault have said of a mount where people log in. It is kept as secrets, which this node opens for itself: nobody who logs in may
 //! read them.
 
+use crate::authn::jwt::Wrong;
+use crate::authn::jwt_rules::JwtRules;
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
+use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::vault_settings::HOME;
+use node_domain::token::Login;
 use prost::Message as _;
 use proto::v1;
 use serde_json::{Map, Value};
@@ -32,5 +36,17 @@ impl ServiceContext {
     pub async fn opened_words(&self, view: &Arc<View>, path: &str) -> Result<Option<Map<String, Value>>, Rejection> {
         let kept = self.opened_setting(view, path).await?;
         Ok(kept.and_then(|(_, fields)| serde_json::from_str(fields.get("text")?).ok()))
+    }
+
+    /// The algorithms and leeways of an issuer. One that is no role of a mount has the defaults.
+    pub(super) async fn jwt_rules(&self, issuer: &Issuer) -> Result<JwtRules, Wrong> {
+        let view = self.view();
+        let Some(mount) = view.state.auth_mount(Login::Jwt, issuer.name.as_str()) else { return Ok(JwtRules::default()) };
+        let unreadable = |why: Rejection| (FailedBy::Claims, format!("cannot read the settings of its role: {why}"));
+        let Some(role) = self.opened_words(&view, &mount.role_entry).await.map_err(unreadable)? else {
+            return Ok(JwtRules::default());
+        };
+        let config = self.opened_words(&view, &mount.config_entry()).await.map_err(unreadable)?;
+        Ok(JwtRules::of(&config.unwrap_or_default(), &role))
     }
 }
