@@ -3,7 +3,9 @@
 mod browsers;
 mod databases;
 mod directories;
+mod fields;
 mod identities;
+mod login_limits;
 mod namespaces;
 mod refusals;
 mod rights;

@@ -1,6 +1,7 @@
 //! A request of a client of Vault, read whole.
 
 use super::answer::Refusal;
+use super::fields::FieldUsage;
 use super::times;
 use crate::http::body;
 use crate::inside::{Asker, Inside};
@@ -13,6 +14,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// What is to be done. Where Vault takes POST it takes PUT, too.
@@ -57,7 +59,9 @@ pub(super) struct Call {
     pub(super) token: Zeroizing<String>,
     /// When it came in; 0 where the node has no clock yet.
     pub(super) now: Stamp,
-    query: BTreeMap<String, String>,
+    pub(super) query: BTreeMap<String, String>,
+    /// Which fields were used. `None` for stored settings that are read like a request.
+    pub(super) usage: Option<Arc<FieldUsage>>,
     asker: Asker,
 }
 
@@ -101,6 +105,7 @@ impl Call {
             token: Zeroizing::new(token.unwrap_or_default().to_owned()),
             now,
             query,
+            usage: None,
             asker: inside.asked_by(&parts),
         })
     }
@@ -134,6 +139,7 @@ impl Call {
             token: self.token.clone(),
             now: self.now,
             query: BTreeMap::new(),
+            usage: None,
             asker: self.asker.clone(),
         }
     }
@@ -145,11 +151,16 @@ impl Call {
 
     /// The same request in this namespace, or in none.
     pub(super) fn within(&self, namespace: Option<String>) -> Call {
-        Call { namespace, query: self.query.clone(), ..self.with_body(self.body.clone()) }
+        Call { namespace, ..self.rewritten(self.body.clone()) }
     }
 
     /// A parameter, from the body or the address.
     pub(super) fn field(&self, name: &str) -> Option<Value> {
+        self.sent(name).inspect(|_| self.mark_read(name))
+    }
+
+    /// As `field`, without counting as a use of it.
+    pub(super) fn sent(&self, name: &str) -> Option<Value> {
         let named = self.body.get(name).filter(|value| !value.is_null()).cloned();
         named.or_else(|| self.query.get(name).cloned().map(Value::String))
     }
@@ -190,7 +201,7 @@ impl Call {
 
     /// A JSON object. A text in its place is refused, as Vault does: nothing could be found in it by name.
     pub(super) fn object(&self, name: &str) -> Result<Option<&Map<String, Value>>, Refusal> {
-        match self.body.get(name) {
+        match self.raw(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::Object(fields)) => Ok(Some(fields)),
             Some(_) => Err(wrong(name, "a map")),

@@ -32,7 +32,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         }
         Verb::Write if call.body.is_empty() => Err(Refusal::bad("missing data fields")),
         Verb::Write => {
-            let value = zeroize::Zeroizing::new(serde_json::to_vec(&call.body).unwrap_or_default());
+            let value = zeroize::Zeroizing::new(serde_json::to_vec(call.whole_body()).unwrap_or_default());
             vault.door.keep(&caller, path, &value).await?;
             Ok(Answer::Nothing)
         }

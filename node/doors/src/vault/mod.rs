@@ -14,6 +14,7 @@ mod auth;
 mod call;
 mod cubbyhole;
 mod database;
+mod fields;
 mod help;
 mod identity;
 mod jwk;
@@ -95,7 +96,11 @@ pub fn sealed(inside: Inside, clock: Arc<dyn Clock>) -> Router {
 }
 
 async fn answer_sealed(State((inside, clock)): State<(Inside, Arc<dyn Clock>)>, request: Request) -> Result<Answer, Refusal> {
-    sys::seal::of_sealed(&Call::read(&inside, request, clock.now()).await?).await
+    let mut call = Call::read(&inside, request, clock.now()).await?;
+    call.track_fields();
+    let answer = sys::seal::of_sealed(&call).await?;
+    let warnings = fields::warnings(&call, &answer);
+    Ok(fields::attach(&call, answer, warnings))
 }
 
 async fn answer_running(State(vault): State<Arc<Vault>>, request: Request) -> Result<Answer, Refusal> {
@@ -123,15 +128,18 @@ impl Vault {
         {
             return Err(self.on_record(&call, refusal).await);
         }
+        call.track_fields();
         let answer = match self.route(&call).await {
             Ok(answer) => answer,
             Err(refusal) => return Err(self.on_record(&call, refusal).await),
         };
         let answer = if let Some(namespace) = of_logins { namespaces::shown_in(&namespace, answer) } else { answer };
-        match call.wrap_ms {
-            Some(ttl_ms) => sys::wrapping::wrapped(self, &call, answer, ttl_ms).await,
-            None => Ok(answer),
-        }
+        let warnings = fields::warnings(&call, &answer);
+        let answer = match call.wrap_ms {
+            Some(ttl_ms) => sys::wrapping::wrapped(self, &call, answer, ttl_ms).await?,
+            None => answer,
+        };
+        Ok(fields::attach(&call, answer, warnings))
     }
 
     /// A node that was unsealed a moment ago may not know yet that its cluster is founded, nor the first token.

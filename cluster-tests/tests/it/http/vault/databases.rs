@@ -131,3 +131,29 @@ async fn credentials_are_a_user_of_the_database_whose_lease_is_looked_up_renewed
     until("the user is removed from the database", async || database.ask("postgres", PASSWORD, &count).unwrap() == "0").await;
     assert!(database.ask(user, password, "SELECT 1").is_err());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn allowed_roles_and_the_maximum_of_the_mount_limit_credentials_through_every_api() {
+    let Some(database) = Postgres::start() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    root.post("sys/mounts/reports", json!({ "type": "database", "config": { "max_lease_ttl": "10m" } })).await;
+    let mut config = connection(&database, "postgres", PASSWORD);
+    config["allowed_roles"] = json!("read-*");
+    root.post("reports/config/orders", config).await;
+    for name in ["read-orders", "admin"] {
+        let role = json!({ "db_name": "orders", "creation_statements": ["GRANT readers TO \"{{name}}\""], "default_ttl": "1h" });
+        root.post(&format!("reports/roles/{name}"), role).await;
+    }
+    let made = root.gets("GET", "reports/creds/read-orders", Value::Null, &[]).await;
+    assert_eq!(made["lease_duration"], 600);
+    let renewed = root.post("sys/leases/renew", json!({ "lease_id": made["lease_id"], "increment": "1h" })).await;
+    assert!(renewed["lease_duration"].as_u64().unwrap() <= 601 && renewed["warnings"].is_array(), "{renewed}");
+
+    assert_eq!(root.is_refused("GET", "reports/creds/admin", Value::Null).await, 400);
+    let asked = v1::CreateCredentialsRequest { environment: "vault".into(), role: "reports.admin".into(), ttl_ms: 0 };
+    assert_eq!(cluster.client(None).await.credentials().create(asked).await.unwrap_err().code, tonic::Code::InvalidArgument);
+    let fixed = json!({ "db_name": "orders", "username": "postgres" });
+    assert_eq!(root.is_refused("POST", "reports/static-roles/owner", fixed).await, 400);
+}

@@ -132,6 +132,7 @@ fn show_note(shown: &mut Value, note: &TokenNote) {
     }
     if note.is_batch {
         shown["accessor"] = "".into();
+        shown["renewable"] = false.into();
     }
 }
 

@@ -145,12 +145,17 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
     let logins = vault.logins();
     let unknown = || Refusal::unsupported(format!("no handler for route \"auth/{rest}\". route entry not found."));
     let (mount, rest) = mount_of(&logins, rest).ok_or_else(unknown)?;
-    match mount.kind {
-        "token" => tokens::answer(vault, call, rest).await,
+    let answer = match mount.kind {
+        "token" => return tokens::answer(vault, call, rest).await,
         "approle" => approle::answer(vault, call, &mount, rest).await,
         "userpass" => userpass::answer(vault, call, &mount, rest).await,
         _ => elsewhere::answer(vault, call, &mount, rest).await,
+    }?;
+    // The `ttl` of a secret id is not that of a token.
+    if let Some(about) = logins.get(mount.path).filter(|_| !rest.ends_with("secret-id")) {
+        token_settings::warn_of_durations(call, about);
     }
+    Ok(answer)
 }
 
 /// Who logs in under a name of a mount, as the journal calls him, where that can be known before he does.

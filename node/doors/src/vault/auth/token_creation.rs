@@ -8,7 +8,7 @@ use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
-use crate::vault::shelf::HOME;
+use crate::vault::shelf::{Entry, HOME, number};
 use crate::vault::sys::policies::is_inside;
 use axum::http::StatusCode;
 use node_core::engine::sealing::{TOKEN_PREFIX, new_token};
@@ -55,7 +55,13 @@ async fn principal(vault: &Vault, call: &Call, own: &v1::Token) -> Result<String
         return Ok(named);
     }
     match vault.check_may(call, "tokens", "", &named).await {
-        Err(refusal) if refusal.code == StatusCode::FORBIDDEN => Ok(own.principal.clone()),
+        Err(refusal) if refusal.code == StatusCode::FORBIDDEN => {
+            // Vault's clients send `token` unless they are told a name.
+            if named != "token" {
+                call.warn("display_name was not used: the caller may create tokens only in its own name");
+            }
+            Ok(own.principal.clone())
+        }
         checked => checked.map(|()| named),
     }
 }
@@ -83,6 +89,7 @@ fn environments(namespace: Option<&String>, is_inside: bool, own: &[String]) -> 
 }
 
 pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_orphan: bool) -> Result<Answer, Refusal> {
+    call.refuse_any(&["bound_cidrs", "token_bound_cidrs"], "Create the token with a token role that has token_bound_cidrs")?;
     let text = own_text(call, vault.door.authn.passwords.characters_min())?;
     let own = vault.recognize(call).await?;
     let holds_root = own.policies.iter().any(|policy| policy == ROOT);
@@ -121,7 +128,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     if is_batch && is_root {
         return Err(Refusal::bad("batch tokens cannot be root tokens").recorded());
     }
-    let times = Times::of(call, &role, is_root)?;
+    let times = Times::of(call, &role, &vault.shelved(super::SHELF, "token").unwrap_or_default(), is_root)?;
     let uses = [call.number("num_uses")?.filter(|uses| *uses > 0), role.number("num_uses")].into_iter().flatten().min();
     // Roles and entities have policies of the whole cluster.
     let is_inside = roles.is_empty()
@@ -171,13 +178,18 @@ struct Times {
 }
 
 impl Times {
-    fn of(call: &Call, role: &Role, is_root: bool) -> Result<Times, Refusal> {
+    /// `mount` has the settings of `auth/token`.
+    fn of(call: &Call, role: &Role, mount: &Entry, is_root: bool) -> Result<Times, Refusal> {
         let span = |name: &str| Ok::<_, Refusal>(call.span_ms(name)?.filter(|ms| *ms > 0));
         let capped = [role.number("explicit_max_ttl"), span("explicit_max_ttl")?].into_iter().flatten().min();
         let period = role.number("period").or(span("period")?);
         let ttl_ms = span("ttl")?.or(span("lease")?);
-        let lasts = period.or(ttl_ms).or((!is_root || capped.is_some()).then_some(LONGEST_MS));
-        let longest = capped.or(if period.is_some() || is_root { None } else { Some(LONGEST_MS) });
+        let tuned = |name: &str| Some(number(mount, name).saturating_mul(1000)).filter(|ms| *ms > 0);
+        let (default_ms, max_ms) = (tuned("default_lease_ttl").unwrap_or(LONGEST_MS), tuned("max_lease_ttl"));
+        let lasts = period.or(ttl_ms).or((!is_root || capped.is_some()).then_some(default_ms));
+        let lasts = lasts.map(|ms| ms.min(max_ms.unwrap_or(u64::MAX)));
+        let usual = if is_root { max_ms.filter(|_| lasts.is_some()) } else { max_ms.or(Some(LONGEST_MS)) };
+        let longest = capped.or(usual.filter(|_| period.is_none()));
         let ttl_ms = lasts.map_or(0, |ms| ms.min(longest.unwrap_or(u64::MAX)));
         let is_renewable = call.flag("renewable")?.unwrap_or(true) && ttl_ms > 0 && !role.has("not_renewable");
         Ok(Times { ttl_ms, ttl_ms_max: longest.unwrap_or(0), is_renewable })

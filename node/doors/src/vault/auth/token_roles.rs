@@ -105,6 +105,7 @@ impl Role {
 
     /// The role as it is after a request: what that does not name stays.
     fn written(self, call: &Call) -> Result<Entry, Refusal> {
+        call.refuse_any(&["token_strictly_bind_ip"], "Set token_bound_cidrs on a token role")?;
         let mut role = self.0;
         let mut put = |name: &str, said: Option<String>| put(&mut role, name, said);
         let flag = |is_so: bool| if is_so { "true".to_owned() } else { String::new() };

@@ -1,10 +1,13 @@
 //! Settings of tokens that machines and users do not have themselves, and only clients of Vault write. They are kept in an entry
 //! for each machine or user. The domain reads it at each login: see `node_domain::policy::vault_settings`.
 
+use super::grants::period_ms;
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
-use crate::vault::shelf::{Entry, count, mark, number, put};
+use crate::vault::mounts::LEASE_SECONDS;
+use crate::vault::shelf::{Entry, count, entry, mark, number, put};
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
+use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::{Value, json};
 
@@ -15,30 +18,80 @@ const UNNAMED: &str = "no_policies";
 /// Changes the settings as the request says. `wanted` has the policies that the request names, or else those from before.
 pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> Result<(), Refusal> {
     put(settings, TOKEN_USES, call.number("token_num_uses")?.map(|uses| count(uses.min(u32::MAX.into()))));
-    put(settings, BARE, call.flag("token_no_default_policy")?.map(mark));
+    update_limits(call, settings)?;
     let is_unnamed = wanted.policies.is_empty();
     let is_said = ["token_policies", "policies"].iter().any(|name| call.field(name).is_some());
     put(settings, UNNAMED, (is_said || is_unnamed).then(|| mark(is_unnamed)));
     Ok(())
 }
 
+/// Changes the settings that the roles of every auth method have.
+pub(super) fn update_limits(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
+    put(settings, BARE, call.flag("token_no_default_policy")?.map(mark));
+    put(settings, AuthMount::BIND_IP, call.flag("token_strictly_bind_ip")?.map(mark));
+    put(settings, AuthMount::EXPLICIT_MAX_MS, call.span_ms("token_explicit_max_ttl")?.map(count));
+    let token_type = match call.text("token_type")?.as_deref() {
+        None => None,
+        Some("" | "default" | "default-service") => Some(String::new()),
+        Some(known @ ("service" | "batch")) => Some(known.to_owned()),
+        Some(_) => return Err(Refusal::bad("invalid token_type. Use default, service or batch")),
+    };
+    put(settings, AuthMount::TOKEN_TYPE, token_type);
+    Ok(())
+}
+
+/// The entry of a role whose settings are all in `role`: one of a JWT, Kubernetes, certificate or LDAP mount.
+pub(super) fn of_role(role: &Call) -> Result<Entry, Refusal> {
+    let ttl_ms = role.span_ms("token_ttl")?.or(role.span_ms("ttl")?).unwrap_or(0);
+    let mut settings =
+        entry([(AuthMount::NO_TTL, mark(ttl_ms == 0)), (AuthMount::PERIOD_MS, count(period_ms(role)?.unwrap_or(0)))]);
+    update_limits(role, &mut settings)?;
+    Ok(settings)
+}
+
+/// Warns about durations of a role that its tokens will not get.
+pub(super) fn warn_of_durations(call: &Call, mount: &Entry) {
+    let written = |name: &str| call.was_read(name).then(|| call.span_ms(name).ok()?)?.filter(|ms| *ms > 0);
+    let max_seconds =
+        Some(number(mount, "max_lease_ttl")).filter(|seconds| (1..LEASE_SECONDS).contains(seconds)).unwrap_or(LEASE_SECONDS);
+    for name in ["token_ttl", "ttl", "token_max_ttl", "max_ttl", "token_period", "period"] {
+        if written(name).is_some_and(|ms| ms > max_seconds * 1000) {
+            call.warn(format!("{name} is longer than the mount allows: tokens get {max_seconds} seconds at most"));
+        }
+    }
+    let ttl_ms = written("token_ttl").or_else(|| written("ttl"));
+    if ttl_ms.zip(written("token_max_ttl").or_else(|| written("max_ttl"))).is_some_and(|(ttl_ms, max_ms)| ttl_ms > max_ms) {
+        call.warn("token_ttl is longer than token_max_ttl, and was shortened to it");
+    }
+}
+
 /// Whether an entry has any of these settings.
 pub(super) fn says_something(settings: &Entry) -> bool {
-    [TOKEN_USES, BARE, UNNAMED].iter().any(|name| settings.contains_key(*name))
+    limits(settings) || [UNNAMED, AuthMount::NO_TTL].iter().any(|name| settings.contains_key(*name))
 }
 
 /// Whether an entry has a setting that restricts tokens.
 pub(super) fn limits(settings: &Entry) -> bool {
-    [TOKEN_USES, BARE].iter().any(|name| settings.contains_key(*name))
+    [TOKEN_USES, BARE, AuthMount::BIND_IP, AuthMount::EXPLICIT_MAX_MS, AuthMount::TOKEN_TYPE]
+        .iter()
+        .any(|name| settings.contains_key(*name))
 }
 
 /// Adds the settings to what clients are shown of a machine or user.
 pub(super) fn show(shown: &mut Value, settings: &Entry) {
     shown["token_num_uses"] = number(settings, TOKEN_USES).into();
-    shown["token_no_default_policy"] = settings.contains_key(BARE).into();
+    show_limits(shown, settings);
     if settings.contains_key(UNNAMED) {
         shown["token_policies"] = json!([]);
     }
+}
+
+/// Adds the settings of [`update_limits`], as they are enforced.
+pub(super) fn show_limits(shown: &mut Value, settings: &Entry) {
+    shown["token_no_default_policy"] = settings.contains_key(BARE).into();
+    shown["token_strictly_bind_ip"] = settings.contains_key(AuthMount::BIND_IP).into();
+    shown["token_explicit_max_ttl"] = (number(settings, AuthMount::EXPLICIT_MAX_MS) / 1000).into();
+    shown["token_type"] = settings.get(AuthMount::TOKEN_TYPE).map_or("default", String::as_str).into();
 }
 
 #[cfg(test)]

@@ -6,12 +6,14 @@ use super::tokens::place_of;
 use super::{Mount, await_policies, granted, not_logged_in, only_without_namespace, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::{Entry, number, put};
+use crate::vault::mounts::LEASE_SECONDS;
+use crate::vault::shelf::{Entry, mark, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_domain::Command;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::IdentityName;
+use node_domain::state::AuthMount;
 use node_services::api::identity;
 use proto::v1;
 use serde_json::{Value, json};
@@ -66,6 +68,9 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Res
 fn shown(grants: &v1::Grants, kept: &Entry) -> Value {
     let mut shown = show_grants(grants);
     token_settings::show(&mut shown, kept);
+    if kept.contains_key(AuthMount::NO_TTL) {
+        shown["token_ttl"] = 0.into();
+    }
     if kept.contains_key("token_period") {
         TIMES.iter().for_each(|(name, _)| shown[*name] = number(kept, name).into());
     }
@@ -109,6 +114,7 @@ async fn write(vault: &Vault, call: &Call, user: String, part: &str) -> Result<A
     only_without_namespace(call)?;
     // Before anything is said that differs for a user who is there.
     vault.check_may(call, "identities", "", &user).await?;
+    call.refuse_any(&["password_hash"], "Send the password itself").map_err(Refusal::recorded)?;
     let password = call.text("password")?;
     let has_password = password.is_some();
     let view = vault.door.view();
@@ -118,7 +124,12 @@ async fn write(vault: &Vault, call: &Call, user: String, part: &str) -> Result<A
     }
     let mut wanted = grants(call, known.as_ref().map(|user| &user.grants))?;
     // A new user gets no settings of a deleted one with the same name.
-    let before = known.as_ref().and_then(|_| vault.shelved(KEPT, &user)).unwrap_or_default();
+    let mut before = known.as_ref().and_then(|_| vault.shelved(KEPT, &user)).unwrap_or_default();
+    // Without a TTL a user gets the maximum as one. The entry says so, because the default of the mount then applies.
+    let longest_ms = LEASE_SECONDS * 1000;
+    let had_no_ttl = before.contains_key(AuthMount::NO_TTL) || known.as_ref().is_none_or(|user| user.grants.ttl_ms == longest_ms);
+    let has_no_ttl = call.span_ms("token_ttl")?.or(call.span_ms("ttl")?).map_or(had_no_ttl, |ms| ms == 0);
+    put(&mut before, AuthMount::NO_TTL, Some(mark(has_no_ttl && wanted.ttl_ms < longest_ms)));
     let kept = settings(call, before, &wanted)?;
     renewed_each(&mut wanted, period_ms(call)?.unwrap_or(0));
     await_policies(vault, call, &mut wanted.policies).await?;

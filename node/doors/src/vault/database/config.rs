@@ -105,8 +105,10 @@ async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, sai
     }
     let (environment, path) = (environment.to_owned(), format!("{CONNECTIONS}{name}"));
     // By Holdfast's own rules, somebody may change a connection and write nothing at this path.
+    // A restriction that cannot be stored is an error, though.
+    let restricts = call.texts("allowed_roles")?.is_some_and(|roles| !roles.iter().any(|role| role == "*"));
     let unless_denied = |kept: Result<(), Status>| match kept {
-        Err(status) if status.code() != Code::PermissionDenied => Err(status.into()),
+        Err(status) if restricts || status.code() != Code::PermissionDenied => Err(status.into()),
         _ => Ok(()),
     };
     if !is_new {

@@ -42,7 +42,7 @@ fn inside(call: &Call, start: &str) -> Call {
     if let Some(Value::String(name)) = body.get_mut("db_name") {
         name.insert_str(0, start);
     }
-    let mut inside = call.with_body(body);
+    let mut inside = call.rewritten(body);
     inside.namespace = Some(HOME.to_owned());
     inside
 }

@@ -95,6 +95,13 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         return Err(Refusal::bad("cannot update static account username").recorded());
     }
     let connection = call.text("db_name")?.unwrap_or(known.connection);
+    call.refuse_any(&["skip_import_rotation"], "The password is always changed when the role is created")
+        .map_err(Refusal::recorded)?;
+    call.refuse_any(&["rotation_schedule", "rotation_window"], "Set rotation_period").map_err(Refusal::recorded)?;
+    if let Ok(home) = EnvironmentName::parse(environment) {
+        let allowed = vault.door.check_allowed_role(&vault.door.view(), &home, &connection, name).await;
+        allowed.map_err(|why| Refusal::bad(why.to_string()).recorded())?;
+    }
     let schedule = v1::Schedule {
         environment: environment.to_owned(),
         path: path.clone(),

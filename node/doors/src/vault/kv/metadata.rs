@@ -27,7 +27,7 @@ pub(super) async fn read(target: &Target<'_>) -> Result<Answer, Refusal> {
 
 /// Custom metadata as the client sends it: all of it, or with PATCH what changes.
 fn custom(call: &Call, before: BTreeMap<String, String>) -> Result<BTreeMap<String, String>, Refusal> {
-    let sent = match call.body.get("custom_metadata") {
+    let sent = match call.raw("custom_metadata") {
         None | Some(Value::Null) => return Ok(before),
         Some(Value::Object(sent)) => sent,
         Some(_) => return Err(Refusal::bad("error converting input for field \"custom_metadata\": expected a map")),

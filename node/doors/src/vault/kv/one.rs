@@ -28,7 +28,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, path: &str
             Ok(Envelope { data: data.into(), lease_seconds, of, ..Envelope::default() }.into())
         }
         Verb::Write if call.body.is_empty() => Err(Refusal::bad("missing data fields")),
-        Verb::Write => target.put(&call.body, None).await.map(|_| Answer::Nothing),
+        Verb::Write => target.put(call.whole_body(), None).await.map(|_| Answer::Nothing),
         Verb::Delete => metadata::remove(&target).await,
         Verb::Patch | Verb::List => Err(Refusal::unsupported_operation()),
     }

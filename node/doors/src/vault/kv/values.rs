@@ -119,6 +119,9 @@ impl Target<'_> {
                     Ok(put) => return self.written(put.into_inner().version),
                     // The value alone takes fewer rights.
                     Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
+                        if self.settings.ttl_ms > 0 {
+                            self.call.warn("delete_version_after of the mount was not applied: the token may not change this secret's metadata");
+                        }
                         (tries, is_described) = (tries + 1, false);
                     }
                     Err(status) if cas.is_some() && is_of_state(&status) && self.after() != after && tries > 0 => {}
@@ -160,6 +163,7 @@ impl Target<'_> {
     /// The version that the client expects.
     fn cas(&self) -> Result<Option<u64>, Refusal> {
         let wrong = || Refusal::bad("error parsing check-and-set parameter");
+        self.call.uses_within("options", &["cas"]);
         let cas = match self.call.object("options")?.and_then(|options| options.get("cas")) {
             None | Some(Value::Null) => None,
             Some(Value::Number(number)) => Some(number.as_i64().ok_or_else(wrong)?),
@@ -180,7 +184,7 @@ impl Target<'_> {
     }
 
     fn sent(&self) -> Result<Map<String, Value>, Refusal> {
-        match self.call.body.get("data") {
+        match self.call.raw("data") {
             None => Err(Refusal::bad("no data provided")),
             Some(Value::Null) => Ok(Map::new()),
             Some(Value::Object(data)) => Ok(data.clone()),

@@ -32,7 +32,7 @@ pub(super) async fn delete_newest(target: &Target<'_>) -> Result<Answer, Refusal
 }
 
 pub(super) async fn change(target: &Target<'_>, change: Change) -> Result<Answer, Refusal> {
-    let numbers = numbers(target.call.body.get("versions"))?;
+    let numbers = numbers(target.call.raw("versions"))?;
     for round in 0..=TRIES {
         let known = target.known();
         let after = known.as_ref().map_or(0, |known| known.marks.after);

@@ -113,6 +113,9 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
     {
         return Err(Refusal::bad("cn_validations: a common name is held against the role like every other name"));
     }
+    if call.texts("cn_validations")?.is_some_and(|kinds| kinds.len() == 1) {
+        return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains"));
+    }
     let flag = |name: &str, old: bool| Ok::<_, Refusal>(call.flag(name)?.unwrap_or(old));
     let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.span_ms(name)?.unwrap_or(old));
     let kind = call.nonempty_text("key_type")?;

@@ -97,6 +97,16 @@ pub(super) fn subject(call: &Call) -> Result<std::collections::BTreeMap<String, 
     Ok(subject)
 }
 
+const NAME_CONSTRAINTS: [&str; 7] = [
+    "excluded_dns_domains",
+    "excluded_email_addresses",
+    "excluded_ip_ranges",
+    "excluded_uri_domains",
+    "permitted_email_addresses",
+    "permitted_ip_ranges",
+    "permitted_uri_domains",
+];
+
 /// What the client wants in a certificate. `is_own`: no role says whom it is about.
 pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish, Refusal> {
     let call = desk.call;
@@ -108,6 +118,10 @@ pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish,
         if call.texts(unknown)?.is_some_and(|texts| !texts.is_empty()) {
             return Err(Refusal::bad(format!("{unknown} is not supported")));
         }
+    }
+    call.refuse_any(&NAME_CONSTRAINTS, "The only name constraint is permitted_dns_domains")?;
+    if is_own {
+        call.refuse_any(&["ext_key_usage"], "The certificate of an authority has no extended key usage")?;
     }
     let mut subject = if is_own { subject(call)? } else { Default::default() };
     for part in ["common_name", "serial_number"] {

@@ -12,12 +12,14 @@ const ECHO: (&str, &str) = ("verify-echo-request", "verify-echo-response");
 
 pub(super) async fn create(desk: &Desk<'_>, role: &str) -> Result<Answer, Refusal> {
     let address = desk.call.nonempty_text("ip")?.ok_or_else(|| Refusal::bad("Missing ip"))?;
+    let tuned = |name: &str| Some(desk.mount.lease_seconds(name).saturating_mul(1000)).filter(|ms| *ms > 0);
+    let usual_ms = tuned("default_lease_ttl").unwrap_or(limits::SSH_PASSWORD_MS_USUAL);
     let asked = v1::CreateSshPasswordRequest {
         environment: desk.environment.clone(),
         role: desk.at(role),
         user: desk.call.text("username")?.unwrap_or_default(),
         address,
-        ttl_ms: (desk.mount.lease_seconds("default_lease_ttl") * 1000).min(limits::SSH_PASSWORD_MS_MAX),
+        ttl_ms: usual_ms.min(tuned("max_lease_ttl").unwrap_or(u64::MAX)).min(limits::SSH_PASSWORD_MS_MAX),
     };
     let made = desk.service().create_password(asked).await;
     let made = made.map_err(missing_is(format!("Role {role:?} not found")))?.into_inner();

@@ -3,6 +3,8 @@
 use super::Desk;
 use super::authority::{NONE, issuer_id, key_type};
 use crate::vault::answer::{Answer, Refusal};
+use crate::vault::mounts::LEASE_SECONDS;
+use node_domain::areas::ssh::SshGives;
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -35,7 +37,7 @@ async fn ask(desk: &Desk<'_>, role: &str, key: v1::SignSshKeyRequest) -> Result<
         role: desk.at(role),
         host,
         principals: call.texts("valid_principals")?.unwrap_or_default(),
-        ttl_ms: call.span_ms("ttl")?.unwrap_or(0),
+        ttl_ms: ttl_ms(desk, role)?,
         key_id: call.text("key_id")?.unwrap_or_default(),
         critical_options: desk.options("critical_options")?,
         extensions: desk.options("extensions")?,
@@ -55,4 +57,26 @@ fn shown(desk: &Desk<'_>, signed: &v1::SshCertificate) -> Value {
         "serial_number": format!("{:x}", signed.serial),
         "signed_key": format!("{}\n", signed.certificate),
     })
+}
+
+/// The lifetime to ask the service for, within the limits of the mount. 0 leaves it to the role.
+fn ttl_ms(desk: &Desk<'_>, role: &str) -> Result<u64, Refusal> {
+    let tuned = |name: &str| Some(desk.mount.lease_seconds(name).saturating_mul(1000)).filter(|ms| *ms > 0);
+    let (default_ms, max_ms) = (tuned("default_lease_ttl"), tuned("max_lease_ttl"));
+    match desk.call.span_ms("ttl")?.filter(|ms| *ms > 0) {
+        Some(ms) if max_ms.is_some_and(|max_ms| ms > max_ms) => {
+            Err(Refusal::bad("ttl is larger than max_lease_ttl of the mount"))
+        }
+        Some(ms) => Ok(ms),
+        None if default_ms.is_none() && max_ms.is_none() => Ok(0),
+        None => {
+            let of_role = desk.known_role(role).map(|role| match &role.gives {
+                SshGives::Certificates(terms) => (terms.ttl_ms, terms.ttl_ms_max),
+                SshGives::Passwords(_) => (0, 0),
+            });
+            let (role_ms, role_max_ms) = of_role.unwrap_or_default();
+            let usual_ms = if role_ms > 0 { role_ms } else { default_ms.unwrap_or(LEASE_SECONDS * 1000) };
+            Ok(max_ms.into_iter().chain((role_max_ms > 0).then_some(role_max_ms)).fold(usual_ms, u64::min))
+        }
+    }
 }

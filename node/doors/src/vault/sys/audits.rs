@@ -65,6 +65,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     if path == JOURNAL || vault.shelved(SHELF, path).is_some() {
         return Err(Refusal::bad("path already in use"));
     }
+    call.uses_within("options", &["from"]);
     let from = call.object("options")?.and_then(|options| options.get("from")).map(|from| {
         let from = from.as_u64().or(from.as_str().and_then(|text| text.parse().ok()));
         from.ok_or_else(|| Refusal::bad("options.from is the number of a record"))

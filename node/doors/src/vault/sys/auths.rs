@@ -7,8 +7,9 @@ use crate::vault::auth::{SHELF, is_kind};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{LEASE_SECONDS, add_remembered, described};
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{HOME, entry};
+use crate::vault::shelf::{Entry, HOME, entry};
 use node_domain::identity::mount_names::{names_overlap, start_of_names};
+use node_domain::state::AuthMount;
 use serde_json::{Map, Value, json};
 
 /// The first segments of all paths that ways to log in answer below their own path.
@@ -28,7 +29,7 @@ pub(super) fn all(vault: &Vault, call: &Call) -> Value {
             about.entry("description".to_owned()).or_insert_with(|| "token based credentials".to_owned());
         }
         let mut shown = described(&kind, &format!("auth/{path}/"), &about);
-        shown["config"]["token_type"] = "default-service".into();
+        shown["config"]["token_type"] = token_type(&about).into();
         (format!("{}/", path.strip_prefix(&start).unwrap_or(&path)), shown)
     });
     all.collect::<Map<_, _>>().into()
@@ -118,10 +119,14 @@ async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal>
         "max_lease_ttl": seconds("max_lease_ttl"),
         "description": about.get("description").cloned().unwrap_or_default(),
         "force_no_cache": false,
-        "token_type": "default-service",
+        "token_type": token_type(&about),
     });
     add_remembered(&mut tuning, &about);
     Ok(Answer::open(tuning))
+}
+
+fn token_type(about: &Entry) -> &str {
+    about.get(AuthMount::TOKEN_TYPE).map_or("default-service", String::as_str)
 }
 
 #[cfg(test)]

@@ -51,11 +51,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         }
         ("mounts", ..) => mounts::answer(vault, call, path).await,
         ("remount", "", Verb::Write) => mounts::remount(vault, call).await,
-        // It is done when it is answered.
         ("remount", _, Verb::Read) if path.starts_with("status/") => {
-            vault.recognize(call).await?;
-            let info = serde_json::json!({ "source_mount": "", "target_mount": "", "status": "success" });
-            Ok(Answer::open(serde_json::json!({ "migration_id": path.trim_start_matches("status/"), "migration_info": info })))
+            mounts::remount_status(vault, call, &path["status/".len()..]).await
         }
         ("auth", ..) => auths::answer(vault, call, path).await,
         ("internal", ..) => match path.strip_prefix("ui/mounts") {
@@ -125,6 +122,9 @@ async fn namespaces(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Re
             let asked = v1::CreateEnvironmentRequest { name: name.to_owned(), description: String::new() };
             // In Vault, this changes what is said of a namespace that exists.
             done_or(environments.create(asked).await, tonic::Code::AlreadyExists)?;
+            if vault.door.view().state.usual_environment().is_some_and(|usual| usual.about.name.as_str() == name) {
+                call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
+            }
             let warnings = policies::put_again(vault, call, policies::outdated(vault)).await;
             Ok(Envelope { data: told(name), warnings, ..Envelope::default() }.into())
         }

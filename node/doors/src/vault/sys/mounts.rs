@@ -4,9 +4,11 @@ use super::policies;
 use super::tuning::{no_mount, tuned};
 use crate::vault::answer::{Answer, Denial, Envelope, Refusal};
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::{DATABASE, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, add_remembered, described, engine};
+use crate::vault::mounts::{
+    DATABASE, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, TRANSIT, add_remembered, described, engine,
+};
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{Entry, HOME, entry};
+use crate::vault::shelf::{Entry, HOME, entry, number};
 use crate::vault::{Vault, database, kv, pki, ssh, transit};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Rule;
@@ -57,6 +59,10 @@ fn all(vault: &Vault, call: &Call) -> Value {
     all.into()
 }
 
+/// Settings of a mount that was moved: the id of its last move, and its path before that.
+const MIGRATION_ID: &str = "migration_id";
+const MOVED_FROM: &str = "moved_from";
+
 /// Where each token has a place of its own.
 const CUBBYHOLE: &str = "cubbyhole/";
 
@@ -103,7 +109,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
         };
         return match known.values().find(is_over) {
             Some(other) => Err(in_use(&other.path)),
-            None => vault.recognize(call).await.map(|_| Answer::Nothing),
+            None => enable_built_in(vault, call, path).await,
         };
     }
     let options = call.body.get("options").and_then(|options| options.get("version")).cloned().unwrap_or_default();
@@ -119,8 +125,13 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
         },
         _ => return Err(Refusal::bad(format!("plugin not found in the catalog: {kind}"))),
     };
-    if known.get(&format!("{path}/")).is_some_and(|mount| is_from_the_start(mount, &kind, version)) {
-        return vault.recognize(call).await.map(|_| Answer::Nothing);
+    if let Some(mount) = known.get(&format!("{path}/")).filter(|mount| is_from_the_start(mount, &kind, version)) {
+        if mount.engine().is_none() && path != "secret" {
+            return Err(Refusal::bad(format!(
+                "path is already in use at {path}/: it shows the environment {path}. Choose another path, or disable this mount first"
+            )));
+        }
+        return enable_built_in(vault, call, path).await;
     }
     if path == "secret" && call.namespace.is_none() && is_unused(vault, known.get("secret/")) {
         known.remove("secret/");
@@ -135,9 +146,14 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     if kind == DATABASE {
         database::check_path(path, &everywhere)?;
     }
-    if version == "2" && vault.shelved(SHELF, path).is_some_and(|about| about.contains_key(OFF)) {
-        // It comes back with what it held.
+    // At the name of an environment, a new mount is a separate store unless the client asks for the environment.
+    let wants_environment = path == "secret"
+        || call.object("options")?.is_some_and(|options| options.get("environment").is_some_and(|name| name == path));
+    if version == "2" && wants_environment && vault.shelved(SHELF, path).is_some_and(|about| about.contains_key(OFF)) {
+        call.uses_within("config", &[]);
+        call.uses_within("options", &["environment", "version"]);
         vault.unshelve(call, SHELF, path).await?;
+        call.warn(format!("{path}/ shows its environment again, with the secrets that it held"));
         return Ok(Answer::Nothing);
     }
     let mut about = entry([("type", engine(&kind).unwrap_or_default().to_owned()), ("version", version.to_owned())]);
@@ -146,6 +162,19 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     about.insert(FOLDER.to_owned(), folder.ok_or_else(|| Refusal::bad(why))?);
     vault.shelve(call, SHELF, path, tuned(call, about)?, "").await?;
     Ok(Answer::Nothing)
+}
+
+/// Answers a request to enable a built-in mount. It has no settings, so a limit on its leases is refused.
+async fn enable_built_in(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    let asked = tuned(&call.with_body(call.body.clone()), Entry::new())?;
+    if path != "secret" && path != TRANSIT && (1..LEASE_SECONDS).contains(&number(&asked, "max_lease_ttl")) {
+        return Err(Refusal::bad(format!(
+            "the built-in mount {path}/ has no max_lease_ttl. Set max_ttl on its roles, or choose another path"
+        )));
+    }
+    call.uses_within("config", &[]);
+    call.uses_within("options", &["version"]);
+    vault.recognize(call).await.map(|_| Answer::Nothing)
 }
 
 /// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace. That
@@ -216,6 +245,9 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refus
             Some(_) => transit::remove_all(vault, call, &mount).await?,
             None => kv::remove_all(vault, call, &mount).await?,
         }
+    }
+    if !mount.is_made() {
+        call.warn(format!("the secrets were not deleted: they remain in the environment {}", mount.place.environment));
     }
     let concerned = policies_about(vault, &mount, |_| true);
     leave(vault, call, path, if mount.is_made() { mount.about } else { Entry::new() }).await?;
@@ -300,13 +332,25 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Answer, Refusa
         let why = format!("policy {policy:?} is about \"{from}/\" and would go with its secrets: take that out of it first");
         return Err(Refusal::bad(why).recorded());
     }
-    vault.shelve(call, SHELF, &to, mount.about.clone(), "").await?;
+    let migration_id = uuid::Uuid::new_v4().to_string();
+    let mut moved = mount.about.clone();
+    moved.extend(entry([(MIGRATION_ID, migration_id.clone()), (MOVED_FROM, format!("{from}/"))]));
+    vault.shelve(call, SHELF, &to, moved, "").await?;
     // Its folder goes along, and does not come back with what is mounted here next.
     vault.shelve(call, SHELF, &from, entry([(OFF, "true".into())]), "").await?;
     leave(vault, call, &from, Entry::new()).await?;
     let warnings = policies::put_again(vault, call, policies::awaiting(vault)).await;
-    let data = json!({ "migration_id": uuid::Uuid::new_v4().to_string() });
+    let data = json!({ "migration_id": migration_id });
     Ok(Envelope { data, is_open: true, warnings, ..Envelope::default() }.into())
+}
+
+/// A move is complete when it is answered. Each mount remembers its last one.
+pub(super) async fn remount_status(vault: &Vault, call: &Call, id: &str) -> Result<Answer, Refusal> {
+    vault.recognize(call).await?;
+    let is_meant = |mount: &Mount| mount.about.get(MIGRATION_ID).is_some_and(|known| known == id);
+    let mount = vault.mounts(call).into_values().find(is_meant).ok_or_else(Refusal::missing)?;
+    let info = json!({ "source_mount": mount.about.get(MOVED_FROM), "target_mount": mount.path, "status": "success" });
+    Ok(Answer::open(json!({ "migration_id": id, "migration_info": info })))
 }
 
 /// Policies with a rule about something in a mount that somebody has made. Only rules that fit `is_meant` count.

@@ -192,6 +192,7 @@ async fn keep_again(vault: &Vault, call: &Call, name: &str, newest: Option<u64>)
 
 async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
     PolicyName::parse(name).map_err(|bad| Refusal::bad(bad.to_string()))?;
+    call.refuse_any(&["cas_required"], "Policies are written without check-and-set")?;
     for named in ["ttl", "expiration", "cas"] {
         if call.nonempty_text(named)?.is_some() {
             return Err(Refusal::bad(format!("{named} of a policy has no equal in Holdfast")));

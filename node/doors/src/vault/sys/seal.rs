@@ -159,6 +159,8 @@ async fn init(call: &Call) -> Result<Answer, Refusal> {
     if standing(call).await?.phase != "uninitialized" {
         return Err(Refusal::bad("Vault is already initialized").recorded());
     }
+    let advice = "Shares and the root token are returned unencrypted: initialize without PGP keys";
+    call.refuse_any(&["pgp_keys", "recovery_pgp_keys", "root_token_pgp_key"], advice)?;
     let asked = v1::InitRequest {
         shares: call.number_u32("secret_shares")?.unwrap_or(0),
         threshold: call.number_u32("secret_threshold")?.unwrap_or(0),

@@ -1,18 +1,29 @@
 //! Settings of mounts, both of secrets and of ways to log in.
 
 use crate::vault::answer::Refusal;
+use crate::vault::auth::is_kind;
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::{REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY};
-use crate::vault::shelf::{Entry, mark, put};
+use crate::vault::mounts::{DATABASE, LEASE_SECONDS, REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY, engine};
+use crate::vault::shelf::{Entry, mark, number, put};
 use crate::vault::times;
+use node_domain::state::AuthMount;
 use serde_json::{Map, Value};
 
 /// Settings with the client's changes. What it does not name stays.
 pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
+    let is_auth = about.get("type").is_some_and(|kind| is_kind(kind));
     // Clients send these settings within `config` or beside it.
     let mut said = call.body.clone();
     said.extend(call.object("config")?.cloned().unwrap_or_default().into_iter().filter(|(_, value)| !value.is_null()));
-    let call = call.with_body(said);
+    let call = call.rewritten(said);
+    let used = ["description", "default_lease_ttl", "max_lease_ttl", "user_lockout_config", VISIBILITY];
+    let of_auth: &[&str] = if is_auth { &[AuthMount::TOKEN_TYPE] } else { &[] };
+    call.uses_within("config", &[&used[..], of_auth, &REMEMBERED_LISTS, &REMEMBERED_FLAGS].concat());
+    let is_kv = !is_auth && about.get("type").and_then(|kind| engine(kind)).is_none();
+    call.uses_within("options", if is_kv { &["version"] } else { &[] });
+    for name in REMEMBERED_LISTS.into_iter().chain(REMEMBERED_FLAGS).chain([VISIBILITY]).filter(|name| call.asks_for(name)) {
+        call.warn(format!("{name} is stored but has no effect"));
+    }
     if call.field("user_lockout_config").is_some_and(|config| config != Value::Object(Map::new())) {
         return Err(Refusal::bad(
             "user_lockout_config has no equal in Holdfast: five wrong passwords lock a user for 15 minutes",
@@ -34,7 +45,32 @@ pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
         return Err(Refusal::bad(format!("invalid listing_visibility {unknown}")));
     }
     put(&mut about, VISIBILITY, visibility);
+    if is_auth {
+        tune_auth(&call, &mut about)?;
+    }
+    if about.get("type").is_some_and(|kind| kind == DATABASE) && call.asks_for("default_lease_ttl") {
+        call.warn("default_lease_ttl is stored but has no effect on a database mount. Set default_ttl on its roles");
+    }
     Ok(about)
+}
+
+/// The settings that only auth mounts have. The domain applies them at each login.
+fn tune_auth(call: &Call, about: &mut Entry) -> Result<(), Refusal> {
+    let is_token_store = about.get("type").is_some_and(|kind| kind == "token");
+    let token_type = match call.nonempty_text(AuthMount::TOKEN_TYPE)?.as_deref() {
+        None => None,
+        Some("default" | "default-service") => Some(String::new()),
+        Some(_) if is_token_store => return Err(Refusal::bad("token_type cannot be set for auth/token. Set it on a token role")),
+        Some(known @ ("service" | "batch" | "default-batch")) => Some(known.to_owned()),
+        Some(_) => return Err(Refusal::bad("invalid token_type. Use default-service, default-batch, service or batch")),
+    };
+    put(about, AuthMount::TOKEN_TYPE, token_type);
+    for name in ["default_lease_ttl", "max_lease_ttl"] {
+        if !is_token_store && call.asks_for(name) && number(about, name) > LEASE_SECONDS {
+            call.warn(format!("{name} is longer than 32 days, which is the longest that a login lasts"));
+        }
+    }
+    Ok(())
 }
 
 /// Vault's words for a mount that does not exist, when its settings are read or changed.
@@ -50,7 +86,7 @@ fn lease(call: &Call, name: &str) -> Result<Option<String>, Refusal> {
     let Some(text) = call.nonempty_text(name)? else { return Ok(None) };
     let ms = if text == "system" { Some(0) } else { times::parse_ms(&text).and_then(|ms| u64::try_from(ms).ok()) };
     let ms = ms.ok_or_else(|| Refusal::bad(format!("unable to parse {name} as a duration")))?;
-    Ok(Some(if ms == 0 { String::new() } else { (ms / 1000).to_string() }))
+    Ok(Some(if ms == 0 { String::new() } else { ms.div_ceil(1000).to_string() }))
 }
 
 #[cfg(test)]

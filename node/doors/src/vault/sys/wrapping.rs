@@ -88,7 +88,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     match path {
         _ if !is_asked => Err(Refusal::unsupported_path()),
         "wrap" if call.wrap_ms.is_none() => Err(Refusal::bad("endpoint requires response wrapping to be used")),
-        "wrap" => Ok(Answer::data(call.body.clone().into())),
+        "wrap" => Ok(Answer::data(call.whole_body().clone().into())),
         "lookup" => {
             let found = look_up(call).await?;
             Ok(Answer::data(json!({

@@ -34,7 +34,15 @@ pub(super) async fn create(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusa
     };
     match desk.service().create(asked).await {
         // It stays as it is.
-        Err(status) if status.code() == Code::AlreadyExists => read(desk, name).await,
+        Err(status) if status.code() == Code::AlreadyExists => {
+            if ["type", "derived", "exportable", "allow_plaintext_backup", "auto_rotate_period"]
+                .iter()
+                .any(|field| desk.call.asks_for(field))
+            {
+                desk.call.warn(format!("key {name} already existed, and its settings were not changed"));
+            }
+            read(desk, name).await
+        }
         made => Ok(Answer::data(shown(desk, &made?.into_inner()))),
     }
 }
@@ -42,6 +50,7 @@ pub(super) async fn create(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusa
 /// What clients can say of every new key, whether the node makes it or they import it.
 pub(super) fn new_key(desk: &Desk<'_>, name: &str) -> Result<v1::CreateTransitKeyRequest, Refusal> {
     let call = desk.call;
+    call.refuse_any(&["external_key_ref", "managed_key_name", "managed_key_id"], "Keys are always stored in the cluster")?;
     Ok(v1::CreateTransitKeyRequest {
         environment: desk.environment.clone(),
         name: desk.at(name),
@@ -104,6 +113,11 @@ pub(super) async fn configure(desk: &Desk<'_>, name: &str) -> Result<Answer, Ref
     };
     let configured = desk.service().configure(asked).await;
     let key = configured.map_err(missing_is(format!("no existing key named {name} could be found")))?.into_inner();
+    for (field, is_on) in [("exportable", key.exportable), ("allow_plaintext_backup", key.plaintext_backup)] {
+        if is_on && call.flag(field)? == Some(false) {
+            call.warn(format!("{field} is still true: once enabled, it cannot be disabled"));
+        }
+    }
     let forced = "since Vault 0.3 (prior to the OpenBao fork), transit key numbering starts at 1; forcing minimum to 1";
     let warnings = if oldest == Some(0) { vec![forced.to_owned()] } else { Vec::new() };
     Ok(Envelope { data: shown(desk, &key), warnings, ..Envelope::default() }.into())

@@ -69,6 +69,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
     vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
+    declare_item_fields(call, parts[0]);
     match (parts.as_slice(), call.verb) {
         (["keys"], Verb::List) => keys::list(&desk).await,
         (["keys", name], Verb::Read) => keys::read(&desk, name).await,
@@ -117,6 +118,9 @@ async fn cache(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refu
     let mut about = mount.about.clone();
     about.insert(CACHE.to_owned(), size.to_string());
     vault.keep_settings(call, mount, about).await?;
+    if size > 0 {
+        call.warn("size is stored but has no effect: all keys are held in memory");
+    }
     Ok(Answer::data(json!({ "size": size })))
 }
 
@@ -127,5 +131,23 @@ pub(super) async fn tools(vault: &Vault, call: &Call, rest: &str) -> Result<Answ
         ["hash", rest @ ..] => plain::hash(vault, call, rest.first().copied()).await,
         ["random", rest @ ..] => plain::random(vault, call, rest).await,
         _ => Err(Refusal::unsupported_path()),
+    }
+}
+
+/// Declares the fields that an operation reads from each item of `batch_input`, or from the request itself if it is no batch.
+fn declare_item_fields(call: &Call, operation: &str) {
+    let used: &[&str] = match operation {
+        "encrypt" => &["plaintext", "context", "associated_data", "key_version", "reference"],
+        "decrypt" | "rewrap" => &["ciphertext", "context", "associated_data", "key_version", "reference"],
+        "sign" | "hmac" => &["input", "context", "reference"],
+        "verify" => &["input", "context", "signature", "hmac", "reference"],
+        _ => return,
+    };
+    if call.body.get("batch_input").is_some_and(|batch| !batch.is_null()) {
+        call.uses_within("batch_input", used);
+        // It is read only if an item fails.
+        call.mark_read("partial_failure_response_code");
+    } else {
+        used.iter().filter(|name| call.body.contains_key(**name)).for_each(|name| call.mark_read(name));
     }
 }

@@ -17,6 +17,7 @@ use node_domain::identity::{IdentityCommand, Machine};
 use node_domain::ids::{Accessor, IdentityName};
 use node_domain::operation::ENTITIES_LEVEL;
 use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE, NO_SECRET_ID};
+use node_domain::state::AuthMount;
 use node_services::api::{convert, identity};
 use proto::v1;
 use secret_ids::{destroy, find, issue, secret_ids};
@@ -33,13 +34,13 @@ const ROLE_IDS: &str = "role-ids";
 /// Says of a role that it was made by this API.
 const MADE_HERE: &str = "made_here";
 /// Says of a role that its tokens have no time of their own: they last as long as they may.
-const NO_TTL: &str = "no_ttl";
+const NO_TTL: &str = AuthMount::NO_TTL;
 
 /// Set on a role with `local_secret_ids`. It changes nothing, because secret ids never leave the cluster.
 const LOCAL: &str = "local_secret_ids";
 
 /// The period of a role, in milliseconds: its tokens have to be renewed that often.
-const PERIOD: &str = "period_ms";
+const PERIOD: &str = AuthMount::PERIOD_MS;
 
 /// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
 const OLD_NAMES: [(&str, &str); 2] = [("period", "token_period"), ("policies", "token_policies")];
@@ -188,7 +189,11 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
     let known_as = machine.or_else(|| machine_of(vault, &role_id)).map_or(role_id, |machine| role_id_of(vault, &machine));
     let role_name = token.principal.strip_prefix("machine/").unwrap_or(&token.principal).to_owned();
     let logins = vault.logins();
-    meet(vault, &place_of(&logins, mount.kind, &role_name).0, &token, &known_as).await?;
+    let (own, _) = place_of(&logins, mount.kind, &role_name);
+    if own.path != mount.path {
+        call.warn(format!("the role belongs to auth/{}, not to auth/{}: the settings of that mount apply", own.path, mount.path));
+    }
+    meet(vault, &own, &token, &known_as).await?;
     let said = said.or_else(|| metadata_of(vault, &asked)).unwrap_or_default();
     let mut metadata: Map<String, Value> = said.into_iter().map(|(name, value)| (name, value.into())).collect();
     metadata.insert("role_name".to_owned(), role_name.into());
@@ -322,7 +327,7 @@ fn apart(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
     }
     let mut body = call.body.clone();
     body.retain(|name, _| !names.contains(&name.as_str()));
-    Ok(call.with_body(body))
+    Ok(call.rewritten(body))
 }
 
 /// The networks for secret ids; null where they are those for tokens.

@@ -8,7 +8,8 @@ use crate::vault::call::Call;
 use crate::vault::{Vault, client};
 use node_domain::identity::Issuer;
 use node_domain::ids::IdentityName;
-use node_services::authn::jwt::said;
+use node_domain::token::Login;
+use node_services::authn::jwt::{claim, said};
 use proto::v1;
 use serde_json::{Map, Value, json};
 
@@ -75,7 +76,26 @@ pub(super) async fn let_in(
     };
     let (own, name) = naming::known_as(kept, &logins, &token, claims);
     meet(vault, &own, &token, &name).await?;
-    Ok(granted(vault, &made.token, &token, json!({ "role": role }), call.now))
+    let mut metadata = mapped_claims(vault, call, issuer, claims).await.unwrap_or_default();
+    metadata.insert("role".to_owned(), json!(role));
+    Ok(granted(vault, &made.token, &token, metadata.into(), call.now))
+}
+
+/// The claims that the role's `claim_mappings` names, under their metadata keys.
+async fn mapped_claims(
+    vault: &Vault,
+    call: &Call,
+    issuer: Option<&Issuer>,
+    claims: &Map<String, Value>,
+) -> Option<Map<String, Value>> {
+    let view = vault.door.view();
+    let mount = view.state.auth_mount(Login::Jwt, issuer.filter(|_| !claims.is_empty())?.name.as_str())?;
+    let role = call.with_body(vault.door.opened_words(&view, &mount.role_entry).await.ok()??);
+    let mapped = role.named_texts("claim_mappings").ok()?.into_iter().filter_map(|(name, key)| {
+        let value = claim(claims, &name)?;
+        Some((key, value.as_str().map_or_else(|| value.to_string(), str::to_owned).into()))
+    });
+    Some(mapped.collect())
 }
 
 /// The issuer that is the role; where clients were never told of roles, that of the mount's name, or the only one there is.

@@ -11,13 +11,14 @@ mod issuers;
 mod keys;
 mod logins;
 mod naming;
+mod schema;
 mod secrets;
 
 pub(super) use directories::principal_of;
 pub(super) use naming::{principals_of, warning_for_alias};
 
 use super::grants::{check_uncounted, grants, named_networks, period_ms, renewed_each, show_as_older, show_grants, written};
-use super::{DEFAULT, LDAP, Mount, await_policies, has_browsers, only_without_namespace};
+use super::{DEFAULT, LDAP, Mount, await_policies, has_browsers, only_without_namespace, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
@@ -45,9 +46,6 @@ const POLICIES: [&str; 2] = ["token_policies", "policies"];
 
 /// The names of the setting for networks, the current one first.
 const NETWORKS: [&str; 4] = ["token_bound_cidrs", "bound_cidrs", "secret_id_bound_cidrs", "bound_cidr_list"];
-
-/// Fields of a request that are no settings. They are not kept.
-const OF_REQUEST: [&str; 3] = ["name", "role", "token"];
 
 /// One role.
 struct Role<'a> {
@@ -204,6 +202,7 @@ async fn one(role: &Role<'_>) -> Result<Answer, Refusal> {
             let whole = role.call.with_body(said.clone());
             let mut shown = show_grants(&grants(&whole, None)?);
             shown["token_period"] = (period_ms(&whole)?.unwrap_or(0) / 1000).into();
+            token_settings::show_limits(&mut shown, &role.vault.shelved(ROLES, &role.kept_at()).unwrap_or_default());
             let is_older = |(old, name): &(&str, &str)| said.contains_key(*old) && !said.contains_key(*name);
             show_as_older(&mut shown, OLD_NAMES.into_iter().filter(is_older));
             for (name, value) in of_kind(role, said) {
@@ -274,7 +273,7 @@ fn added(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> 
             said.retain(|known, _| known != old && known != name);
         }
     }
-    let news = call.body.iter().filter(|(name, value)| !value.is_null() && !OF_REQUEST.contains(&name.as_str()));
+    let news = call.body.iter().filter(|(_, value)| !value.is_null());
     said.extend(news.map(|(name, value)| (name.clone(), value.clone())));
     said
 }
@@ -283,6 +282,7 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let Role { vault, call, .. } = *role;
     only_without_namespace(call)?;
     vault.check_may(call, "identities", "", &role.identity()).await?;
+    let call = &schema::role(role.mount.kind, call).map_err(Refusal::recorded)?;
     let about = said_of(vault, call, MOUNTS, role.mount.path).await?.map(|about| call.with_body(about));
     let kept = role.said().await?.unwrap_or_default();
     let before = role.confirmed(kept.clone())?;
@@ -300,6 +300,13 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let said = added(call, Some(before).filter(|_| !is_other));
     let whole = call.with_body(said.clone());
     check(role, about.as_ref(), &whole)?;
+    let limits = token_settings::of_role(&whole).map_err(Refusal::recorded)?;
+    if has_browsers(role.mount.kind) {
+        schema::warn_of_jwt_role(call, &whole).map_err(Refusal::recorded)?;
+    }
+    if role.mount.kind != "cert" && period_ms(call)?.is_some_and(|ms| ms > 0) {
+        call.warn("renewing does not extend the tokens of this auth method: each expires after one period");
+    }
     let named_by = whole.text(if role.mount.kind == "kubernetes" { "alias_name_source" } else { "user_claim" })?;
     let named_by = named_by.unwrap_or_default();
     let warning = match role.mount.kind {
@@ -309,7 +316,8 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     };
     let wanted = role.wanted(&whole).await?;
     let proof = role.proof(&said, &wanted).unwrap_or_default();
-    let about = entry([("kind", role.mount.kind.to_owned()), (naming::NAMED_BY, named_by), (PROOF, proof)]);
+    let mut about = entry([("kind", role.mount.kind.to_owned()), (naming::NAMED_BY, named_by), (PROOF, proof)]);
+    about.extend(limits);
     // The role is kept before it is in force: nobody is let in by a role that is not listed.
     vault.shelve(call, ROLES, &role.kept_at(), about, &Value::Object(said).to_string()).await?;
     let warning = warning.into_iter().chain(role.put(&whole, wanted).await?);
@@ -340,6 +348,7 @@ async fn said_of(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<O
 async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
     only_without_namespace(call)?;
     vault.check_may(call, "identities", "", mount.path).await?;
+    let call = &schema::mount(mount.kind, call).map_err(Refusal::recorded)?;
     let has_before = mount.kind == "cert" || !names(vault, mount).is_empty();
     let before = if has_before { said_of(vault, call, MOUNTS, mount.path).await? } else { None };
     let said = match mount.kind {

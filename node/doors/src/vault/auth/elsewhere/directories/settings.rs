@@ -2,9 +2,9 @@
 
 use super::Desk;
 use crate::vault::answer::{Answer, Envelope, Refusal};
-use crate::vault::auth::elsewhere::{MOUNTS, ROLES, added, naming, said_of, secrets};
+use crate::vault::auth::elsewhere::{MOUNTS, ROLES, added, naming, said_of, schema, secrets};
 use crate::vault::auth::grants::{grants, period_ms, renewed_each, show_grants};
-use crate::vault::auth::{await_policies, only_without_namespace};
+use crate::vault::auth::{await_policies, only_without_namespace, token_settings};
 use crate::vault::call::Call;
 use crate::vault::shelf::{count, entry, mark};
 use node_adapters::ldap;
@@ -60,7 +60,7 @@ const SMALL: [&str; 2] = ["url", "userattr"];
 const VERSIONS: [&str; 4] = ["tls10", "tls11", "tls12", "tls13"];
 
 /// Settings that change nothing here, each with the value by which somebody asks for something, and with what holds instead.
-const WITHOUT_EFFECT: [(&str, &str, &str); 4] = [
+const WITHOUT_EFFECT: [(&str, &str, &str); 5] = [
     ("deny_null_bind", "false", "nobody logs in without a password"),
     (
         "insecure_tls",
@@ -69,6 +69,7 @@ const WITHOUT_EFFECT: [(&str, &str, &str); 4] = [
     ),
     ("tls_min_version", "tls13", "nodes also take TLS 1.2. Let the server refuse it"),
     ("use_pre111_group_cn_behavior", "true", "groups are called by their common name"),
+    ("tls_max_version", "tls11", "nodes use TLS 1.2 or 1.3"),
 ];
 
 /// The settings of the directory itself, each as its kind: those that the request has, and the others as they were `before`.
@@ -139,11 +140,12 @@ pub(super) async fn read(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let said = said.map_or_else(|| of_directory(&nothing, &Map::new()), Ok)?;
     let (whole, warnings) = (desk.call.with_body(said.clone()), filter_warning(&said).into_iter().collect());
     let mut shown = show_grants(&grants(&whole, None)?);
-    shown["token_explicit_max_ttl"] = (whole.span_ms("token_explicit_max_ttl")?.unwrap_or(0) / 1000).into();
+    let limits = desk.vault.shelved(ROLES, &format!("{}/{EVERYBODY}", desk.mount.path));
+    token_settings::show_limits(&mut shown, &limits.unwrap_or_default());
     shown["token_no_default_policy"] = whole.is_on("token_no_default_policy")?.into();
     shown["token_num_uses"] = whole.number("token_num_uses")?.unwrap_or(0).into();
     shown["token_period"] = (period_ms(&whole)?.unwrap_or(0) / 1000).into();
-    shown["token_type"] = whole.nonempty_text("token_type")?.unwrap_or_else(|| "default".to_owned()).into();
+
     for (name, value) in said.into_iter().filter(|(name, _)| !name.starts_with("token_")) {
         shown[name] = value;
     }
@@ -163,8 +165,10 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let mut all = of_directory(call, &before.clone().unwrap_or_default()).map_err(Refusal::recorded)?;
     check(call, &all).map_err(Refusal::recorded)?;
     // What is said of tokens stays as it was written.
-    all.extend(added(call, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
+    let of_tokens = call.with_body(schema::known(call, &[schema::TOKEN], &[]));
+    all.extend(added(&of_tokens, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
     let said = call.with_body(all.clone());
+    let limits = token_settings::of_role(&said).map_err(Refusal::recorded)?;
     let mut wanted = grants(&said, None).map_err(Refusal::recorded)?;
     renewed_each(&mut wanted, period_ms(&said)?.unwrap_or(0));
     await_policies(vault, call, &mut wanted.policies).await?;
@@ -186,7 +190,8 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
         secrets::keep(call, mount, &said.text("binddn")?.unwrap_or_default(), &password).await?;
     }
     // The role is kept before it is in force: whoever changes the settings by other means needs the rights that it gives.
-    let about_everybody = entry([("kind", mount.kind.to_owned()), (naming::NAMED_BY, PERSON.to_owned())]);
+    let mut about_everybody = entry([("kind", mount.kind.to_owned()), (naming::NAMED_BY, PERSON.to_owned())]);
+    about_everybody.extend(limits);
     vault.shelve(call, ROLES, &everybody.kept_at(), about_everybody, "{}").await?;
     vault.shelve(call, MOUNTS, mount.path, about, &Value::Object(all).to_string()).await?;
     desk.put_issuer(name, url, None, &wanted).await?;

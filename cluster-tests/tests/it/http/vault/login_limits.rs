@@ -1,0 +1,166 @@
+//! Limits on auth mounts and their roles apply to the tokens of logins.
+
+use super::fields::warnings;
+use super::*;
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use proto::v1;
+use rcgen::KeyPair;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const PASSWORD: &str = "correct horse battery";
+
+struct Signer(KeyPair);
+
+impl Signer {
+    fn certificate(&self) -> String {
+        rcgen::CertificateParams::new(["issuer.example".to_owned()]).unwrap().self_signed(&self.0).unwrap().pem()
+    }
+
+    /// A login whose token is valid between these offsets from now, in seconds.
+    fn login(&self, role: &str, algorithm: Algorithm, (from, until): (i64, i64)) -> Value {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().cast_signed();
+        let claims = json!({ "iss": "ci", "sub": "job", "team": { "name": "shop" }, "nbf": now + from, "exp": now + until });
+        // A PKCS #8 key of RSA has 26 bytes in front of its PKCS #1 form.
+        let der = self.0.serialize_der();
+        let key =
+            if algorithm == Algorithm::ES256 { EncodingKey::from_ec_der(&der) } else { EncodingKey::from_rsa_der(&der[26..]) };
+        json!({ "role": role, "jwt": jsonwebtoken::encode(&Header::new(algorithm), &claims, &key).unwrap() })
+    }
+}
+
+fn merged(mut base: Value, more: &Value) -> Value {
+    base.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    base
+}
+
+/// Writes a role with these settings at a mount of this kind, and logs in by it. Returns the role's path and the `auth` of the login.
+async fn log_in(
+    root: &Client<'_>,
+    signer: &Signer,
+    (kind, mount): (&str, &str),
+    name: &str,
+    settings: &Value,
+) -> (String, Value) {
+    let path = format!("auth/{mount}/{}/{name}", if kind == "userpass" { "users" } else { "role" });
+    let base = match kind {
+        "userpass" => json!({ "password": PASSWORD }),
+        "jwt" => json!({ "role_type": "jwt", "user_claim": "sub", "bound_subject": "job" }),
+        _ => json!({}),
+    };
+    root.post(&path, merged(base, settings)).await;
+    let (login, body) = match kind {
+        "userpass" => (format!("login/{name}"), json!({ "password": PASSWORD })),
+        "jwt" => ("login".to_owned(), signer.login(name, Algorithm::ES256, (0, 600))),
+        _ => {
+            let secret_id = root.post(&format!("{path}/secret-id"), Value::Null).await["data"]["secret_id"].take();
+            (
+                "login".to_owned(),
+                json!({ "role_id": root.data(&format!("{path}/role-id")).await["role_id"], "secret_id": secret_id }),
+            )
+        }
+    };
+    (path, root.post(&format!("auth/{mount}/{login}"), body).await["auth"].take())
+}
+
+fn holder<'a>(root: &Client<'a>, auth: &Value) -> Client<'a> {
+    Client { cluster: root.cluster, token: auth["client_token"].as_str().unwrap().to_owned() }
+}
+
+/// The token as it is stored.
+async fn stored(root: &Client<'_>, auth: &Value) -> v1::Token {
+    let accessor = auth["accessor"].as_str().unwrap().to_owned();
+    root.cluster.client(None).await.tokens().lookup(v1::LookupTokenRequest { accessor }).await.unwrap()
+}
+
+/// The lifetime of a token and the most that renewals can make of it, in seconds.
+async fn lifetimes(root: &Client<'_>, auth: &Value) -> [u64; 2] {
+    let token = stored(root, auth).await;
+    [token.expires_at_ms, token.expires_latest_at_ms].map(|ms| ms.saturating_sub(token.created_at_ms) / 1000)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login() {
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let (root, signer) = (Client::new(&cluster, &header), Signer(KeyPair::generate().unwrap()));
+    for place @ (kind, mount) in [("approle", "approle"), ("approle", "team/jobs"), ("userpass", "userpass"), ("jwt", "ci")] {
+        let limits = json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" });
+        root.post(&format!("sys/auth/{mount}"), json!({ "type": kind, "config": limits })).await;
+        if kind == "jwt" {
+            root.post("auth/ci/config", json!({ "jwt_validation_pubkeys": [signer.certificate()] })).await;
+        }
+        for (name, settings, [ttl, max]) in [
+            ("plain", json!({}), [600, 3600]),
+            ("long", json!({ "token_ttl": "8h" }), [3600, 3600]),
+            ("short", json!({ "token_ttl": "20m", "token_max_ttl": "30m" }), [1200, 1800]),
+            ("bounded", json!({ "token_max_ttl": "30m" }), [600, 1800]),
+            ("periodic", json!({ "token_period": "20m", "token_explicit_max_ttl": "2h" }), [1200, 7200]),
+        ] {
+            let (_, auth) = log_in(&root, &signer, place, name, &settings).await;
+            assert_eq!(lifetimes(&root, &auth).await, [ttl, if kind == "jwt" { ttl } else { max }], "{mount} {name}");
+        }
+        let (_, auth) = log_in(&root, &signer, place, "pinned", &json!({ "token_strictly_bind_ip": true })).await;
+        assert_eq!(stored(&root, &auth).await.networks, ["127.0.0.1/32"], "{mount}");
+        let (_, auth) = log_in(&root, &signer, place, "bare", &json!({ "token_no_default_policy": true })).await;
+        assert_eq!(holder(&root, &auth).is_refused("GET", "auth/token/lookup-self", Value::Null).await, 403, "{mount}");
+        let (path, auth) = log_in(&root, &signer, place, "batch", &json!({ "token_type": "batch" })).await;
+        assert_eq!([&auth["token_type"], &root.data(&path).await["token_type"]], ["batch"; 2], "{mount}");
+        holder(&root, &auth).is_refused("POST", "cubbyhole/a", json!({ "a": 1 })).await;
+    }
+
+    // A maximum that is lowered later applies to renewals.
+    let (_, auth) = log_in(&root, &signer, ("approle", "approle"), "early", &json!({ "token_ttl": "20m" })).await;
+    root.post("sys/auth/approle/tune", json!({ "max_lease_ttl": "15m" })).await;
+    let before = stored(&root, &auth).await.expires_at_ms;
+    let renewed = holder(&root, &auth).post("auth/token/renew-self", json!({ "increment": "1h" })).await;
+    assert!(warnings(&renewed).contains("not in the requested 1h"), "{renewed}");
+    assert_eq!(stored(&root, &auth).await.expires_at_ms, before);
+
+    root.post("sys/auth/token/tune", json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" })).await;
+    for (body, expected) in [(json!({}), [600, 3600]), (json!({ "ttl": "8h", "explicit_max_ttl": "9h" }), [3600, 3600])] {
+        let made = root.post("auth/token/create", merged(json!({ "policies": "app" }), &body)).await;
+        assert_eq!(lifetimes(&root, &made["auth"]).await, expected);
+    }
+    let asked =
+        v1::CreateTokenRequest { principal: "job".into(), policies: vec!["app".into()], ttl_ms: 7_200_000, ..Default::default() };
+    let made = cluster.client(None).await.tokens().create(asked).await.unwrap();
+    assert!(made.warnings[0].contains("expires in 1h, not in the requested 2h"), "gRPC is no way around it: {:?}", made.warnings);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its_role() {
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    let (ec, rsa) = (Signer(KeyPair::generate().unwrap()), Signer(KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap()));
+    let config = |algorithms: &str| json!({ "jwt_validation_pubkeys": [ec.certificate(), rsa.certificate()], "jwt_supported_algs": algorithms });
+    let logs_in = async |body: Value| root.ask("POST", "auth/jwt/login", body, &[]).await.code == 200;
+    root.post("auth/jwt/config", config("")).await;
+    let (_, auth) = log_in(&root, &ec, ("jwt", "jwt"), "ci", &json!({ "claim_mappings": { "/team/name": "team" } })).await;
+    assert_eq!(auth["metadata"], json!({ "role": "ci", "team": "shop" }));
+
+    for (name, settings, expected) in [
+        ("usual", json!({}), [true, true, false]),
+        ("exact", json!({ "clock_skew_leeway": -1 }), [false, false, false]),
+        ("late", json!({ "expiration_leeway": "-1" }), [false, true, false]),
+        ("early", json!({ "not_before_leeway": "5s" }), [true, false, false]),
+        ("lenient", json!({ "clock_skew_leeway": "5m" }), [true, true, true]),
+    ] {
+        log_in(&root, &ec, ("jwt", "jwt"), name, &settings).await;
+        for (validity, expected) in [(-600, -15), (45, 600), (-600, -120)].into_iter().zip(expected) {
+            assert_eq!(logs_in(ec.login(name, Algorithm::ES256, validity)).await, expected, "{name} {validity:?}");
+        }
+    }
+    let all = [(&ec, Algorithm::ES256), (&rsa, Algorithm::RS256), (&rsa, Algorithm::RS512), (&rsa, Algorithm::PS256)];
+    for (listed, expected) in
+        [("", [true, true, false, false]), ("ES256", [true, false, false, false]), ("RS512, PS256", [false, false, true, true])]
+    {
+        root.post("auth/jwt/config", config(listed)).await;
+        for ((signer, algorithm), expected) in all.into_iter().zip(expected) {
+            assert_eq!(logs_in(signer.login("ci", algorithm, (0, 600))).await, expected, "{algorithm:?} with {listed:?}");
+        }
+    }
+    for unsupported in ["HS256", "none", "ES512"] {
+        assert_eq!(root.is_refused("POST", "auth/jwt/config", config(unsupported)).await, 400);
+    }
+}

@@ -1,0 +1,128 @@
+//! The settings that JWT, Kubernetes and certificate mounts and their roles have.
+//!
+//! These are stored as the client wrote them and used later, so reading them says nothing about their use. Unknown fields are not
+//! stored: a misspelt limit that is read back looks like one that applies.
+
+use crate::vault::answer::Refusal;
+use crate::vault::call::Call;
+use node_services::authn::jwt_rules::{LEEWAY_SECONDS, is_supported};
+use serde_json::{Map, Value};
+
+/// Settings of the tokens that a login gets.
+pub(super) const TOKEN: &str = "token_bound_cidrs token_explicit_max_ttl token_max_ttl token_no_default_policy token_num_uses \
+    token_period token_policies token_strictly_bind_ip token_ttl token_type";
+const DEPRECATED_TOKEN: &str = "bound_cidr_list bound_cidrs max_ttl period policies secret_id_bound_cidrs ttl";
+const CERTIFICATE_ROLE: &str = "allowed_common_names allowed_dns_sans allowed_email_sans allowed_names \
+    allowed_organizational_units allowed_uri_sans certificate display_name ocsp_enabled required_extensions";
+const KUBERNETES_ROLE: &str = "alias_name_source audience bound_service_account_names bound_service_account_namespace_selector \
+    bound_service_account_namespaces";
+const JWT_ROLE: &str = "allowed_redirect_uris bound_audiences bound_claims bound_claims_type bound_subject callback_mode \
+    claim_mappings clock_skew_leeway expiration_leeway groups_claim max_age not_before_leeway oauth2_metadata oidc_scopes \
+    role_type user_claim user_claim_json_pointer";
+const KUBERNETES_MOUNT: &str =
+    "disable_iss_validation disable_local_ca_jwt issuer kubernetes_ca_cert kubernetes_host pem_keys token_reviewer_jwt";
+const JWT_MOUNT: &str = "bound_issuer default_role jwks_url jwt_supported_algs jwt_validation_pubkeys oidc_client_id \
+    oidc_client_secret oidc_discovery_url oidc_response_types";
+
+/// Settings that are stored and read back without any effect, and what applies instead.
+type Unused = [(&'static str, &'static str)];
+
+const UNUSED_CERTIFICATE_ROLE: &Unused = &[
+    ("allowed_metadata_extensions", "extensions are not copied to metadata"),
+    ("ocsp_ca_certificates ocsp_fail_open ocsp_query_all_servers ocsp_servers_override", "OCSP is not used"),
+];
+const UNUSED_JWT_ROLE: &Unused = &[
+    ("oidc_disable_confirmation poll_interval", "callback_mode is always client"),
+    ("token_policies_template_claims", "policy names are not templates"),
+    ("verbose_oidc_logging", "claims are never logged"),
+];
+const UNUSED_CERTIFICATE_MOUNT: &Unused = &[
+    ("disable_binding", "renewing a token needs no certificate"),
+    ("enable_identity_alias_metadata", "aliases get no metadata from certificates"),
+    ("ocsp_cache_size", "OCSP is not used"),
+];
+const UNUSED_JWT_MOUNT: &Unused = &[
+    (
+        "jwks_ca_pem oidc_discovery_ca_pem override_allowed_server_names",
+        "the nodes trust the authorities in their setting outgoing.ca",
+    ),
+    ("namespace_in_state oidc_response_mode", "the provider always responds in the query of the redirect URI"),
+    ("provider_config", "all providers are treated alike"),
+    ("skip_jwks_validation", "keys are fetched when they are first needed"),
+];
+
+const LEEWAYS: [&str; 3] = ["clock_skew_leeway", "expiration_leeway", "not_before_leeway"];
+
+/// A request to write a role of this kind of mount, with only the fields that such a role has.
+pub(super) fn role(kind: &str, call: &Call) -> Result<Call, Refusal> {
+    let (used, unused): (&str, &Unused) = match kind {
+        "cert" => (CERTIFICATE_ROLE, UNUSED_CERTIFICATE_ROLE),
+        "kubernetes" => (KUBERNETES_ROLE, &[]),
+        _ => (JWT_ROLE, UNUSED_JWT_ROLE),
+    };
+    call.refuse_any(&["cel_program"], "Restrict the role with bound_claims")?;
+    let mut known = known(call, &[TOKEN, DEPRECATED_TOKEN, used], unused);
+    for name in LEEWAYS.into_iter().filter(|_| used == JWT_ROLE) {
+        if let Some(ms) = call.duration_ms(name)? {
+            known.insert(name.to_owned(), ms.div_euclid(1000).into());
+        }
+    }
+    Ok(call.rewritten(known))
+}
+
+/// Warns about those settings of a JWT role in `call` that do less than in Vault. `role` has all its settings.
+pub(super) fn warn_of_jwt_role(call: &Call, role: &Call) -> Result<(), Refusal> {
+    if !role.named_texts("claim_mappings")?.is_empty() && call.asks_for("claim_mappings") {
+        call.warn("claim_mappings fills the metadata in the login response only, not that of the token or the entity alias");
+    }
+    let skew_ms = role.duration_ms(LEEWAYS[0])?.filter(|ms| *ms != 0).unwrap_or(LEEWAY_SECONDS.cast_signed() * 1000);
+    for name in &LEEWAYS[1..] {
+        if call.duration_ms(name)?.is_some_and(|ms| ms > skew_ms.max(0)) {
+            call.warn(format!("{name} is limited by clock_skew_leeway, which is {} seconds", skew_ms.max(0) / 1000));
+        }
+    }
+    if role.text("role_type")?.is_some_and(|kind| kind == "jwt") {
+        let of_browsers = ["allowed_redirect_uris", "callback_mode", "oauth2_metadata", "oidc_scopes"];
+        for name in of_browsers.into_iter().filter(|name| call.asks_for(name)) {
+            call.warn(format!("{name} has no effect on a role with role_type=jwt"));
+        }
+        call.refuse_any(&["max_age"], "It applies only to roles with role_type=oidc")?;
+    }
+    Ok(())
+}
+
+/// A request to configure this kind of mount, with only the fields that such a mount has.
+pub(super) fn mount(kind: &str, call: &Call) -> Result<Call, Refusal> {
+    Ok(call.rewritten(match kind {
+        "cert" => known(call, &[], UNUSED_CERTIFICATE_MOUNT),
+        "kubernetes" => known(call, &[KUBERNETES_MOUNT], &[]),
+        _ => {
+            check_jwt_mount(call)?;
+            known(call, &[JWT_MOUNT], UNUSED_JWT_MOUNT)
+        }
+    }))
+}
+
+fn check_jwt_mount(call: &Call) -> Result<(), Refusal> {
+    let sources = ["jwks_url", "jwt_validation_pubkeys", "oidc_discovery_url"];
+    if sources.into_iter().filter(|name| call.asks_for(name)).count() > 1 {
+        return Err(Refusal::bad("exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set"));
+    }
+    match call.texts("jwt_supported_algs")?.unwrap_or_default().iter().find(|name| !is_supported(name)) {
+        Some(name) => Err(Refusal::bad(format!(
+            "jwt_supported_algs: {name:?} is not supported. Use RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384 or EdDSA"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The fields of the body that are in one of these lists of names.
+pub(super) fn known(call: &Call, used: &[&str], unused: &Unused) -> Map<String, Value> {
+    for (names, instead) in unused {
+        for name in names.split(' ').filter(|name| call.asks_for(name)) {
+            call.warn(format!("{name} is stored but has no effect: {instead}"));
+        }
+    }
+    let names = used.iter().chain(unused.iter().map(|(names, _)| names)).flat_map(|names| names.split(' '));
+    names.filter_map(|name| Some((name.to_owned(), call.raw(name)?.clone()))).collect()
+}

@@ -1,0 +1,148 @@
+//! Tracks which fields of a request its handler has read, and warns about the others.
+//!
+//! Every accessor of [`Call`] marks the field that it returns, so a handler gets this without doing anything. A field that restricts
+//! access must not end up here: its handler enforces it, or [refuses](Call::refuse_any) it before anything is changed.
+
+mod defaults;
+mod differences;
+
+use super::answer::{Answer, Envelope, Refusal};
+use super::call::{Call, Verb};
+use defaults::asks_for_nothing;
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A warning names at most so many fields, and so many bytes of each name.
+const NAMES_MAX: usize = 32;
+const NAME_BYTES_MAX: usize = 64;
+
+/// What the handler of one request has done with its fields.
+#[derive(Default)]
+pub(super) struct FieldUsage(Mutex<Usage>);
+
+#[derive(Default)]
+struct Usage {
+    read: BTreeSet<String>,
+    /// Whether the whole body is the user's data.
+    is_body_read: bool,
+    /// Fields inside other fields that nothing reads, such as `options.cass`.
+    nested: BTreeSet<String>,
+    warnings: Vec<String>,
+}
+
+impl Call {
+    /// Starts tracking. What was read before, to route the request, does not count as used.
+    pub(super) fn track_fields(&mut self) {
+        self.usage = Some(Arc::default());
+    }
+
+    /// The same request with another body that stands for the client's. What is read from it counts as used, unlike
+    /// with [`Call::with_body`].
+    pub(super) fn rewritten(&self, body: Map<String, Value>) -> Call {
+        let mut call = self.with_body(body);
+        (call.query, call.usage) = (self.query.clone(), self.usage.clone());
+        call
+    }
+
+    /// A field of the body, as it was sent.
+    pub(super) fn raw(&self, name: &str) -> Option<&Value> {
+        self.body.get(name).inspect(|_| self.mark_read(name))
+    }
+
+    /// The body, where all of it is the user's data.
+    pub(super) fn whole_body(&self) -> &Map<String, Value> {
+        self.with_usage(|usage| usage.is_body_read = true);
+        &self.body
+    }
+
+    pub(super) fn mark_read(&self, name: &str) {
+        self.with_usage(|usage| usage.read.insert(name.to_owned()));
+    }
+
+    pub(super) fn was_read(&self, name: &str) -> bool {
+        self.with_usage(|usage| usage.read.contains(name)).unwrap_or(false)
+    }
+
+    /// Declares which fields are used in the object `parent`, or in each object of that list.
+    pub(super) fn uses_within(&self, parent: &str, used: &[&str]) {
+        let objects = match self.raw(parent) {
+            Some(Value::Array(items)) => items.as_slice(),
+            other => other.map(std::slice::from_ref).unwrap_or_default(),
+        };
+        let fields = objects.iter().filter_map(Value::as_object).flatten();
+        let unused = fields.filter(|(name, value)| !used.contains(&name.as_str()) && !asks_for_nothing(name, value));
+        let names: Vec<String> = unused.take(NAMES_MAX).map(|(name, _)| format!("{parent}.{}", shortened(name))).collect();
+        self.with_usage(|usage| usage.nested.extend(names));
+    }
+
+    /// Adds a warning to the response, if the request succeeds.
+    pub(super) fn warn(&self, warning: impl Into<String>) {
+        self.with_usage(|usage| usage.warnings.push(warning.into()));
+    }
+
+    /// Whether the request has this field with a value other than its default. This does not count as a use.
+    pub(super) fn asks_for(&self, name: &str) -> bool {
+        self.sent(name).is_some_and(|value| !asks_for_nothing(name, &value))
+    }
+
+    /// Refuses a request that asks for one of these unsupported settings. `advice` says what to do instead.
+    pub(super) fn refuse_any(&self, names: &[&str], advice: &str) -> Result<(), Refusal> {
+        match names.iter().find(|name| self.asks_for(name)) {
+            Some(name) => Err(Refusal::bad(format!("{name} is not supported. {advice}"))),
+            None => Ok(()),
+        }
+    }
+
+    fn with_usage<T>(&self, change: impl FnOnce(&mut Usage) -> T) -> Option<T> {
+        Some(change(&mut self.usage.as_ref()?.0.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
+
+    /// Some clients repeat the name that is in the path.
+    fn repeats_path(&self, name: &str, value: &Value) -> bool {
+        let is_name = ["backend", "id", "name", "path", "role", "role_name", "username"].contains(&name);
+        is_name
+            && value.as_str().is_some_and(|text| format!("/{}/", self.path).contains(&format!("/{}/", text.trim_matches('/'))))
+    }
+}
+
+/// All warnings about a request that led to `answer`.
+pub(super) fn warnings(call: &Call, answer: &Answer) -> Vec<String> {
+    let mut warnings = if call.body.is_empty() { Vec::new() } else { differences::of(call, answer) };
+    let usage = call.with_usage(std::mem::take).unwrap_or_default();
+    let is_unused = |name: &str, value: &Value| {
+        !usage.read.contains(name) && !asks_for_nothing(name, value) && !call.repeats_path(name, value)
+    };
+    let in_body = call.body.iter().filter(|(name, value)| !usage.is_body_read && is_unused(name, value)).map(|(name, _)| name);
+    let in_query = call.query.iter().filter(|(name, text)| is_unused(name, &text.as_str().into())).map(|(name, _)| name);
+    let ignored = in_body.chain(in_query).chain(&usage.nested).take(NAMES_MAX);
+    let ignored: Vec<&str> = ignored.map(|name| shortened(name)).collect();
+    if !ignored.is_empty() {
+        // Clients of OpenBao know these words.
+        warnings.push(format!("Endpoint ignored these unrecognized parameters: [{}]", ignored.join(" ")));
+    }
+    warnings.extend(usage.warnings);
+    warnings
+}
+
+/// The answer with these warnings. Files and plain text have no place for them, and status pages answer probes.
+pub(super) fn attach(call: &Call, answer: Answer, warnings: Vec<String>) -> Answer {
+    match answer {
+        answer if warnings.is_empty() => answer,
+        Answer::Nothing => Envelope { warnings, ..Envelope::default() }.into(),
+        Answer::Enveloped(mut envelope) => {
+            envelope.warnings.extend(warnings);
+            Answer::Enveloped(envelope)
+        }
+        Answer::Bare(code, Value::Object(mut body)) if call.verb != Verb::Read => {
+            let earlier = body.get("warnings").and_then(Value::as_array).cloned().unwrap_or_default();
+            body.insert("warnings".to_owned(), earlier.into_iter().chain(warnings.into_iter().map(Value::from)).collect());
+            Answer::Bare(code, body.into())
+        }
+        answer => answer,
+    }
+}
+
+fn shortened(name: &str) -> &str {
+    &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
+}
