@@ -59,6 +59,14 @@ bao write auth/approle/role/periodic token_policies=app token_period=1h > /dev/n
 bao write auth/ci/role/deploy token_policies=team token_bound_cidrs=10.0.0.0/8 > /dev/null
 bao write auth/userpass/users/ana password='correct horse battery' token_policies=app > /dev/null
 
+bao secrets enable -path=production -version=2 kv
+bao auth tune -max-lease-ttl=1h approle
+bao write auth/approle/role/batch token_policies=app token_type=batch token_no_default_policy=true > /dev/null
+bao kv metadata put -delete-version-after=1h secret/expiring
+put secret/expiring value=1
+{ bao policy read default; echo 'path "secret/data/shared/*" { capabilities = ["read"] }'; } | bao policy write default -
+put -mount=production payroll value=1
+
 say "what would be done"
 "$holdfast" import vault --dry-run
 if here kv list secret/ 2> /dev/null; then fail "the dry run has written something"; fi
@@ -73,6 +81,12 @@ echo "$(grep -c / "$home/begun") of 100 folders were begun"
 say "the import"
 "$holdfast" import vault --yes | tee "$home/first" || [ "${PIPESTATUS[0]}" = 9 ]
 grep -q 'not taken: policies: templated' "$home/first" || fail "a policy that has no equal was not told"
+
+for changed in production/ auth/approle/ 'policy default' secret/expiring; do
+    grep -q "not taken: $changed:" "$home/first" || fail "$changed means something else here, and that was not reported"
+done
+if here kv get secret/payroll > /dev/null 2>&1; then fail "production/ was merged into secret/"; fi
+[ "$(here read -field=token_type auth/approle/role/batch)" = batch ] || fail "a role has lost its token type"
 
 say "every value and all that is known of it, by the client of both"
 export -f here

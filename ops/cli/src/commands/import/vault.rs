@@ -3,6 +3,7 @@
 //! Everything is looked at twice: to tell what would be done, and to do it. Names are walked through, never gathered, and nothing is kept
 //! of what was written: the two sides are compared each time, so an import can be repeated, and goes on where another one ended.
 
+mod differences;
 mod documents;
 mod ledger;
 mod mounts;
@@ -106,12 +107,16 @@ impl Vault {
             done.begin(area.name());
             way.each(area, &done, async |name: &Name| way.bring(area, name, &done, &newcomers).await).await?;
         }
+        way.target.take_warnings().iter().try_for_each(|(what, why)| done.lacks(what, why))?;
         done.show("done")?;
         tell_newcomers(session, &newcomers.into_inner());
-        if done.left() == 0 {
+        if done.left() == 0 && outlook.differences() + done.differences() == 0 {
             return Ok(());
         }
-        let what = format!("{} of {} were not taken, or not whole", done.left(), done.all());
+        let what = match done.left() {
+            0 => "some things were not taken, or mean something else here".to_owned(),
+            left => format!("{left} of {} were not taken, or not whole", done.all()),
+        };
         let next = "mend what can be mended, and import again: what is there is not written again";
         Err(Failure::new(Exit::Partial, what, "each is listed above with its reason").next(next))
     }
@@ -194,7 +199,11 @@ impl Way {
         let looked = match area.content {
             Content::Versioned => self.secrets(area).look(name).await,
             Content::Plain => self.secrets(area).look_plain(name).await,
-            Content::Documents(kind) => self.documents(area, kind).look(name).await.map(|fate| Outlook { fate, lacks: None }),
+            Content::Documents(kind) => {
+                let documents = self.documents(area, kind);
+                let lacks = documents.difference(name).await;
+                documents.look(name).await.map(|fate| Outlook { fate, lacks })
+            }
         };
         let Outlook { fate, lacks } = settled(looked, |why| Outlook { fate: Fate::Left(why), lacks: None })?;
         if let Some(lacks) = lacks {

@@ -41,6 +41,17 @@ impl Documents<'_> {
         Ok(self.compare(name).await?.0)
     }
 
+    /// How a role or user would differ from that in Vault after the import.
+    pub(super) async fn difference(&self, name: &Name) -> Option<String> {
+        if self.kind == Kind::Policies {
+            return None;
+        }
+        let told = self.source.read(&format!("{}{}", self.at, name.text)).await.ok()??;
+        let is_longer = |field: &&str| told[*field].as_u64().is_some_and(|seconds| seconds > LONGEST_SECONDS);
+        let field = ["token_ttl", "token_max_ttl"].into_iter().find(is_longer)?;
+        Some(format!("its {field} of more than 32 days: no login lasts longer here"))
+    }
+
     pub(super) async fn bring(&self, name: &Name) -> Result<Fate, Trouble> {
         let (fate, document) = self.compare(name).await?;
         if !matches!(fate, Fate::New | Fate::Newer) {
@@ -109,15 +120,18 @@ impl Documents<'_> {
 fn grants(told: &Value) -> Value {
     let seconds = |name: &str| told[name].as_u64().filter(|seconds| (1..LONGEST_SECONDS).contains(seconds));
     let longest = [seconds("token_max_ttl"), seconds("token_explicit_max_ttl")].into_iter().flatten().min();
-    let lasts = [seconds("token_ttl"), longest].into_iter().flatten().min();
+    // Without a TTL of its own, the default of the mount applies.
+    let lasts = seconds("token_ttl").map(|ttl| ttl.min(longest.unwrap_or(ttl)));
     let mut policies = texts(told, "token_policies");
     policies.remove("default");
-    let networks = [texts(told, "token_bound_cidrs"), texts(told, "secret_id_bound_cidrs")];
     json!({
         "token_policies": policies,
         "token_ttl": lasts.unwrap_or(0),
+    "token_no_default_policy": told["token_no_default_policy"] == true,
+    "token_type": told["token_type"].as_str().filter(|kind| ["batch", "service"].contains(kind)).unwrap_or("default"),
         "token_max_ttl": longest.unwrap_or(0),
-        "token_bound_cidrs": networks.into_iter().find(|networks| !networks.is_empty()).unwrap_or_default(),
+        "token_bound_cidrs": texts(told, "token_bound_cidrs"),
+    "secret_id_bound_cidrs": texts(told, "secret_id_bound_cidrs"),
         "secret_id_ttl": told["secret_id_ttl"].as_u64().unwrap_or(0),
         "secret_id_num_uses": told["secret_id_num_uses"].as_u64().unwrap_or(0),
     })
@@ -159,8 +173,8 @@ mod tests {
             "token_bound_cidrs": [], "secret_id_bound_cidrs": ["10.0.0.1/32"], "secret_id_ttl": 60, "bind_secret_id": true,
         });
         let ours = json!({
-            "token_policies": ["a", "b"], "token_ttl": 3600, "token_max_ttl": 3600, "token_explicit_max_ttl": 0,
-            "token_bound_cidrs": ["10.0.0.1"], "secret_id_bound_cidrs": null, "secret_id_ttl": 60, "secret_id_num_uses": 0,
+            "token_policies": ["a", "b"], "token_ttl": 0, "token_max_ttl": 3600, "token_explicit_max_ttl": 0,
+            "token_bound_cidrs": [], "secret_id_bound_cidrs": ["10.0.0.1"], "secret_id_ttl": 60, "secret_id_num_uses": 0,
         });
         assert_eq!(grants(&theirs), grants(&ours));
         assert!(strange(&theirs).is_empty());

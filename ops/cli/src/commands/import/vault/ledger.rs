@@ -1,6 +1,9 @@
 //! What becomes of everything, counted; and what is not taken, told as soon as that is known.
 
-use std::{cell::RefCell, io::Write};
+use std::{
+    cell::{Cell, RefCell},
+    io::Write,
+};
 
 use indicatif::ProgressBar;
 use serde_json::json;
@@ -43,11 +46,12 @@ pub(super) struct Ledger<'a> {
     out: &'a Output,
     bar: ProgressBar,
     tallies: RefCell<Vec<Tally>>,
+    differences: Cell<u64>,
 }
 
 impl<'a> Ledger<'a> {
     pub(super) fn new(out: &'a Output, bar: ProgressBar) -> Ledger<'a> {
-        Ledger { out, bar, tallies: RefCell::default() }
+        Ledger { out, bar, tallies: RefCell::default(), differences: Cell::default() }
     }
 
     /// What follows is about this.
@@ -74,14 +78,24 @@ impl<'a> Ledger<'a> {
                 let between = if tally.what.ends_with('/') { "" } else { ": " };
                 let named = format!("{}{between}{name}", tally.what);
                 drop(tallies);
-                self.lacks(&named, &why)?;
+                self.report(&named, &why)?;
             }
         }
         Ok(())
     }
 
-    /// Tells of something that is not taken and counted nowhere.
+    /// Tells of something that is not taken and is in no tally.
     pub(super) fn lacks(&self, what: &str, why: &str) -> Result<(), Failure> {
+        self.differences.set(self.differences.get() + 1);
+        self.report(what, why)
+    }
+
+    /// How many things [`Ledger::lacks`] has reported.
+    pub(super) fn differences(&self) -> u64 {
+        self.differences.get()
+    }
+
+    fn report(&self, what: &str, why: &str) -> Result<(), Failure> {
         let line = format!("not taken: {}: {}", harmless(what), harmless(why));
         self.bar.suspend(|| self.out.show_item(&json!({ "not_taken": what, "why": why }), &line))
     }

@@ -3,11 +3,12 @@
 use serde_json::{Value, json};
 
 use super::{
+    differences,
     documents::Kind,
     server::{Server, Trouble},
     source::Source,
     target::Target,
-    versions::about,
+    versions::{KEPT_MAX, about},
 };
 use crate::{
     exit::{Exit, Failure},
@@ -80,7 +81,13 @@ pub(super) async fn find(source: &Source, target: &Target, environment: Option<S
             found.areas.push(Area { content: Content::Documents(Kind::Policies), at: "sys/policies/acl/".into(), missing: None });
             for (path, mount) in theirs["auth"].as_object().into_iter().flatten() {
                 found.place(path, login(path, mount, &ours["auth"]));
+                found.report(&format!("auth/{path}"), differences::of_auth_mount(path, mount, &ours["auth"][path]));
             }
+            let report = match source.read("sys/policies/acl/default").await {
+                Ok(policy) => policy.and_then(|policy| differences::of_default_policy(policy["policy"].as_str()?)),
+                Err(_) => Some("it cannot be read, so changes to it are unknown".to_owned()),
+            };
+            found.report("policy default", report);
         }
         Some(name) => {
             let why = format!("they are for all environments, and `secret/` is another than {name} in them: import without -e");
@@ -92,6 +99,10 @@ pub(super) async fn find(source: &Source, target: &Target, environment: Option<S
             Some(name) if path != "secret/" => Err(format!("only secret/ goes into the environment {name}: import without -e")),
             _ => secrets(path, mount, &ours["secret"]),
         };
+        if let Ok(Some(area @ Area { content: Content::Versioned, .. })) = &placed {
+            let reports = config_differences(source, &target.within(found.environment.as_deref()), area).await;
+            found.report(&format!("{path}config"), reports);
+        }
         found.place(path, placed);
     }
     for (at, what, why) in OTHERS {
@@ -104,7 +115,23 @@ pub(super) async fn find(source: &Source, target: &Target, environment: Option<S
     Ok(found)
 }
 
+/// The settings of a KV mount that [`make`] will not copy.
+async fn config_differences(source: &Source, target: &Target, area: &Area) -> Vec<String> {
+    let at = format!("{}config", area.at);
+    let Ok(Some(theirs)) = source.read(&at).await else {
+        return vec!["it cannot be read, so its max_versions, cas_required and delete_version_after are unknown".to_owned()];
+    };
+    let ours = if area.is_here() { target.read(&at).await.ok().flatten().unwrap_or_default() } else { Value::Null };
+    let is_kept = about(&ours) != about(&theirs) && about(&ours) != about(&Value::Null);
+    let kept = is_kept.then(|| format!("the mount has other settings here, and keeps them. Compare with `vault read {at}`"));
+    differences::of_kv_settings(&theirs, KEPT_MAX).into_iter().chain(kept).collect()
+}
+
 impl Found {
+    fn report(&mut self, what: &str, reasons: impl IntoIterator<Item = String>) {
+        self.lacking.extend(reasons.into_iter().map(|why| (what.to_owned(), why)));
+    }
+
     fn place(&mut self, path: &str, placed: Result<Option<Area>, String>) {
         match placed {
             Ok(area) => self.areas.extend(area),
@@ -153,6 +180,14 @@ fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, Stri
         Value::Null if path == "secret/" => {
             Err("no environment is meant by it: name one with -e, or make `production` (holdfast env create)".to_owned())
         }
+        // Both are described by the environment that they show.
+        here if path != "secret/"
+            && here["description"].as_str().is_some_and(|text| !text.is_empty() && ours["secret/"]["description"] == text) =>
+        {
+            Err(format!(
+                "here it is another name for secret/, so the two would merge. Run `vault secrets disable {path}` on Holdfast, and import again"
+            ))
+        }
         here if !here.is_null() && version(here) != content => {
             let next = if content == Content::Plain { ": `vault kv enable-versioning` makes it so there, too" } else { "" };
             let number = |content| if content == Content::Versioned { 2 } else { 1 };
@@ -185,10 +220,13 @@ pub(super) async fn make(source: &Source, target: &Target, area: &Area) -> Resul
             Content::Documents(_) => ("userpass", format!("sys/{path}")),
             Content::Versioned | Content::Plain => ("kv", format!("sys/mounts/{path}")),
         };
-        let settings = json!({
+        let mut settings = json!({
             "type": kind, "description": told["description"], "options": told["options"],
             "config": { "default_lease_ttl": told["config"]["default_lease_ttl"], "max_lease_ttl": told["config"]["max_lease_ttl"] },
         });
+        if kind != "kv" {
+            settings["config"]["token_type"] = told["config"]["token_type"].clone();
+        }
         match target.write(at.trim_end_matches('/'), &settings).await {
             // The answer to the request before was lost.
             Err(Trouble::Refused(why)) if why == format!("path is already in use at {}", path.trim_start_matches("auth/")) => {}

@@ -48,10 +48,14 @@ impl Secrets<'_> {
             false => Fate::Newer,
         };
         let unreadable = theirs.unreadable(&ours);
-        let lacks = (!unreadable.is_empty()).then(|| {
+        let deleted = (!unreadable.is_empty()).then(|| {
             format!("the value of version {}, which is deleted: `vault kv undelete` makes it readable", several(&unreadable))
         });
-        Ok(Outlook { fate, lacks })
+        let expiring = theirs.expiring.iter().filter(|(number, _)| **number > ours.newest || ours.is_live(**number));
+        let expiring =
+            expiring.map(|(number, time)| format!("the expiry of version {number} at {time}: here it expires later or never"));
+        let lacks: Vec<String> = deleted.into_iter().chain(expiring).chain(theirs.unsupported.iter().cloned()).collect();
+        Ok(Outlook { fate, lacks: (!lacks.is_empty()).then(|| lacks.join("; ")) })
     }
 
     /// Brings a secret to where it stands in Vault.

@@ -1,6 +1,10 @@
 //! The cluster that everything goes to: its nodes serve Vault's API, and keep mounts, policies and roles as that has them.
 
-use std::{cell::Cell, rc::Rc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
@@ -28,17 +32,30 @@ pub(super) struct Target {
     timeout: Duration,
     /// The environment that `secret/` is; none: the one that it is for clients that name none.
     environment: Option<String>,
+    /// The warnings in responses to writes, each with its path: something was stored with another meaning.
+    warnings: Rc<RefCell<Vec<(String, String)>>>,
 }
 
 impl Target {
     pub(super) async fn of(session: &Session) -> Result<Target, Failure> {
         let nodes = session.client().await?.each_node().into_iter().map(|(_, node)| node).collect();
-        Ok(Target { nodes, next: Rc::default(), timeout: session.timeout, environment: None })
+        Ok(Target { nodes, next: Rc::default(), timeout: session.timeout, environment: None, warnings: Rc::default() })
     }
 
     /// The same cluster, as a client sees it that names this environment.
     pub(super) fn within(&self, environment: Option<&str>) -> Target {
         Target { environment: environment.map(str::to_owned), ..self.clone() }
+    }
+
+    pub(super) fn take_warnings(&self) -> Vec<(String, String)> {
+        self.warnings.take()
+    }
+
+    fn keep_warnings(&self, address: &str, reply: &Reply) {
+        let response: serde_json::Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+        let warnings = response["warnings"].as_array().into_iter().flatten().filter_map(|warning| warning.as_str());
+        let path = address.trim_start_matches("/v1/");
+        self.warnings.borrow_mut().extend(warnings.map(|warning| (format!("part of {path}"), warning.to_owned())));
     }
 
     async fn ask_node(&self, node: &Client, address: &str, body: Option<Bytes>) -> Result<Reply, String> {
@@ -61,10 +78,13 @@ impl Server for Target {
     }
 
     async fn send(&self, address: &str, body: Option<Bytes>) -> Result<Reply, String> {
-        let at = self.next.get();
+        let (at, is_write) = (self.next.get(), body.is_some());
         let asking = self.ask_node(&self.nodes[at % self.nodes.len()], address, body);
         let answer = tokio::time::timeout(self.timeout, asking).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {:?}", self.timeout)));
+        if let Some(reply) = answer.as_ref().ok().filter(|reply| is_write && reply.code == 200) {
+            self.keep_warnings(address, reply);
+        }
         if answer.as_ref().map_or(true, |reply| reply.code == 503) && self.next.get() == at {
             // Another node may do better.
             self.next.set(at.wrapping_add(1));

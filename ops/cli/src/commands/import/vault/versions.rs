@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 /// Versions of one secret that Holdfast keeps at most.
-const KEPT_MAX: u64 = 100;
+pub(super) const KEPT_MAX: u64 = 100;
 /// Versions that are gone in Vault, and whose numbers are filled for those after them to keep theirs.
 const FILLED_MAX: u64 = 10_000;
 
@@ -40,13 +40,24 @@ pub(super) struct Known {
     pub(super) versions: BTreeMap<u64, Standing>,
     /// What is said of it, as it is written.
     pub(super) about: Value,
+    /// Live versions that are deleted at a later time, with that time.
+    pub(super) expiring: BTreeMap<u64, Timestamp>,
+    /// Settings that Holdfast cannot have.
+    pub(super) unsupported: Vec<String>,
 }
 
 impl Known {
     pub(super) fn read(told: &Value, now: Timestamp) -> Known {
         let versions = told["versions"].as_object().into_iter().flatten();
+        let expiry = |(number, version): (&String, &Value)| {
+            let time =
+                version["deletion_time"].as_str()?.parse().ok().filter(|_| Standing::of(version, now) == Standing::Live)?;
+            Some((number.parse().ok()?, time))
+        };
         Known {
             newest: told["current_version"].as_u64().unwrap_or(0),
+            expiring: versions.clone().filter_map(expiry).collect(),
+            unsupported: super::differences::of_kv_settings(told, KEPT_MAX),
             versions: versions.filter_map(|(number, version)| Some((number.parse().ok()?, Standing::of(version, now)))).collect(),
             about: about(told),
         }
@@ -129,7 +140,9 @@ mod tests {
             },
         });
         let read = Known::read(&told, "2026-12-21T00:00:00Z".parse().unwrap());
-        assert_eq!(read, Known { about: read.about.clone(), ..known("-DXLL") });
+        let expiring = [(4, "2027-12-20T01:41:43Z".parse().unwrap())].into();
+        assert_eq!(read, Known { about: read.about.clone(), expiring, unsupported: read.unsupported.clone(), ..known("-DXLL") });
+        assert!(read.unsupported[0].contains("max_versions is 500"));
         assert_eq!((&read.about["max_versions"], &read.about["custom_metadata"]), (&json!(100), &json!({})));
         assert_eq!(about(&json!({ "delete_version_after": "-1s" })), Known::blank().about);
     }

@@ -1,0 +1,123 @@
+//! Settings of Vault whose meaning would change in an import. Each function returns what to report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::transfer::several;
+
+/// The rules of the policy `default` as Vault and OpenBao ship it. Every token of Holdfast has these permissions.
+const STOCK_RULES: [(&str, &str); 19] = [
+    ("auth/token/lookup-self", "read"),
+    ("auth/token/renew-self", "update"),
+    ("auth/token/revoke-self", "update"),
+    ("cubbyhole/*", "create delete list read update"),
+    ("sys/wrapping/wrap", "update"),
+    // Not every release has the following.
+    ("identity/entity/id/{{identity.entity.id}}", "read"),
+    ("identity/entity/name/{{identity.entity.name}}", "read"),
+    ("identity/oidc/provider/+/authorize", "read update"),
+    ("sys/capabilities-self", "update"),
+    ("sys/control-group/request", "update"),
+    ("sys/internal/ui/resultant-acl", "read"),
+    ("sys/internal/ui/version", "read"),
+    ("sys/leases/lookup", "update"),
+    ("sys/leases/renew", "update"),
+    ("sys/renew", "update"),
+    ("sys/tools/hash", "update"),
+    ("sys/tools/hash/*", "update"),
+    ("sys/wrapping/lookup", "update"),
+    ("sys/wrapping/unwrap", "update"),
+];
+/// So many of the first stock rules are in every release.
+const ALWAYS_PRESENT: usize = 5;
+
+/// The paths whose rules were added to, changed in or removed from the policy `default`.
+pub(super) fn of_default_policy(text: &str) -> Option<String> {
+    let rules = rules(text);
+    let is_stock = |path: &str, words: &BTreeSet<&str>| {
+        STOCK_RULES.iter().any(|(stock, capabilities)| *stock == path && *words == capabilities.split(' ').collect())
+    };
+    let changed = rules.iter().filter(|(path, words)| !is_stock(path, words)).map(|(path, _)| *path);
+    let removed = STOCK_RULES[..ALWAYS_PRESENT].iter().map(|(path, _)| *path).filter(|path| !rules.contains_key(path));
+    let paths: Vec<&str> = changed.chain(removed).collect();
+    (!paths.is_empty()).then(|| {
+        let advice = "Put added rules in another policy, and give that to the roles and users that need it";
+        format!("its rules for {} were changed in Vault, and Holdfast has the standard ones. {advice}", several(&paths))
+    })
+}
+
+/// The words in the block of each path, in HCL or JSON. This only has to tell a stock rule from any other.
+fn rules(text: &str) -> BTreeMap<&str, BTreeSet<&str>> {
+    let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.starts_with('#') && !line.starts_with("//"));
+    let words = lines.flat_map(|line| line.split(|sign: char| sign.is_whitespace() || "\"=[],:".contains(sign)));
+    let is_syntax = |word: &str| word.chars().all(|sign| "{}".contains(sign)) || word.trim_matches('{') == "capabilities";
+    let (mut rules, mut current, mut expects_path) = (BTreeMap::<&str, BTreeSet<&str>>::new(), "", false);
+    for word in words.filter(|word| !is_syntax(word)) {
+        if word == "path" {
+            expects_path = true;
+        } else if std::mem::take(&mut expects_path) || word.contains('/') {
+            current = word;
+            rules.entry(current).or_default();
+        } else {
+            rules.entry(current).or_default().insert(word);
+        }
+    }
+    rules
+}
+
+/// The limits of an auth mount in Vault that the mount here lacks. `ours` is null for one that the import creates with them.
+pub(super) fn of_auth_mount(path: &str, theirs: &Value, ours: &Value) -> Option<String> {
+    let differs = |name: &&str| {
+        let value = &theirs["config"][*name];
+        let is_set = !value.is_null() && *value != 0 && *value != "default-service";
+        is_set && *value != ours["config"][*name] && (!ours.is_null() || *name == "user_lockout_config")
+    };
+    let names: Vec<&str> =
+        ["default_lease_ttl", "max_lease_ttl", "token_type", "user_lockout_config"].into_iter().filter(differs).collect();
+    (!names.is_empty()).then(|| format!("its {} is different here. Set it with `vault auth tune {path}`", names.join(", ")))
+}
+
+/// The settings of a KV secret or mount that Holdfast cannot have.
+pub(super) fn of_kv_settings(theirs: &Value, versions_max: u64) -> Vec<String> {
+    let too_many = theirs["max_versions"].as_u64().filter(|count| *count > versions_max);
+    let too_many = too_many.map(|count| format!("max_versions is {count}, and Holdfast keeps {versions_max} versions at most"));
+    let needs_cas = (theirs["metadata_cas_required"] == true).then(|| "metadata_cas_required is not supported".to_owned());
+    too_many.into_iter().chain(needs_cas).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn stock() -> String {
+        let rule = |(path, words): &(&str, &str)| {
+            format!("# Allow a path\npath \"{path}\" {{\n  capabilities = {}\n}}\n", json!(words.split(' ').collect::<Vec<_>>()))
+        };
+        STOCK_RULES.iter().map(rule).collect()
+    }
+
+    #[test]
+    fn every_change_to_the_default_policy_is_reported() {
+        assert_eq!(of_default_policy(&stock()), None);
+        for (text, path) in [
+            (stock() + r#"path "secret/data/shared/*" { capabilities = ["read"] }"#, "secret/data/shared/*"),
+            (stock() + r#"path "*" {capabilities=["read"]}"#, "*"),
+            (stock() + r#"path "cubbyhole/*" { capabilities = ["deny"] }"#, "cubbyhole/*"),
+            (stock().replace("auth/token/renew-self", "sys/renew"), "auth/token/renew-self"),
+        ] {
+            assert!(of_default_policy(&text).is_some_and(|report| report.contains(path)), "{path}");
+        }
+    }
+
+    #[test]
+    fn a_limit_of_an_auth_mount_is_reported_unless_it_applies_here() {
+        let (limited, plain) = (json!({ "config": { "max_lease_ttl": 60 } }), json!({ "config": { "max_lease_ttl": 0 } }));
+        assert!(of_auth_mount("approle/", &limited, &plain).is_some_and(|report| report.contains("max_lease_ttl")));
+        for (theirs, ours) in [(&limited, &limited), (&limited, &Value::Null), (&plain, &limited)] {
+            assert_eq!(of_auth_mount("approle/", theirs, ours), None);
+        }
+    }
+}
