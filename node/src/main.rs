@@ -75,7 +75,7 @@ enum Subcommands {
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
         /// First port where no node is named
-        #[arg(long, default_value_t = 7100)]
+        #[arg(long, default_value_t = 7100, conflicts_with = "nodes")]
         port: u16,
         /// Add the named nodes to an existing kit
         #[arg(long, requires = "nodes")]
@@ -84,7 +84,7 @@ enum Subcommands {
         #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         renew: bool,
         /// Renew the certificates of this node only (repeatable)
-        #[arg(long = "id", value_name = "ID", requires = "renew")]
+        #[arg(long = "id", value_name = "ID", requires = "renew", conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         ids: Vec<u64>,
         /// A further name or address that clients reach the nodes by, such as a balancer's (repeatable)
         #[arg(long = "name", value_name = "NAME")]
@@ -210,7 +210,15 @@ fn main() -> ExitCode {
     node::files::raise_limit();
     storage_backup::keep_scratch_on_disk();
     let arguments = Arguments::parse();
+    if let Subcommands::Server { set, .. } | Subcommands::Check { set, .. } = &arguments.command {
+        warn_of_overrides(set);
+    }
     let done = match arguments.command {
+        Subcommands::Moved { ref nodes, .. }
+            if nodes.iter().any(|one| nodes.iter().any(|other| one.0 == other.0 && one.1 != other.1)) =>
+        {
+            Err(usage("--node gives one node two addresses. Name each node once"))
+        }
         Subcommands::Server { config, set, check } => server(&config, &set, check),
         Subcommands::Dev { data, port, log } => dev(data.as_deref(), port, log),
         Subcommands::Kit { out, renew: true, ids, names, .. } => renew_kit(&out, &ids, &names),
@@ -248,6 +256,14 @@ fn main() -> ExitCode {
     };
     node::logging::end(done.as_ref().err().map(|failure| failure.what.as_str()));
     done.map_or_else(|failure| ExitCode::from(failure.code), |()| ExitCode::SUCCESS)
+}
+
+/// The last `--set` of a setting applies. That is no error, because a node must start with the arguments that a deployment appends.
+fn warn_of_overrides(set: &[String]) {
+    let keys: Vec<&str> = set.iter().filter_map(|pair| Some(pair.split_once('=')?.0.trim())).collect();
+    for (_, key) in keys.iter().enumerate().filter(|(at, key)| keys[at + 1..].contains(key)) {
+        let _ = writeln!(std::io::stderr(), "warning: --set names {key} more than once; the last value applies");
+    }
 }
 
 struct Failure {

@@ -13,6 +13,7 @@ mod daily;
 mod encryption;
 mod failures;
 mod files;
+mod flags;
 mod folders;
 mod guard;
 mod http;

@@ -18,6 +18,7 @@ use crate::{
     advice,
     commands::{self, Command, cluster, operator},
     exit::{Exit, Failure},
+    flag_rules::Invocation,
     foreign, output,
     settings::{Bare, Globals, Session},
 };
@@ -42,6 +43,9 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// Whether `--env` is on the command line, rather than in a variable or the profile.
+    #[arg(skip)]
+    has_environment_flag: bool,
 }
 
 /// The tree with its short names.
@@ -89,9 +93,12 @@ fn shortened(verb: clap::Command) -> clap::Command {
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let arguments = commands::import::name_a_file(arguments.into_iter().collect());
     foreign::misdashed(&arguments, command).map_or(Ok(()), Err)?;
-    let matches = command().try_get_matches_from(arguments).map_err(|error| foreign::explained(error, &command()))?;
+    let mut tree = command();
+    let matches = tree.try_get_matches_from_mut(&arguments).map_err(|error| foreign::explained(error, &command()))?;
+    let invocation = Invocation::of(&tree, &matches);
+    invocation.check(&arguments, command)?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
-    Ok((Cli::from_arg_matches(&matches)?, noun))
+    Ok((Cli { has_environment_flag: invocation.has_global("env"), ..Cli::from_arg_matches(&matches)? }, noun))
 }
 
 /// Says what is wrong with the arguments, or shows the help that was asked for.
@@ -121,6 +128,11 @@ fn in_plain_words(text: String) -> String {
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     let session = session(&cli).map_err(|failure| advice::given(failure, noun, String::new))?;
     let done = commands::dispatch(cli.command, &session, command).await;
+    if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
+        let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
+        let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };
+        session.out.warn(&format!("--env had no effect on this command{advice}"));
+    }
     done.map_err(|failure| advice::given(failure, noun, || session.token_advice()))
 }
 

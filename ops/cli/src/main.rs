@@ -12,6 +12,7 @@ mod commands;
 mod completion;
 mod documents;
 mod exit;
+mod flag_rules;
 mod following;
 mod foreign;
 mod input;

@@ -6,6 +6,7 @@ mod profile;
 
 use std::{
     path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
@@ -146,6 +147,7 @@ pub(crate) struct Session {
     pub(crate) yes: bool,
     pub(crate) addresses: Vec<String>,
     environment: Option<String>,
+    has_used_environment: AtomicBool,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,
     /// The name in the nodes' certificates, where it is not the host of the address.
@@ -191,6 +193,7 @@ impl Session {
             addresses,
             // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
             environment: globals.environment.or(profile.environment).map(|name| name.trim().to_owned()),
+            has_used_environment: AtomicBool::default(),
             ca_file: globals.ca_file.or(profile.ca_file),
             certificate: globals.cert_file.zip(globals.key_file),
             server_name: profile.server_name,
@@ -210,6 +213,7 @@ impl Session {
             yes: globals.yes,
             addresses: Vec::new(),
             environment: None,
+            has_used_environment: AtomicBool::default(),
             ca_file: None,
             certificate: None,
             server_name: None,
@@ -278,8 +282,14 @@ impl Session {
         Ok((path, token))
     }
 
+    /// Whether the command has asked for its environment.
+    pub(crate) fn has_used_environment(&self) -> bool {
+        self.has_used_environment.load(Ordering::Relaxed)
+    }
+
     /// The environment that the command is about.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
+        self.has_used_environment.store(true, Ordering::Relaxed);
         let named = self.environment.clone().filter(|name| !name.is_empty());
         named.ok_or_else(|| {
             let is_empty = self.environment.is_some();

@@ -44,6 +44,10 @@ impl From<Given> for v1::Grants {
 
 /// Warns of grants that are bound to an environment that does not exist.
 pub(crate) async fn warn(session: &Session, client: &Client, grants: Option<&v1::Grants>) {
+    if let Some(grants) = grants.filter(|grants| (1..grants.ttl_ms).contains(&grants.ttl_ms_max)) {
+        let (max, ttl) = (time::span(grants.ttl_ms_max), time::span(grants.ttl_ms));
+        session.out.warn(&format!("a login lasts {max}, because --max-ttl is shorter than --ttl ({ttl})"));
+    }
     warn_of_strangers(session, client, grants.map(|grants| grants.environments.as_slice()).unwrap_or_default()).await;
 }
 
@@ -72,7 +76,7 @@ pub(crate) fn facts(grants: Option<&v1::Grants>) -> Vec<(&'static str, String)> 
     let Some(grants) = grants else { return Vec::new() };
     let lasts = match grants.ttl_ms_max > grants.ttl_ms {
         true => format!("{}, renewable up to {}", time::span(grants.ttl_ms), time::span(grants.ttl_ms_max)),
-        false => time::span(grants.ttl_ms),
+        false => time::span(if grants.ttl_ms_max > 0 { grants.ttl_ms_max } else { grants.ttl_ms }),
     };
     vec![
         ("policies", grants.policies.join(", ")),

@@ -71,6 +71,14 @@ impl Command {
         let client = session.client().await?;
         match self {
             Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, any_subject, grants } => {
+                let grants = v1::Grants::from(*grants);
+                if grants.ttl_ms_max > grants.ttl_ms {
+                    return Err(Failure::usage(
+                        "--max-ttl has no effect on an issuer",
+                        "tokens of JWT logins cannot be renewed",
+                        "set their lifetime with --ttl",
+                    ));
+                }
                 let keys = match (jwks_file, jwks_url) {
                     (Some(file), _) => Some(Keys::Jwks(input::text(&file)?.to_string())),
                     (None, url) => url.map(Keys::JwksUrl),
@@ -81,7 +89,7 @@ impl Command {
                     audience,
                     keys,
                     bound_claims: bound_claims.into_iter().collect(),
-                    grants: Some((*grants).into()),
+                    grants: Some(grants),
                     any_subject,
                     ..Default::default()
                 };

@@ -127,6 +127,7 @@ async fn renew(session: &Session, name: String, increment: Option<u64>) -> Resul
     let request =
         v1::RenewLeaseRequest { environment: session.environment()?, lease: name.clone(), increment_ms: increment.unwrap_or(0) };
     let lease = session.client().await?.leases().renew(request).await.doing(|| format!("renew the lease {name}"))?;
+    lease.warnings.iter().for_each(|warning| session.out.warn(&format!("the lease: {warning}")));
     let mut shown = document(&lease);
     shown["index"] = json!(lease.index);
     session.out.done(&shown, &format!("the lease {name} ends {}", time::local(lease.expires_at_ms)))

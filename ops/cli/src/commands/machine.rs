@@ -150,6 +150,7 @@ async fn issue(session: &Session, request: v1::IssueSecretIdRequest, out: Option
     let name = request.name.clone();
     let client = session.client().await?;
     let made = client.machines().issue_secret_id(request).await.doing(|| format!("make a secret id of {name}"))?;
+    made.warnings.iter().for_each(|warning| session.out.warn(&format!("the new secret id: {warning}")));
     if let Some(wrapped) = made.wrapped {
         return unwrap::hand_over(session, wrapped);
     }

@@ -143,6 +143,7 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     // Before the token is made: between that and its output nothing may wait or fail.
     warn_of_strangers(session, &client, &request.environments).await;
     let answer = client.tokens().create(request).await.doing(|| format!("make a token for {principal}"))?;
+    answer.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
     if let Some(wrapped) = answer.wrapped {
         return super::unwrap::hand_over(session, wrapped);
     }
@@ -259,6 +260,7 @@ async fn renew(session: &Session, accessor: Option<String>, increment: Option<u6
     let accessor = named(&client, accessor).await?.unwrap_or_default();
     let request = v1::RenewTokenRequest { accessor, increment_ms: increment.unwrap_or(0) };
     let token = client.tokens().renew(request).await.doing(|| "renew the token".to_owned())?;
+    token.warnings.iter().for_each(|warning| session.out.warn(&format!("the token: {warning}")));
     let sentence = format!("the token of {} lasts until {}", token.principal, time::local(token.expires_at_ms));
     session.out.done(&document(&token), &sentence)
 }

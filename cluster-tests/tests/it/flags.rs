@@ -1,0 +1,96 @@
+//! No flag is accepted and ignored. The flags of `holdfast` are walked in its own crate; here are those of `holdfastd`, and what only a
+//! cluster can tell.
+
+use crate::command_line::Desk;
+use cluster_tests::processes::binary;
+use std::process::Command;
+
+/// The exit code and all output. It runs in an empty directory, so that no file that a flag names exists.
+fn holdfastd(arguments: &[&str]) -> (Option<i32>, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let output = Command::new(binary("holdfastd")).args(arguments).current_dir(directory.path()).output().unwrap();
+    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[test]
+fn every_flag_of_the_server_is_refused_when_repeated_unless_it_is_a_list() {
+    let (_, help) = holdfastd(&["--help"]);
+    let commands = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let commands = commands.filter(|line| !line.starts_with("   ")).filter_map(|line| line.split_whitespace().next());
+    let mut count = 0;
+    for command in commands.filter(|command| *command != "help") {
+        let (_, help) = holdfastd(&[command, "-h"]);
+        for line in help.lines().filter(|line| line.trim_start().starts_with('-') && !line.starts_with("       ")) {
+            let mut words = line.split_whitespace().skip_while(|word| !word.starts_with("--"));
+            let Some(flag) =
+                words.next().filter(|flag| !["--help", "--id", "--name", "--node", "--set", "--survivor"].contains(flag))
+            else {
+                continue;
+            };
+            let value = if flag == "--seal" { "none" } else { "1" };
+            let once =
+                if words.next().is_some_and(|word| word.starts_with('<')) { format!("{flag}={value}") } else { flag.to_owned() };
+            let (code, output) = holdfastd(&[command, &once, &once]);
+            assert!(code == Some(2) && output.contains("multiple times"), "{command} {flag}: {output}");
+            count += 1;
+        }
+    }
+    assert!(count > 25, "only {count} flags were found");
+}
+
+#[test]
+fn the_server_drops_no_entry_of_a_list_and_no_flag_that_lacks_another() {
+    let node = "--node=id=1,zone=a,client=127.0.0.1:1,peer=127.0.0.1:2";
+    for arguments in [
+        &["kit", "--out=kit", "--id=1"][..],
+        &["kit", "--out=kit", "--id=1", node],
+        &["kit", "--out=kit", "--port=9000", node],
+        &["kit", "--out=kit", "--add"],
+        &["kit", "--out=kit", "--around=old"],
+        &["kit", "--out=kit", node, node],
+    ] {
+        assert_ne!(holdfastd(arguments).0, Some(0), "{arguments:?}");
+    }
+    assert!(holdfastd(&["moved", "--config=none", "--node=2=127.0.0.1:1", "--node=2=127.0.0.1:2"]).1.contains("two addresses"));
+    let (_, output) = holdfastd(&["server", "--config=none", "--check", "--set=log.level=info", "--set=log.level=debug"]);
+    assert!(output.contains("--set names log.level more than once"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_result_that_differs_from_the_command_line_is_stated() {
+    let desk = Desk::start(1).await;
+    let run = |line: &str| desk.exits(&line.split(' ').collect::<Vec<_>>());
+    let file = |name: &str| desk.file(name).display().to_string();
+    desk.says(&["policy", "put", "admin", "--allow", "*:*:tokens,list"]);
+    desk.says(&["token", "create", "ana", "--policy", "admin", "--ttl", "10m", "--out", &file("ana")]);
+    desk.says(&["machine", "create", "ci", "--policy", "admin", "--secret-id-ttl", "1h", "--secret-id-uses", "2"]);
+    for (line, warning) in [
+        (
+            format!("token create job --policy admin --ttl 30d --token-file {} --out {}", file("ana"), file("job")),
+            "requested 30d",
+        ),
+        (format!("token create job --policy admin --ttl 30d --token-file {} --wrap-ttl 1m", file("ana")), "requested 30d"),
+        ("machine secret-id ci --for 2h".to_owned(), "expires in 1h, not in the requested 2h"),
+        ("machine secret-id ci --uses 5".to_owned(), "is 2, not the requested 5"),
+        ("token create job --policy admin -e staging".to_owned(), "--env had no effect"),
+        ("machine grant ci --policy admin --max-ttl 1h".to_owned(), "a login lasts 1h"),
+    ] {
+        let (code, output) = run(&line);
+        assert!(code == Some(0) && output.contains(warning), "{line}: {output}");
+    }
+    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&run(line).1).unwrap();
+    let secret = json("machine secret-id ci -o json");
+    std::fs::write(file("id"), secret["secret_id"].as_str().unwrap()).unwrap();
+    let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));
+    let accessor = token["accessor"].as_str().unwrap().to_owned();
+    let token = desk.cluster.client(None).await.tokens().lookup(proto::v1::LookupTokenRequest { accessor }).await.unwrap();
+    assert_eq!(token.expires_at_ms - token.created_at_ms, 3_600_000, "--max-ttl applies although --ttl is 8h by default");
+
+    for line in [
+        "issuer put ci --url https://ci.example --audience a --jwks-url https://127.0.0.1:1 --bound-claim g=a --bound-claim g=b",
+        "issuer put ci --url https://ci.example --audience a --jwks-url https://127.0.0.1:1 --any-subject --max-ttl 30d",
+        "token create job --policy admin --ttl 1m --max-ttl 1h",
+    ] {
+        assert_eq!(run(line).0, Some(2), "{line}");
+    }
+}

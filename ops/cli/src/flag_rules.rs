@@ -1,0 +1,164 @@
+//! Refuses command lines in which a flag would be dropped without a word.
+//!
+//! clap refuses a flag that is given twice, but not a global one before and after the command, nor one key twice in a repeatable
+//! `NAME=VALUE`. It also skips `requires` when the required flag conflicts with one that is present, and it knows no dependency on a
+//! flag's value. Those cases are checked here.
+
+use std::ffi::{OsStr, OsString};
+
+use clap::{Arg, ArgMatches, Command, error::ErrorKind, parser::ValueSource};
+
+#[cfg(test)]
+mod tests;
+
+/// Flags that have an effect only together with others.
+struct Dependency {
+    command: &'static str,
+    flags: &'static [&'static str],
+    /// One of these must hold: `name` (it is given), `name=value`, or either with `!` in front for the opposite.
+    any_of: &'static [&'static str],
+    /// Completes "--flag has no effect …".
+    when: &'static str,
+}
+
+const fn needs(
+    command: &'static str,
+    flags: &'static [&'static str],
+    any_of: &'static [&'static str],
+    when: &'static str,
+) -> Dependency {
+    Dependency { command, flags, any_of, when }
+}
+
+const DEPENDENCIES: &[Dependency] = &[
+    needs("alert sink put", &["from", "to", "tls", "user"], &["smtp"], "without --smtp"),
+    needs("alert sink put", &["secret-stdin"], &["webhook", "user"], "without --webhook, or --smtp and --user"),
+    needs("login", &["password-file", "code"], &["user"], "without a user name"),
+    needs("login", &["secret-id-file"], &["machine"], "without --machine"),
+    needs("login", &["jwt-file"], &["issuer"], "without --issuer"),
+    needs("login", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
+    needs("operator init", &["threshold"], &["shares"], "without --shares"),
+    needs("operator rekey", &["threshold"], &["shares"], "without --shares"),
+    needs("put", &["remove"], &["patch"], "without --patch"),
+    needs("secret put", &["remove"], &["patch"], "without --patch"),
+    needs("rotate schedule", &["time-zone"], &["cron", "window", "every=monthly"], "without --cron, --window or --every monthly"),
+    needs("rotate schedule", &["second-user"], &["strategy=two-users"], "without --strategy two-users"),
+    needs("rotate schedule", &["classes"], &["!generate", "generate=password"], "unless a password is generated"),
+    needs("rotate schedule", &["prefix", "alphabet"], &["!generate", "generate=token"], "unless a token is generated"),
+    needs("rotate schedule", &["length"], &["!generate", "generate=password", "generate=token"], "on a key or certificate"),
+    needs("rotate schedule", &["ca", "days"], &["!generate", "generate=tls"], "unless a certificate is generated"),
+    needs("rotate schedule", &["name"], &["!generate", "generate=tls", "generate=ssh-key"], "on a password or token"),
+    needs("token create", &["max-ttl"], &["renewable", "!ttl"], "on a token with --ttl that cannot be renewed. Add --renewable"),
+];
+
+/// The command that a command line selects, with its arguments.
+pub(crate) struct Invocation<'a> {
+    path: Vec<&'a str>,
+    command: &'a Command,
+    matches: &'a ArgMatches,
+}
+
+impl<'a> Invocation<'a> {
+    /// `tree` has parsed the command line into `matches`.
+    pub(crate) fn of(tree: &'a Command, matches: &'a ArgMatches) -> Invocation<'a> {
+        let mut found = Invocation { path: Vec::new(), command: tree, matches };
+        while let Some((name, matches)) = found.matches.subcommand()
+            && let Some(command) = found.command.find_subcommand(name)
+        {
+            found.path.push(name);
+            (found.command, found.matches) = (command, matches);
+        }
+        found
+    }
+
+    /// Whether the global flag with this long name is on the command line.
+    pub(crate) fn has_global(&self, name: &str) -> bool {
+        self.argument(name).is_some_and(Arg::is_global_set) && self.source(name) == Some(ValueSource::CommandLine)
+    }
+
+    /// `tree` builds the tree of commands anew.
+    pub(crate) fn check(&self, arguments: &[OsString], tree: fn() -> Command) -> Result<(), clap::Error> {
+        let found = self.unmet_dependency().or_else(|| self.repeated_key()).or_else(|| self.repeated_global(arguments, tree));
+        found.map_or(Ok(()), |message| Err(self.command.clone().error(ErrorKind::ArgumentConflict, message)))
+    }
+
+    fn unmet_dependency(&self) -> Option<String> {
+        if self.has_global("key-file") && !self.holds("cert-file") {
+            return Some("--key-file has no effect without --cert-file".to_owned());
+        }
+        let command = self.path.join(" ");
+        let mut unmet =
+            DEPENDENCIES.iter().filter(|rule| rule.command == command && !rule.any_of.iter().any(|one| self.holds(one)));
+        unmet.find_map(|rule| {
+            let flag = rule.flags.iter().find(|flag| self.source(flag) == Some(ValueSource::CommandLine))?;
+            Some(format!("--{flag} has no effect {}", rule.when))
+        })
+    }
+
+    fn repeated_key(&self) -> Option<String> {
+        self.command.get_arguments().filter(|argument| takes_pairs(argument)).find_map(|argument| {
+            let values = self.matches.get_raw(argument.get_id().as_str())?;
+            let pairs: Vec<(&str, &str)> = values.filter_map(|pair| pair.to_str()?.split_once('=')).collect();
+            let is_repeated =
+                |(key, value): &&(&str, &str)| pairs.iter().any(|other| other.0.trim() == key.trim() && other.1 != *value);
+            let (key, flag) = (pairs.iter().find(is_repeated)?.0.trim(), argument.get_long()?);
+            let advice =
+                if flag == "bound-claim" { r#". To accept any of several values, write NAME='["one","two"]'"# } else { "" };
+            Some(format!("--{flag} sets {key:?} more than once, and only one value can be kept{advice}"))
+        })
+    }
+
+    /// Parses again with a copy of each global flag for each level, because clap keeps only the last level's value.
+    fn repeated_global(&self, arguments: &[OsString], tree: fn() -> Command) -> Option<String> {
+        arguments.iter().skip(1).take(self.path.len()).find(|argument| argument.as_encoded_bytes().starts_with(b"-"))?;
+        let root = tree().mut_args(|argument| argument.global(false)).ignore_errors(true);
+        let globals: Vec<Arg> = root.get_arguments().cloned().collect();
+        let matches = with_copies(root, &globals).try_get_matches_from(arguments).ok()?;
+        globals.iter().find_map(|global| {
+            let id = global.get_id().as_str();
+            let levels = std::iter::successors(Some(&matches), |level| Some(level.subcommand()?.1));
+            let given = levels
+                .filter(|level| level.try_contains_id(id).is_ok() && level.value_source(id) == Some(ValueSource::CommandLine));
+            let values: Vec<Vec<&OsStr>> = given.filter_map(|level| Some(level.get_raw(id)?.collect())).collect();
+            let flag = global.get_long().filter(|_| values.iter().any(|value| *value != values[0]))?;
+            Some(format!("--{flag} is given both before and after the command, with different values. Give it once"))
+        })
+    }
+
+    fn holds(&self, condition: &str) -> bool {
+        if let Some(opposite) = condition.strip_prefix('!') {
+            return !self.holds(opposite);
+        }
+        let Some((name, wanted)) = condition.split_once('=') else {
+            return self.source(condition).is_some_and(|source| source != ValueSource::DefaultValue);
+        };
+        let values = self.argument(name).and_then(|argument| self.matches.get_raw(argument.get_id().as_str()));
+        values.into_iter().flatten().any(|value| value.eq_ignore_ascii_case(wanted))
+    }
+
+    fn source(&self, name: &str) -> Option<ValueSource> {
+        self.matches.value_source(self.argument(name)?.get_id().as_str())
+    }
+
+    fn argument(&self, name: &str) -> Option<&'a Arg> {
+        self.command.get_arguments().find(|argument| name_of(argument) == name)
+    }
+}
+
+/// The long name of a flag, or the id of a positional argument.
+fn name_of(argument: &Arg) -> &str {
+    argument.get_long().unwrap_or(argument.get_id().as_str())
+}
+
+/// Whether the values of a flag are `NAME=…`.
+fn takes_pairs(argument: &Arg) -> bool {
+    argument.get_value_names().unwrap_or_default().iter().any(|name| name.starts_with("NAME=") || name.starts_with("KEY="))
+}
+
+fn with_copies(command: Command, globals: &[Arg]) -> Command {
+    command.mut_subcommands(|below| {
+        let is_free = |global: &&Arg| below.get_arguments().all(|own| own.get_id() != global.get_id());
+        let copies: Vec<Arg> = globals.iter().filter(is_free).cloned().collect();
+        with_copies(below.args(copies), globals)
+    })
+}
