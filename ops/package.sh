@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Packs both programs, for the machine that it runs on: a tarball for any Linux with the same C library or a newer one, and a Debian package
-# with a service, its user, man pages and completions.
+# with a service, its user, man pages, completions, the license and third-party notices. The notices need cargo and python3.
 # Usage: ops/package.sh [FOLDER]    where the packages go (default: target/package)
 # HOLDFAST_BIN: where the release programs are (default: target/release; they are built where they are missing).
 set -euo pipefail
@@ -35,7 +35,10 @@ install -D -m 755 -t "$tree/usr/share/holdfast" ops/verify-journal.py
 manual=$tree/usr/share/doc/holdfast
 mkdir -p "$manual"
 cp -R ops/docs/. "$manual"
-sed 's|](ops/docs/|](|g' README.md > "$manual/README.md"
+sed -e 's|](ops/docs/|](|g' -e 's|](ops/deploy/LICENSE)|](LICENSE)|' README.md > "$manual/README.md"
+install -m 644 ops/deploy/LICENSE "$manual/LICENSE"
+install -m 644 ops/deploy/debian/copyright "$manual/copyright"
+ops/deploy/notices.py > "$manual/THIRD-PARTY-NOTICES"
 mkdir -p "$tree"/usr/share/man/man{1,8}
 "$bin/holdfast" man "$tree/usr/share/man/man1" > /dev/null 2>&1
 ops/deploy/manual-page.sh "$bin/holdfastd" > "$tree/usr/share/man/man8/holdfastd.8"
