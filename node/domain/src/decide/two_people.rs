@@ -23,7 +23,14 @@ impl Desk<'_> {
     pub(crate) fn why_not_another(&self, what: &str, asked_by: &PrincipalName, makers: &[PrincipalName]) -> Option<String> {
         let who = &self.token.principal;
         // Whoever asked may have made the caller's token, in another name.
-        if who == asked_by || self.state.hands(self.token).contains(asked_by) {
+        let is_requester = who == asked_by || self.state.areas.entities.all_logins_of(who).contains(asked_by);
+        if !is_requester && self.state.hands(self.token).contains(asked_by) {
+            return Some(format!(
+                "{asked_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
+                 login {asked_by} did not create"
+            ));
+        }
+        if is_requester {
             return Some(format!("whoever asks for {what} never approves it: another principal must"));
         }
         let all_names = self.state.areas.entities.all_logins_of(who);

@@ -178,7 +178,8 @@ fn nobody_approves_by_a_token_that_he_made_in_another_name() {
     let id = newest_plan(&world);
     world.token_for("ana", "zoe", vec![policy("of-ana")], 0);
     world.when("zoe", approve(id)).then_denies(&format!(
-        "zoe may not approve promotion {id} in production: whoever asks for a promotion never approves it: another principal must"
+        "zoe may not approve promotion {id} in production: ana requested it and also created the user or token of zoe, so both count as one \
+         person. Ask an approver whose login ana did not create"
     ));
 }
 

@@ -194,7 +194,8 @@ fn whoever_asked_does_not_approve_by_a_token_made_for_another_name() {
     let asked = with_zoe().when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     asked.when("zoe", approve(id)).then_denies(&format!(
-        "zoe may not approve promotion {id} in production: whoever asks for a promotion never approves it: another principal must"
+        "zoe may not approve promotion {id} in production: ana requested it and also created the user or token of zoe, so both count as one \
+         person. Ask an approver whose login ana did not create"
     ));
 }
 
@@ -217,7 +218,8 @@ fn whoever_asked_does_not_approve_as_a_user_that_he_made() {
     let asked = world.when("nobody", log_in).when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     asked.when("zed", approve(id)).then_denies(&format!(
-        "zed may not approve promotion {id} in production: whoever asks for a promotion never approves it: another principal must"
+        "zed may not approve promotion {id} in production: ana requested it and also created the user or token of zed, so both count as one \
+         person. Ask an approver whose login ana did not create"
     ));
 }
 
