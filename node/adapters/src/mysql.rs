@@ -154,7 +154,13 @@ impl Outside for Mysql {
     }
 
     fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
-        Box::pin(async move { works(Session::open(&self.wire, login, &self.database).await) })
+        Box::pin(async move {
+            match works(Session::open(&self.wire, login, &self.database).await) {
+                // To hide that a user does not exist, MySQL asks for a random plugin, which may be unsupported or not even loaded.
+                Err(Fault::Refused(_)) if self.exists(&login.user).await == Ok(Some(false)) => Ok(false),
+                answer => answer,
+            }
+        })
     }
 
     fn shut_out<'a>(&'a self, user: &'a str) -> Answer<'a, Option<u32>> {

@@ -39,7 +39,7 @@ impl Session {
 
     /// The ids of a user's sessions. `None`: the administrator may not see them.
     pub(super) async fn sessions(&mut self, user: &str) -> Result<Option<Vec<String>>, Fault> {
-        if !self.own_grants().await?.has("PROCESS") {
+        if !self.sees_all_sessions().await? {
             return Ok(None);
         }
         let question =
@@ -86,10 +86,21 @@ impl Session {
         let may_kill = ["CONNECTION ADMIN", "CONNECTION_ADMIN", "SUPER"].iter().any(|privilege| grants.has(privilege))
             || (RDS_KILL_SCOPES.iter().any(|scope| grants.has_on("EXECUTE", scope))
                 && !self.rows(rds_kill, "show its routines").await?.is_empty());
-        if !grants.has("PROCESS") || !may_kill {
+        if !self.sees_all_sessions().await? || !may_kill {
             missing.push(format!("{own} may not end sessions, which an emergency rotation needs: {}", self.kill_advice()));
         }
         Ok(missing)
+    }
+
+    /// Without `PROCESS` the list of sessions is silently incomplete. The privilege is tried, because MariaDB shows one from a nested role
+    /// before it takes effect.
+    async fn sees_all_sessions(&mut self) -> Result<bool, Fault> {
+        match self.ask("SHOW ENGINE INNODB STATUS").await {
+            Ok(_) => Ok(true),
+            Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => Ok(false),
+            Err(Error::Server(_)) => Ok(self.own_grants().await?.has("PROCESS")),
+            Err(error) => Err(self.fault("show its sessions", &error).await),
+        }
     }
 
     fn kill_advice(&self) -> String {

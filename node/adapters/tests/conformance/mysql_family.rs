@@ -46,10 +46,15 @@ async fn conforms_with_default_settings(flavor: Flavor) {
 async fn conforms_with_hardened_settings(flavor: Flavor) {
     let own: &[&str] = flavor.choose(
         &["--max-password-errors=20"],
-        &["--password-history=5", "--password-reuse-interval=30", "--password-require-current=ON", "--partial-revokes=ON"],
+        &[
+            "--password-history=5",
+            "--password-reuse-interval=30",
+            "--password-require-current=ON",
+            "--partial-revokes=ON",
+            "--default-password-lifetime=90",
+        ],
     );
-    let common =
-        ["--require-secure-transport=ON", "--default-password-lifetime=90", "--sql-mode=TRADITIONAL,NO_BACKSLASH_ESCAPES"];
+    let common = ["--require-secure-transport=ON", "--sql-mode=TRADITIONAL,NO_BACKSLASH_ESCAPES"];
     let Some(server) = Database::start(flavor, &[own, &common].concat()) else { return };
     conforms(&server).await;
     // The cases so far choose their own passwords, which no policy would accept.
@@ -80,13 +85,14 @@ async fn privileges_of_roles_count_and_super_shows_no_sessions(server: &Database
     let shell = server.shell();
     shell.owner(&flavor.dialect(
         "CREATE ROLE dba, watcher; GRANT PROCESS ON *.* TO watcher; GRANT watcher TO dba; GRANT CREATE USER, CONNECTION ADMIN ON *.* TO dba;
-         GRANT SELECT ON mysql.* TO dba; CREATE USER managed IDENTIFIED BY 'by-a-role'; GRANT dba TO managed; SET DEFAULT ROLE dba FOR managed",
+         GRANT SELECT ON mysql.* TO dba; CREATE USER managed IDENTIFIED BY 'by-a-role'; GRANT dba TO managed; SET DEFAULT ROLE dba FOR managed;
+         FLUSH PRIVILEGES",
     ));
     let (outside, mut session) = (server.outside("managed", "by-a-role"), shell.stay("app", "set by hand").unwrap());
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
     outside.end_sessions("app").await.unwrap();
     until("the session ends", || session.has_ended());
-    shell.owner("REVOKE watcher FROM dba; GRANT SUPER ON *.* TO managed");
+    shell.owner("REVOKE watcher FROM dba; GRANT SUPER ON *.* TO managed; FLUSH PRIVILEGES");
     let why = refused(outside.end_sessions("app").await);
     assert!(why.contains("GRANT PROCESS") && why.contains("GRANT EXECUTE ON PROCEDURE mysql.rds_kill"), "{why}");
 }
