@@ -24,6 +24,8 @@ pub const EMERGENCIES_LEVEL: u32 = 5;
 /// From this feature level on, a rotation that somebody has cancelled waits until its schedule comes round again. And what is wanted while a rotation
 /// is given up is another one, which follows it.
 pub const KEEPING_LEVEL: u32 = 6;
+/// From this feature level on, a generated value can be rotated without a schedule.
+pub const GENERATORS_LEVEL: u32 = 7;
 /// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
 pub const DIRECTORIES_LEVEL: u32 = 6;
 /// From this feature level on, the journal does not record role ids.

@@ -2,7 +2,7 @@
 
 use super::connection::Connection;
 use super::run::{Beginning, RunStep};
-use super::schedule::{Schedule, Target};
+use super::schedule::{Generator, Schedule, Target};
 use crate::ids::{ConnectionName, EnvironmentName, SecretId, SecretPath};
 use crate::operation::Operation;
 use crate::sealed::Sealed;
@@ -84,6 +84,13 @@ pub enum RotationCommand {
         promotions: u32,
         emergencies: u32,
     },
+    /// Records how the caller generated this version.
+    SetGenerator {
+        environment: EnvironmentName,
+        path: SecretPath,
+        version: u64,
+        generator: Box<Generator>,
+    },
 }
 
 /// What the node that leads asks of the cluster. It has seen an older state: what it decided on has to hold still.
@@ -133,6 +140,9 @@ impl RotationCommand {
             RotationCommand::Cancel { environment, path } => of(Operation::RotationCancel, environment, path.to_string()),
             RotationCommand::SetApprovals { environment, .. } | RotationCommand::SetAllApprovals { environment, .. } => {
                 of(Operation::EnvironmentSet, environment, String::new())
+            }
+            RotationCommand::SetGenerator { environment, path, .. } => {
+                of(Operation::SecretSetMetadata, environment, path.to_string())
             }
             RotationCommand::Approve { environment, emergency } => {
                 of(Operation::RotationApprove, environment, format!("emergency-{emergency}"))

@@ -98,6 +98,14 @@ pub enum RotationEvent {
         promotions: u32,
         emergencies: u32,
     },
+    /// This version was generated. On request, `schedule` replaces it if no other schedule applies.
+    GeneratorSet {
+        environment: EnvironmentName,
+        path: SecretPath,
+        secret: SecretId,
+        version: u64,
+        schedule: Box<Schedule>,
+    },
 }
 
 impl RotationEvent {
@@ -110,6 +118,7 @@ impl RotationEvent {
             RotationEvent::ConnectionResumed { .. } => Operation::ConnectionCheck,
             RotationEvent::SchedulePut { .. } => Operation::SchedulePut,
             RotationEvent::ScheduleDeleted { .. } => Operation::ScheduleDelete,
+            RotationEvent::GeneratorSet { .. } => Operation::SecretSetMetadata,
             RotationEvent::FirstRead { .. } => Operation::RotationRead,
             RotationEvent::Wanted { .. } => Operation::RotationNow,
             RotationEvent::RunBegun { .. } => Operation::RotationBegin,
@@ -159,7 +168,7 @@ impl RotationEvent {
     pub fn varying_bytes(&self) -> usize {
         match self {
             RotationEvent::ConnectionPut { connection, .. } => connection.size_hint(),
-            RotationEvent::SchedulePut { schedule, .. } => schedule.size_hint(),
+            RotationEvent::SchedulePut { schedule, .. } | RotationEvent::GeneratorSet { schedule, .. } => schedule.size_hint(),
             RotationEvent::EmergencyAsked { emergency, .. } => emergency.size_hint(),
             RotationEvent::Wanted { reason: text, .. }
             | RotationEvent::EmergencyRejected { reason: text, .. }
@@ -218,7 +227,10 @@ impl RotationEvent {
             RotationEvent::ScheduleDeleted { environment, target } => {
                 What { environment: environment.as_str(), ..What::system(subject_of(target)) }
             }
-            RotationEvent::FirstRead { environment, path, secret, version } => What::secret(environment, path, *secret, *version),
+            RotationEvent::FirstRead { environment, path, secret, version }
+            | RotationEvent::GeneratorSet { environment, path, secret, version, .. } => {
+                What::secret(environment, path, *secret, *version)
+            }
             RotationEvent::RunBegun { environment, path, secret, beginning } => {
                 What::secret(environment, path, *secret, beginning.from)
             }

@@ -38,6 +38,8 @@ pub struct Home {
     pub reads: OrdMap<SecretId, (u64, Stamp)>,
     /// Which version somebody has kept by cancelling a rotation, and when. Its next rotation ends that.
     pub kept: OrdMap<SecretId, (u64, Stamp)>,
+    /// Which version of a secret was generated, and how the next one is. Each rotation of that version moves it on.
+    pub generated: OrdMap<SecretId, (u64, Arc<Schedule>)>,
     /// How many others have to approve an emergency; 0 for none.
     pub approvals: u32,
     /// Emergencies that wait for approval, by id. Invariant: at most `limits::EMERGENCIES_MAX`.
@@ -72,6 +74,13 @@ impl Home {
     #[must_use]
     pub fn schedule(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.schedule_of(&secret.path, secret.about.kind)
+    }
+
+    /// How a secret is rotated on request: by its schedule, or else in the way that its newest version was generated.
+    #[must_use]
+    pub fn schedule_on_request(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
+        let generated = || self.generated.get(&secret.id).filter(|(version, _)| *version == secret.newest);
+        self.schedule(secret).or_else(|| generated().map(|(_, schedule)| schedule))
     }
 
     /// The connections that log in by what stands there.

@@ -42,6 +42,8 @@ pub enum RotationPiece {
     Emergency(EnvironmentName, Arc<Emergency>),
     /// Which version somebody has kept by cancelling a rotation, and when.
     Kept(EnvironmentName, SecretId, u64, Stamp),
+    /// Which version was generated, and how the next one is.
+    Generated(EnvironmentName, SecretId, u64, Arc<Schedule>),
 }
 
 impl RotationState {
@@ -140,6 +142,11 @@ impl RotationState {
             RotationEvent::RunStepped { environment, secret, run, step, .. } => {
                 self.step(environment, (*secret, *run), step, at.stamp, digest)
             }
+            RotationEvent::GeneratorSet { environment, secret, version, schedule, .. } => {
+                let schedule = Arc::new(Schedule::clone(schedule));
+                self.swap(environment, digest, RotationPiece::Generated(environment.clone(), *secret, *version, schedule));
+                Ok(())
+            }
             event => self.fold_emergency(event, at, digest),
         }
     }
@@ -202,7 +209,12 @@ impl RotationState {
             }
             run.finish(version, now);
             Ok(true)
-        })
+        })?;
+        let generated = self.of(environment).generated.get(&run.0).filter(|(generated, _)| generated + 1 == version);
+        if let Some((_, schedule)) = generated.cloned() {
+            self.swap(environment, digest, RotationPiece::Generated(environment.clone(), run.0, version, schedule));
+        }
+        Ok(())
     }
 
     /// A copy of a cluster must not change the systems of the real one, and after a restore nobody knows which values those have.
@@ -349,6 +361,10 @@ impl RotationState {
                 let gone = home.kept.insert(secret, (version, at));
                 gone.map(|(version, at)| RotationPiece::Kept(name(), secret, version, at))
             }
+            RotationPiece::Generated(_, secret, version, schedule) => {
+                let gone = home.generated.insert(secret, (version, schedule));
+                gone.map(|(version, schedule)| RotationPiece::Generated(name(), secret, version, schedule))
+            }
         }
     }
 
@@ -364,6 +380,11 @@ impl RotationState {
                 .chain((home.approvals > 0).then(|| RotationPiece::Approvals(name.clone(), home.approvals)))
                 .chain(home.emergencies.values().map(|row| RotationPiece::Emergency(name.clone(), row.clone())))
                 .chain(home.kept.iter().map(|(secret, (version, at))| RotationPiece::Kept(name.clone(), *secret, *version, *at)))
+                .chain(
+                    home.generated
+                        .iter()
+                        .map(|(secret, (version, row))| RotationPiece::Generated(name.clone(), *secret, *version, row.clone())),
+                )
         })
     }
 
@@ -377,6 +398,7 @@ impl RotationState {
             | RotationPiece::Approvals(name, _)
             | RotationPiece::Emergency(name, _)
             | RotationPiece::Read(name, ..)
+            | RotationPiece::Generated(name, ..)
             | RotationPiece::Kept(name, ..) => name.clone(),
         };
         self.place(&environment, piece);

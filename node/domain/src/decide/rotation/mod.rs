@@ -2,6 +2,7 @@
 
 mod emergency;
 mod entry;
+mod generated;
 mod moving;
 mod upkeep;
 mod visibility;
@@ -50,6 +51,9 @@ impl Desk<'_> {
             RotationCommand::SetApprovals { environment, approvals } => self.set_emergency_approvals(environment, approvals),
             RotationCommand::SetAllApprovals { environment, promotions, emergencies } => {
                 self.set_all_approvals(environment, promotions, emergencies)
+            }
+            RotationCommand::SetGenerator { environment, path, version, generator } => {
+                self.set_generator(environment, path, version, *generator)
             }
             RotationCommand::Approve { environment, emergency } => self.approve_emergency(&environment, emergency),
             RotationCommand::Reject { environment, emergency, reason } => self.reject_emergency(environment, emergency, reason),
@@ -369,7 +373,7 @@ impl State {
         let secret = self.environment(environment)?.secret(path)?;
         secret.readable(None)?;
         let home = self.rotation.of(environment);
-        home.schedule(secret).ok_or_else(|| Rejection::not_found("schedule that says how to change", path))?;
+        home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("schedule that says how to change", path))?;
         let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;
         if !is_emergency && (home.is_urgent(secret.id) || home.runs.get(&secret.id).is_some_and(is_hurried)) {
             return Err(Rejection::Conflict {

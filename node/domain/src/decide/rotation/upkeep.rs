@@ -89,7 +89,7 @@ impl<'a> Bench<'a> {
         if home.runs.contains_key(&self.secret.id) {
             return Err(Rejection::Exists { what: "rotation of".into(), name: self.secret.path.to_string() });
         }
-        let known = home.schedule(self.secret).map(|known| (&known.target, known.version));
+        let known = home.schedule_on_request(self.secret).map(|known| (&known.target, known.version));
         if known != Some((&schedule.0, schedule.1)) {
             return Err(self.moved("another schedule", "the one that it was due by"));
         }

@@ -133,6 +133,13 @@ fn events() -> Vec<(String, RotationEvent)> {
         RotationEvent::EmergencyApproved { environment: place.clone(), emergency: 70_002, is_enough: true },
         RotationEvent::EmergencyRejected { environment: place.clone(), emergency: 70_002, reason: text() },
         RotationEvent::AllApprovalsSet { environment: place.clone(), promotions: 2, emergencies: 1 },
+        RotationEvent::GeneratorSet {
+            environment: place.clone(),
+            path: at.clone(),
+            secret,
+            version: 12,
+            schedule: Box::new(schedule(of("db/a"), When::Never)),
+        },
     ]);
     let mut named: Vec<_> = events.into_iter().map(|event| (name(&event), event)).collect();
     named.extend(schedules().into_iter().map(|(detail, schedule)| {
@@ -174,6 +181,7 @@ fn the_bytes_of_every_piece_of_rotation_never_drift() {
         ("Approvals", RotationPiece::Approvals(place(), 2)),
         ("Emergency", RotationPiece::Emergency(place(), Arc::new(emergency()))),
         ("Kept", RotationPiece::Kept(place(), SecretId(70_000), 12, Stamp(5))),
+        ("Generated", RotationPiece::Generated(place(), SecretId(70_000), 12, Arc::new(schedule(of("db/a"), When::Never)))),
     ];
     let line =
         |(name, piece): (&str, RotationPiece)| (name.to_owned(), hex(&codec::encode(Kind::StatePiece, &Piece::Rotation(piece))));

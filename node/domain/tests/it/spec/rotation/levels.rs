@@ -60,3 +60,25 @@ fn a_value_that_was_put_meanwhile_ends_a_rotation_under_way_once_every_member_kn
     let asked = asked.recording(["rotation.cancel production db/a done", now]);
     assert!(run(&asked.world, "db/a").is_given_up);
 }
+
+#[test]
+fn a_generated_value_rotates_without_a_schedule_once_every_member_can_read_that() {
+    use node_domain::operation::GENERATORS_LEVEL;
+    use node_domain::rotation::{Generator, GeneratorKind};
+    let set = |version| {
+        let generator = Box::new(Generator { kind: Some(GeneratorKind::Password), ..Generator::default() });
+        ask(RotationCommand::SetGenerator { environment: environment(HOME), path: path("db/a"), version, generator })
+    };
+    let written = |level| {
+        given([members::all_understand(level), granted("ana", "update", "db/*")]).when("root", put("db/a")).then_is_done()
+    };
+    assert!(written(GENERATORS_LEVEL - 1).when("root", set(1)).answer.is_err());
+    let world = written(GENERATORS_LEVEL);
+    for (who, request) in [("root", change_now()), ("root", set(2)), ("ana", set(1))] {
+        assert!(world.clone().when(who, request).answer.is_err());
+    }
+    let world = world.when("root", set(1)).then_is_done();
+    assert!(world.clone().when("root", change_now()).answer.is_ok());
+    // Another value may have been issued by somebody else.
+    assert!(world.when("root", put("db/a")).when("root", change_now()).answer.is_err());
+}

@@ -1,0 +1,61 @@
+//! Values that a client generated. Holdfast knows that nothing outside issued them, so it may replace them on request without a schedule.
+
+use super::done;
+use crate::decide::{Decided, Desk};
+use crate::ids::{EnvironmentName, SecretPath};
+use crate::limits;
+use crate::operation::GENERATORS_LEVEL;
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use crate::rotation::{Generator, GeneratorKind, RotationEvent, Schedule, Strategy, Target, When};
+
+/// The minimum grace period, as for a schedule that sets none: one hour.
+const GRACE_MS_MIN: u64 = 60 * 60 * 1000;
+
+impl Desk<'_> {
+    pub(super) fn set_generator(
+        &self,
+        environment: EnvironmentName,
+        path: SecretPath,
+        version: u64,
+        generator: Generator,
+    ) -> Decided {
+        let created = self.permit(Capability::Create, &environment, path.clone());
+        created.or_else(|_| self.permit(Capability::Update, &environment, path.clone()))?;
+        self.state.check_feature(GENERATORS_LEVEL, "rotating a generated value without a schedule")?;
+        let secret = self.state.environment(&environment)?.secret(&path)?;
+        let newest = secret.readable(None)?;
+        if newest.number != version {
+            return Err(Rejection::Conflict {
+                path: path.to_string(),
+                found: format!("v{}", newest.number),
+                expected: format!("v{version}"),
+            });
+        }
+        if newest.created_by != self.token.principal {
+            return Err(Rejection::invalid(format!("only the writer of {path} v{version} can say how it was generated")));
+        }
+        if !matches!(generator.kind, Some(GeneratorKind::Password | GeneratorKind::Token)) {
+            return Err(Rejection::invalid(
+                "the generator's kind must be password or token; keys and certificates need a schedule",
+            ));
+        }
+        let schedule = Schedule {
+            target: Target::Secret(path.clone()),
+            when: When::Never,
+            time_zone: String::new(),
+            window: None,
+            strategy: Strategy::Graceful,
+            grace_ms_min: GRACE_MS_MIN,
+            grace_ms_max: limits::GRACE_MS_DEFAULT,
+            outside: None,
+            generator,
+            // Other schedules count from 1, so a rotation that was prepared for one is never taken for this one's.
+            version: 0,
+            updated: self.context.stamp,
+            updated_by: self.token.principal.clone(),
+        };
+        schedule.check(None)?;
+        done(RotationEvent::GeneratorSet { environment, path, secret: secret.id, version, schedule: Box::new(schedule) })
+    }
+}
