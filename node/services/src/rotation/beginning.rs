@@ -28,7 +28,7 @@ impl Rotator {
     pub(super) async fn begin(&self, job: &Job<'_>, term: &Term) -> Moved {
         let (environment, secret) = (job.item.environment.clone(), job.item.secret);
         let wish = job.rotation.wishes.get(&secret);
-        let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule(job.secret)) else {
+        let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
             if wish.is_none() {
                 return Moved::Rest(None);
             }
@@ -140,9 +140,21 @@ impl Rotator {
         let rules = &job.view.state.guard().rules;
         let (environment, path) = (&job.item.environment, &job.secret.path);
         let about = rules.about(environment, path, kind).map(|rule| &**rule);
-        let recipe = Recipe::new(&schedule.generator, kind, about);
+        let mut recipe = Recipe::new(&schedule.generator, kind, about);
         if account.is_some() && !recipe.is_password() {
             return Err("an outside system takes a password or a token, and no key".to_owned());
+        }
+        let is_emergency =
+            job.rotation.is_urgent(job.secret.id) || job.rotation.runs.get(&job.secret.id).is_some_and(|run| run.is_emergency());
+        match &account {
+            Some(account) if recipe.is_open_to_policy() => {
+                let outside = self.reach(job, connection_of(job, account)?).await?;
+                // If the system does not answer, setting the password fails next and says why.
+                recipe.policy = outside.password_policy().await.ok().flatten();
+            }
+            // Nothing says which of several credentials has leaked.
+            None if is_emergency && recipe.is_password() => current.check_single()?,
+            _ => {}
         }
         let authority = self.authority(job, schedule).await?;
         let (entropy, now_unix) = (self.engine.sealing.entropy(), self.clock.now().as_ms() / 1000);
@@ -271,6 +283,14 @@ fn account_of(schedule: &Schedule, current: &Credential, job: &Job<'_>) -> Resul
     let user = named.clone().or_else(|| own.clone()).unwrap_or_else(|| job.secret.path.to_string());
     let connection = outside.connection.clone();
     if schedule.strategy != Strategy::TwoUsers {
+        // Proxies and some clouds route by a suffix, as in `app@server`. A webhook's users need not be what clients log in as.
+        let is_same = |own: &String| own.strip_prefix(&user).is_some_and(|rest| rest.is_empty() || rest.starts_with(['@', '.']));
+        let is_database = job.rotation.connections.get(&connection).is_some_and(|known| known.kind != SystemKind::Webhook);
+        if is_database && own.as_ref().is_some_and(|own| !own.is_empty() && !is_same(own)) {
+            return Err(format!(
+                "the value names another user than {user}, whose password the schedule changes, so it would not log in. Correct the value or `--user`"
+            ));
+        }
         return Ok(Some(Account { connection, user, other: String::new() }));
     }
     let own = own.ok_or("two users take turns: put a value with the fields username and password")?;

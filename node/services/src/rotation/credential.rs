@@ -1,13 +1,11 @@
 //! The value of a secret, as far as a rotation looks into it: a user, a password, other fields. All of it is overwritten when it is dropped.
 
-use node_core::engine::rules::TEXT_FIELDS;
+use super::connection_string::Part;
+use super::placement::{Change, Layout, Text, changed_text, part};
 use prost::Message;
 use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 use zeroize::{Zeroize, Zeroizing};
-
-/// Fields in which a user stands; the first is the one that new values have.
-const USER_FIELDS: [&str; 2] = ["username", "user"];
 
 /// The bytes of a next version, and whether it has fields.
 pub(super) type Renewed = (Zeroizing<Vec<u8>>, bool);
@@ -44,24 +42,32 @@ impl Credential {
 
     /// The user that it names.
     pub(super) fn user(&self) -> Option<String> {
-        let Credential::Fields(fields) = self else { return None };
-        USER_FIELDS.into_iter().find_map(|name| fields.text(name)).map(|text| text.to_string())
+        match self {
+            Credential::Text(text) => part(std::str::from_utf8(text.expose()).ok()?, Part::User).map(|user| user.to_string()),
+            Credential::Fields(fields) => fields.layout().user(),
+        }
     }
 
     /// The password in it.
     pub(super) fn password(&self) -> Option<SecretBytes> {
+        let bytes = |text: Text| text.as_bytes().to_vec().into();
         match self {
-            Credential::Text(text) => Some(text.expose().to_vec().into()),
-            Credential::Fields(fields) => {
-                let found = TEXT_FIELDS.into_iter().find_map(|name| fields.text(name));
-                found.map(|text| text.as_bytes().to_vec().into())
+            Credential::Text(text) => {
+                let inside = std::str::from_utf8(text.expose()).ok().and_then(|text| part(text, Part::Password));
+                Some(inside.map_or_else(|| text.expose().to_vec().into(), bytes))
             }
+            Credential::Fields(fields) => fields.layout().password().map(bytes),
         }
+    }
+
+    /// Refuses a value with several credentials: after a rotation, all but one would be as they were.
+    pub(super) fn check_single(&self) -> Result<(), String> {
+        if let Credential::Fields(fields) = self { fields.layout().only_credential().map(drop) } else { Ok(()) }
     }
 
     /// A field as it was given, such as a key or a certificate.
     pub(super) fn field(&self, name: &str) -> Option<Zeroizing<String>> {
-        if let Credential::Fields(fields) = self { fields.text(name) } else { None }
+        if let Credential::Fields(fields) = self { fields.layout().text(name) } else { None }
     }
 
     /// The same with another password, and another user where one is named: the bytes of the next version, and whether it has fields.
@@ -69,17 +75,21 @@ impl Credential {
     /// # Errors
     /// When there is no place for them.
     pub(super) fn with_password(&self, user: Option<&str>, password: &SecretBytes) -> Result<Renewed, String> {
-        let Credential::Fields(fields) = self else {
-            if user.is_some() {
-                return Err("two users take turns: put a value with the fields username and password".to_owned());
+        let password = std::str::from_utf8(password.expose()).map_err(|_| "a new password is text".to_owned())?;
+        let old_user = self.user();
+        if user.is_some() && old_user.is_none() {
+            return Err("two users take turns: put a value with the fields username and password".to_owned());
+        }
+        let change = Change { password, user: old_user.as_deref().zip(user) };
+        match self {
+            Credential::Text(text) => {
+                let changed = changed_text(std::str::from_utf8(text.expose()).unwrap_or_default(), change)?;
+                Ok((Zeroizing::new(changed.as_bytes().to_vec()), false))
             }
-            return Ok((Zeroizing::new(password.expose().to_vec()), false));
-        };
-        let text = std::str::from_utf8(password.expose()).map_err(|_| "a new password is text".to_owned())?;
-        let place = TEXT_FIELDS.into_iter().find(|name| fields.0.json.contains_key(*name)).unwrap_or(TEXT_FIELDS[0]);
-        let named = USER_FIELDS.into_iter().find(|name| fields.0.json.contains_key(*name)).unwrap_or(USER_FIELDS[0]);
-        let changes = std::iter::once((place, text)).chain(user.map(|user| (named, user)));
-        fields.with(changes)
+            Credential::Fields(fields) => {
+                fields.with(fields.layout().changes(change)?.iter().map(|(name, text)| (*name, text.as_str())))
+            }
+        }
     }
 
     /// The same with other fields.
@@ -88,7 +98,14 @@ impl Credential {
     /// When it has none.
     pub(super) fn with_fields(&self, changes: &[(&str, &str)]) -> Result<Renewed, String> {
         match self {
-            Credential::Fields(fields) => fields.with(changes.iter().copied()),
+            Credential::Fields(fields) => {
+                let is_changed = |name: &str| changes.iter().any(|(changed, _)| *changed == name);
+                let is_stale = |(name, json): &(&String, &String)| !is_changed(name) && json.contains("PRIVATE KEY-----");
+                match fields.0.json.iter().find(is_stale).filter(|_| !fields.0.json.contains_key("private_key")) {
+                    Some((name, _)) => Err(format!("the field {name} would keep the old key: rename it to private_key")),
+                    None => fields.with(changes.iter().copied()),
+                }
+            }
             Credential::Text(_) => {
                 let names: Vec<_> = changes.iter().map(|(name, _)| *name).collect();
                 Err(format!("its value is one text: put one with the fields {}", names.join(", ")))
@@ -98,9 +115,8 @@ impl Credential {
 }
 
 impl Fields {
-    /// The text of a field; none where it is a number, a list or an object.
-    fn text(&self, name: &str) -> Option<Zeroizing<String>> {
-        self.0.json.get(name).and_then(|json| serde_json::from_str::<String>(json).ok()).map(Zeroizing::new)
+    fn layout(&self) -> Layout<'_> {
+        Layout(&self.0.json)
     }
 
     fn with<'a>(&self, changes: impl Iterator<Item = (&'a str, &'a str)>) -> Result<Renewed, String> {

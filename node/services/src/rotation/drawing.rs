@@ -1,7 +1,7 @@
 //! New values by chance, in the place of what a secret says now.
 
 use super::credential::{Credential, Renewed};
-use node_adapters::generate::{self, Class, Password, Token};
+use node_adapters::generate::{self, Class, Password, PasswordPolicy, Token};
 use node_adapters::{ssh, tls};
 use node_domain::guard::{Classes, ValueRule};
 use node_domain::rotation::{Alphabet, Generator, GeneratorKind};
@@ -20,6 +20,8 @@ pub(super) struct Recipe {
     classes: Classes,
     kind: GeneratorKind,
     generator: Generator,
+    /// What the outside system requires of passwords. It replaces the length and the classes.
+    pub(super) policy: Option<PasswordPolicy>,
 }
 
 impl Recipe {
@@ -27,7 +29,7 @@ impl Recipe {
     pub(super) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> Recipe {
         let length = if generator.length == 0 { LENGTH_DEFAULT } else { generator.length };
         let kind = generator.kind.unwrap_or_else(|| GeneratorKind::of_type(kind));
-        let mut recipe = Recipe { length, classes: generator.classes, kind, generator: generator.clone() };
+        let mut recipe = Recipe { length, classes: generator.classes, kind, generator: generator.clone(), policy: None };
         if recipe.classes == Classes::default() {
             recipe.classes = Classes { lower: true, upper: true, digit: true, symbol: false };
         }
@@ -47,6 +49,14 @@ impl Recipe {
         own.upper |= wanted.upper;
         own.digit |= wanted.digit;
         own.symbol |= wanted.symbol;
+    }
+
+    /// Whether the schedule leaves the form of a password to the outside system's policy.
+    pub(super) fn is_open_to_policy(&self) -> bool {
+        let all = Classes { lower: true, upper: true, digit: true, symbol: true };
+        self.kind == GeneratorKind::Password
+            && self.generator.length == 0
+            && [Classes::default(), all].contains(&self.generator.classes)
     }
 
     /// Whether an outside system logs in by it.
@@ -94,6 +104,9 @@ impl Recipe {
                 Alphabet::Url => generate::Alphabet::Url,
             };
             return Token { prefix: self.generator.prefix.clone(), length, alphabet }.make(entropy);
+        }
+        if let Some(policy) = self.policy {
+            return PasswordPolicy { length_min: policy.length_min.max(length), ..policy }.make(entropy);
         }
         let Classes { lower, upper, digit, symbol } = self.classes;
         let all = [(lower, Class::Lower), (upper, Class::Upper), (digit, Class::Digits), (symbol, Class::Symbols)];

@@ -8,14 +8,18 @@ mod agreement;
 mod answering;
 mod beginning;
 pub(crate) mod calendar;
+mod connection_string;
 mod credential;
 pub(crate) mod daily;
 mod drawing;
+mod field_names;
 pub(crate) mod outside;
+mod placement;
 mod pulse;
 mod queue;
 mod readers;
 mod steps;
+mod verification;
 mod whose;
 
 use crate::outgoing::Outgoing;

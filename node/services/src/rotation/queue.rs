@@ -138,6 +138,14 @@ impl Line {
         let wish = self.rotation.wishes.get(&id).map(|wish| if wish.asked.is_emergency { URGENT } else { ASKED });
         if let Some(run) = self.rotation.runs.get(&id) {
             let hurried = run.is_emergency() && run.failures == 0;
+            // With one user, a value that is written during the grace period has to reach the outside system at once.
+            let is_alone = run.beginning.account.as_ref().is_some_and(|account| account.other.is_empty());
+            if is_alone
+                && run.phase == Phase::Grace
+                && self.home.secret_by_id(id).is_some_and(|secret| secret.newest != run.version)
+            {
+                return wish.or(Some(ASKED));
+            }
             return wish.or(Some(if hurried { URGENT } else { next_look(run) }));
         }
         if wish.is_some() {

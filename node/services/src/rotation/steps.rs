@@ -5,6 +5,7 @@ use super::credential::Credential;
 use super::outside::{in_time, newest_value, read};
 use super::queue::Item;
 use super::readers::waits_for;
+use super::verification::model;
 use super::whose::user_of;
 use super::{Rotator, Term};
 use node_adapters::{Answer, Fault, Login};
@@ -42,7 +43,7 @@ pub(super) struct Job<'a> {
 }
 
 /// Why an outside system has not done what it was asked.
-enum Trouble {
+pub(super) enum Trouble {
     /// Another node may lead, so that nothing was sent.
     Deposed,
     /// Nothing was sent that changes anything.
@@ -131,10 +132,12 @@ impl Rotator {
             Action::Rest => Moved::Rest(Some(next_look(run, seen, now))),
             Action::Draw => self.draw(job, run).await,
             Action::Finish => self.finish(job, run, None).await,
-            Action::Record(step) => self.step(job, run, step).await,
+            Action::Record(step) if step != RunStep::Ended || account.is_none() => self.step(job, run, step).await,
             effect => {
+                let is_end = effect == Action::Record(RunStep::Ended);
                 let (Some(account), Some(connection)) = (account, connection) else { return self.later(LATER_MS) };
                 let trouble = match self.act(job, (run, account, connection), effect, seen).await {
+                    Ok(()) if is_end => return self.step(job, run, RunStep::Ended).await,
                     Ok(()) => return Moved::Seen,
                     Err(Trouble::Deposed) => return self.later(SOON_MS),
                     Err(Trouble::Unsent(why)) => (why, false),
@@ -169,7 +172,11 @@ impl Rotator {
             }
             Action::Set(whose) => {
                 let login = self.login(job, run, account, whose).await.map_err(Trouble::Unsent)?;
-                let like = (whose == Whose::New && !account.other.is_empty()).then_some(account.other.as_str());
+                let like = match whose {
+                    Whose::New => model(&*outside, job.rotation.schedule(job.secret).map(Arc::as_ref), account).await,
+                    Whose::Current => Ok(None),
+                };
+                let like = like.map_err(|fault| Trouble::Unsent(fault.to_string()))?;
                 self.send(("rotation: setting", who), outside.set(&login, like)).await?;
                 (seen.was_set, seen.works) = (true, None);
                 fault::hold("rotation: set", who).await;
@@ -186,6 +193,7 @@ impl Rotator {
                 self.send(("rotation: ending sessions", who), outside.end_sessions(&user)).await?;
                 seen.have_sessions_ended = true;
             }
+            Action::Record(RunStep::Ended) => self.verify_end(job, run, account, &*outside).await?,
             _ => {}
         }
         Ok(())
@@ -193,7 +201,7 @@ impl Rotator {
 
     /// Has something changed outside, if no other node can lead at this moment. What is held up here is not sent: it could undo what the next
     /// leader has done.
-    async fn send<T>(&self, (point, who): (&str, &str), effect: Answer<'_, T>) -> Result<T, Trouble> {
+    pub(super) async fn send<T>(&self, (point, who): (&str, &str), effect: Answer<'_, T>) -> Result<T, Trouble> {
         let until = Instant::now() + Fault::LIMIT + SLACK;
         if !self.is_confirmed().await {
             return Err(Trouble::Deposed);
@@ -205,7 +213,7 @@ impl Rotator {
         })
     }
 
-    async fn login(&self, job: &Job<'_>, run: &Run, account: &Account, whose: Whose) -> Result<Login, String> {
+    pub(super) async fn login(&self, job: &Job<'_>, run: &Run, account: &Account, whose: Whose) -> Result<Login, String> {
         let credential = match (whose, &run.beginning.candidate) {
             (Whose::New, Some(candidate)) => {
                 let payload = candidate.payload.as_ref().ok_or("the new value has no bytes")?;
@@ -246,7 +254,7 @@ impl Rotator {
     }
 
     async fn draw(&self, job: &Job<'_>, run: &Arc<Run>) -> Moved {
-        let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule(job.secret)) else {
+        let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
             let why = "it has no value any more, or no schedule that says how to change it".to_owned();
             return self.step(job, run, RunStep::GivenUp { why }).await;
         };

@@ -73,10 +73,10 @@ async fn finish(
     door: &ServiceContext,
     done: &Done,
     lease: &Lease,
-    (login, began): (Login, Instant),
+    (mut login, began): (Login, Instant),
 ) -> Reply<v1::CreateCredentialsResponse> {
     fault::hold("creds: begun", lease.name.as_str()).await;
-    let outside = match create(door, done, lease, (&login, began)).await {
+    let outside = match create(door, done, lease, (&mut login, began)).await {
         Ok(outside) => outside,
         Err(why) => {
             abandon(door, lease, &why).await;
@@ -112,13 +112,17 @@ async fn create(
     door: &ServiceContext,
     done: &Done,
     lease: &Lease,
-    (login, began): (&Login, Instant),
+    (login, began): (&mut Login, Instant),
 ) -> Result<Box<dyn Outside>, String> {
     let (name, view) = (&lease.beginning.connection, &done.view);
     let connection = view.state.rotation().of(&lease.environment).connections.get(name);
     let connection = connection.ok_or_else(|| format!("connection {name} does not exist any more"))?;
     let system = (&lease.environment, &**connection);
     let outside = reach(&door.engine, view, system, &door.outgoing, &door.authn.clock).await?;
+    // If the system does not answer, creating the user fails next and says why.
+    if let Ok(Some(policy)) = outside.password_policy().await {
+        login.password = policy.make(door.sealing.entropy())?;
+    }
     if began.elapsed() > BEGINS_WITHIN {
         return Err(format!("{name} answered too late: ask again"));
     }

@@ -1,0 +1,99 @@
+//! The end state of a rotation outside: the first of two users stays as its owner made it, and the old password no longer logs in.
+
+use super::Rotator;
+use super::outside::read;
+use super::steps::{Job, Trouble};
+use super::whose::{SECOND, user_of};
+use node_adapters::{Fault, Login, Outside};
+use node_domain::rotation::{Account, Run, Schedule, Whose};
+
+impl Rotator {
+    /// Fails while the replaced password still logs in. Readers have the new one by now, so the rotation stays open and raises an alert.
+    pub(super) async fn verify_end(
+        &self,
+        job: &Job<'_>,
+        run: &Run,
+        account: &Account,
+        outside: &dyn Outside,
+    ) -> Result<(), Trouble> {
+        let unsent = |fault: Fault| Trouble::Unsent(fault.to_string());
+        let Some(old) = self.replaced_login(job, run, account).await else { return Ok(()) };
+        let current = self.login(job, run, account, Whose::Current).await.ok().filter(|current| current.user == old.user);
+        // Somebody has brought the old value back.
+        if current.as_ref().is_some_and(|current| current.password.expose() == old.password.expose()) {
+            return Ok(());
+        }
+        match outside.test(&old).await {
+            Ok(false) | Err(Fault::Refused(_)) => {}
+            Err(away) => return Err(unsent(away)),
+            Ok(true) => {
+                let why = match outside.asks_password(&old.user).await.map_err(unsent)? {
+                    true => "the old password still logs in. Remove it there: it may be a secondary password",
+                    false if run.is_emergency() => {
+                        "the old password still logs in, because the server asks for none. Have it require one"
+                    }
+                    // `connection check` reports such a server.
+                    false => return Ok(()),
+                };
+                return Err(Trouble::Unsent(why.to_owned()));
+            }
+        }
+        // A server may count the failed login and lock the user. A successful one resets the count, and setting the password unlocks.
+        match current {
+            Some(current) if !outside.test(&current).await.map_err(unsent)? => {
+                self.send(("rotation: unlocking", job.secret.path.as_str()), outside.set(&current, None)).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The login in the version that the rotation replaced. `None`: that version is gone, or had none.
+    async fn replaced_login(&self, job: &Job<'_>, run: &Run, account: &Account) -> Option<Login> {
+        let old = read(&self.engine, &job.home.about, job.secret.id, job.secret.version(run.beginning.from)?).await.ok()?;
+        Some(Login { user: user_of(account, &old)?, password: old.password()? })
+    }
+}
+
+/// The user whose permissions `account.user` gets with its new password. Permissions flow from the first user to the second and never back,
+/// so the first is copied from the previous user only when it has to be created.
+pub(super) async fn model<'a>(
+    outside: &dyn Outside,
+    schedule: Option<&Schedule>,
+    account: &'a Account,
+) -> Result<Option<&'a str>, Fault> {
+    let Account { user, other, .. } = account;
+    if other.is_empty() {
+        return Ok(None);
+    }
+    let named = schedule.and_then(|schedule| schedule.outside.as_ref()).map_or("", |outside| outside.second_user.as_str());
+    let is_second_of =
+        |second: &str, first: &str| second == named || (named != first && second.strip_suffix(SECOND) == Some(first));
+    if is_second_of(user, other) {
+        return Ok(Some(other));
+    }
+    let exists = outside.exists(user).await?.unwrap_or_else(|| is_second_of(other, user));
+    Ok((!exists).then_some(other.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_adapters::twin::Twin;
+    use node_domain::ids::ConnectionName;
+
+    #[tokio::test]
+    async fn the_first_user_is_never_copied_from_the_second_unless_it_is_missing() {
+        let twin = Twin::new("admin", "of the admin");
+        ["app", "app_next", "lone_next"].into_iter().for_each(|user| twin.add(user, "any"));
+        let outside = twin.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
+        for (user, other, expected) in [
+            ("app", "", None),
+            ("app_next", "app", Some("app")),
+            ("app", "app_next", None),
+            ("lone", "lone_next", Some("lone_next")),
+        ] {
+            let account = Account { connection: ConnectionName::parse("db").unwrap(), user: user.into(), other: other.into() };
+            assert_eq!(model(&*outside, None, &account).await, Ok(expected), "{user}");
+        }
+    }
+}
