@@ -36,6 +36,7 @@ mod recovery;
 mod refusals;
 mod roots;
 mod rotation;
+mod rotation_end_state;
 mod seal;
 mod seal_kinds;
 mod self_repair;

@@ -140,6 +140,12 @@ pub(crate) fn text_of(path: &Path) -> Result<Zeroizing<String>, Failure> {
     decoded(&read_file(path, DOCUMENT_BYTES_MAX)?, &path.display().to_string())
 }
 
+/// The text of a PEM file. MySQL ends the ones that it generates with a zero byte.
+pub(crate) fn pem_of(path: &Path) -> Result<Zeroizing<String>, Failure> {
+    let (bytes, name) = (read_file(path, DOCUMENT_BYTES_MAX)?, path.display().to_string());
+    decoded(&bytes, &name).or_else(|failure| bytes.strip_suffix(b"\0").and_then(|text| decoded(text, &name).ok()).ok_or(failure))
+}
+
 /// One line of a file, or of standard input (`-`): a new password, a token. The line's end does not count.
 pub(crate) fn secret_line(path: &str) -> Result<Zeroizing<String>, Failure> {
     let line = secret_text(path)?;

@@ -94,8 +94,13 @@ impl TokensService {
             let accessor = own.map_or_else(|| Accessor::parse(&message.accessor), Ok)?;
             Ok::<_, Rejection>(Command::RevokeToken { accessor })
         };
-        let done = self.0.submit(&caller, &message, parse()).await?;
-        Ok(v1::RevokeTokenResponse { index: done.index })
+        let (before, command) = (self.0.view(), parse());
+        let token =
+            if let Ok(Command::RevokeToken { accessor }) = &command { before.state.token_by_accessor(accessor) } else { None };
+        let done = self.0.submit(&caller, &message, command).await?;
+        let warning = token
+            .and_then(|token| super::rotation::warnings::of_revoked_token(&before.state, &done.view.state, &token.principal));
+        Ok(v1::RevokeTokenResponse { index: done.index, warning })
     }
 }
 

@@ -6,6 +6,7 @@ mod shown;
 
 use crate::api::convert;
 use crate::api::listing::page_size;
+use crate::api::rotation::warnings;
 use crate::request::{Asked, Call, Done, Reply, ServiceContext, served};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
@@ -79,7 +80,9 @@ impl CredentialsService {
             Ok::<_, Rejection>(leases(LeasesCommand::DeleteRole { environment, name }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
-        Ok(v1::DeleteCredentialRoleResponse { index: done.index })
+        let named = EnvironmentName::parse(&message.environment).ok().zip(IdentityName::parse(&message.name).ok());
+        let warning = named.and_then(|(environment, name)| warnings::of_deleted_role(&done.view.state, &environment, &name));
+        Ok(v1::DeleteCredentialRoleResponse { index: done.index, warning })
     }
 
     async fn create(&self, call: Call<v1::CreateCredentialsRequest>) -> Reply<v1::CreateCredentialsResponse> {

@@ -82,8 +82,9 @@ pub(crate) async fn restore(
     let point = v1::RestorePoint { revision: then.revision().0, stamp_us: then.stamp().0, epoch: then.epoch() };
     let changes = seen(door, caller, wish, then)?;
     tell(told, Event::Point(point)).await?;
+    let now = door.view();
     for change in &changes {
-        tell(told, Event::Difference(change.show())).await?;
+        tell(told, Event::Difference(change.show(&now.state, wish))).await?;
     }
     if message.dry_run {
         return tell(told, Event::Done(0)).await;

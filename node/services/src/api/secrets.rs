@@ -1,5 +1,6 @@
 //! The service of secrets.
 
+use crate::api::rotation::warnings;
 use crate::api::{convert, listing, reading, watch};
 use crate::request::grpc::Messages;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
@@ -13,6 +14,7 @@ use node_domain::secret::{Secret, VersionState};
 use node_domain::state::Environment;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
+use proto::v1::transact_item::Change;
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -45,6 +47,7 @@ fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply
     answer.expires_at_ms = convert::show_end(secret.end_of(added));
     answer.rotation_due_at_ms = convert::show_end(secret.due_of(added));
     answer.unchanged = same && may_read(caller, done, &secret.path, environment);
+    answer.warning = warnings::of_change(&done.view.state, environment, path).filter(|_| !answer.unchanged);
     Ok(answer)
 }
 
@@ -75,7 +78,10 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, operation);
         let parsed = parse_versions(&message).map(|(environment, path, selection)| command(environment, path, selection));
         let done = self.0.submit(&caller, &message, parsed).await?;
-        Ok(v1::VersionsResponse { versions: versions(&done), index: done.index })
+        let is_gone =
+            home(&done, &message.environment)?.secrets.get(message.path.as_str()).is_some_and(|secret| secret.live().is_none());
+        let warning = warnings::of_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
+        Ok(v1::VersionsResponse { versions: versions(&done), index: done.index, warning })
     }
 
     async fn list_page(
@@ -291,7 +297,10 @@ impl SecretsService {
         let (caller, message) = self.0.receive_change(call, Operation::SecretTransact);
         let parse = || self.0.parse_transact(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
-        Ok(v1::TransactResponse { versions: versions(&done), index: done.index })
+        let changed = message.items.iter().filter(|item| matches!(item.change, Some(Change::Put(_) | Change::Delete(_))));
+        let warnings =
+            changed.filter_map(|item| warnings::of_change(&done.view.state, &message.environment, &item.path)).collect();
+        Ok(v1::TransactResponse { versions: versions(&done), index: done.index, warnings })
     }
 
     async fn watch(&self, call: Call<v1::WatchRequest>) -> Reply<watch::Events> {

@@ -90,7 +90,7 @@ impl Command {
 impl Put {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let environment = session.environment()?;
-        let ca_pem = self.ca.as_deref().map(input::text_of).transpose()?;
+        let ca_pem = self.ca.as_deref().map(input::pem_of).transpose()?;
         let client = session.client().await?;
         let admin = match &self.admin {
             Some(path) => within(&client, &environment, path).await?,
@@ -109,6 +109,7 @@ impl Put {
             ..Default::default()
         };
         let connection = client.connections().put(connection).await.doing(|| format!("connect {}", self.name))?;
+        connection.warnings.iter().for_each(|warning| session.out.warn(warning));
         let (name, version) = (&connection.name, connection.version);
         let sentence = if connection.is_paused {
             format!("connection {name} is at v{version}, and is not used before `holdfast connection check {name}` has passed")
@@ -126,6 +127,12 @@ async fn check(session: &Session, name: String) -> Result<(), Failure> {
     let answer = session.client().await?.connections().check(request).await;
     let answer = answer.doing(|| format!("check the connection {name}"))?;
     let body = json!({ "name": name, "missing": answer.missing, "index": answer.index });
+    answer.warnings.iter().for_each(|warning| session.out.warn(warning));
+    if answer.missing.is_empty() && !answer.warnings.is_empty() {
+        return session
+            .out
+            .done(&body, &format!("{name} lets Holdfast log in, and can rotate only its administrator's own password"));
+    }
     if answer.missing.is_empty() {
         return session.out.done(&body, &format!("{name} lets Holdfast in, and no right is missing"));
     }

@@ -149,6 +149,7 @@ async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::DeleteCredentialRoleRequest { environment: session.environment()?, name: name.clone() };
     let answer = session.client().await?.credentials().delete_role(request).await;
     let answer = answer.doing(|| format!("delete the role {name} for credentials"))?;
+    answer.warning.iter().for_each(|warning| session.out.warn(warning));
     session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the role {name} for credentials"))
 }
 

@@ -65,6 +65,9 @@ impl Command {
                 let request = v1::SealEnvironmentRequest { environment: name.clone() };
                 let answer = session.client().await?.keys().seal_environment(request).await;
                 let answer = answer.doing(|| format!("seal the environment {name}"))?;
+                session
+                    .out
+                    .note("until it is unsealed, its rotations pause and the database users of its leases are not removed");
                 let document = json!({ "name": name, "sealed": true, "index": answer.index });
                 session.out.done(&document, &format!("{name} is sealed on all nodes"))
             }

@@ -146,7 +146,7 @@ impl Import {
             return self.report(session, &environment, fates);
         }
         fates.extend(match self.atomic {
-            true => self.transact(&client, &environment, changed).await?,
+            true => self.transact(session, &client, &environment, changed).await?,
             false => self.write_each(session, &client, &environment, changed).await,
         });
         self.report(session, &environment, fates)
@@ -172,7 +172,13 @@ impl Import {
         (!self.overwrite).then_some(absent)
     }
 
-    async fn transact(&self, client: &Client, environment: &str, entries: Vec<Entry>) -> Result<Vec<(String, Fate)>, Failure> {
+    async fn transact(
+        &self,
+        session: &Session,
+        client: &Client,
+        environment: &str,
+        entries: Vec<Entry>,
+    ) -> Result<Vec<(String, Fate)>, Failure> {
         let item = |(path, plain): &Entry| {
             let put = v1::TransactPut { value: Some(v1::Value::from(plain)), metadata: None };
             v1::TransactItem { path: path.clone(), expect: self.expect(), change: Some(v1::transact_item::Change::Put(put)) }
@@ -186,6 +192,7 @@ impl Import {
                 Exit::Usage => failure.next("mend that, or import without --atomic: then each secret is written by itself"),
                 _ => failure,
             })?;
+        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
         Ok(entries.into_iter().zip(answer.versions).map(|((path, _), version)| (path, Fate::Written(version))).collect())
     }
 
@@ -209,6 +216,7 @@ impl Import {
             async move {
                 let answer = client.secrets().put(request).await.doing(|| format!("write {path}"));
                 bar.inc(1);
+                answer.iter().flat_map(|answer| &answer.warning).for_each(|warning| bar.suspend(|| session.out.warn(warning)));
                 let fate = self.fate(answer);
                 (path, fate)
             }

@@ -107,6 +107,7 @@ impl Command {
             Command::Cancel { id } => (client.promotions().cancel(request(id)).await, format!("cancel the promotion {id}")),
         };
         let plan = answer.doing(|| doing)?;
+        plan.items.iter().flat_map(|item| &item.warning).for_each(|warning| session.out.warn(warning));
         session.out.show(&document(&plan), |out| people(out, &plan))
     }
 }

@@ -1,5 +1,6 @@
 //! Values that are made up.
 
+use proto_client::v1;
 use storage_crypto::{Entropy, OsEntropy};
 use zeroize::Zeroizing;
 
@@ -33,6 +34,21 @@ impl Generate {
     /// Characters chosen evenly by the operating system's generator.
     pub(crate) fn value(self) -> Plain {
         Plain::Bytes(self.characters(&OsEntropy))
+    }
+
+    /// How the cluster generates a value of the same length from the same alphabet, or from a part of it.
+    pub(crate) fn generator(self) -> v1::ValueGenerator {
+        let length = u32::try_from(self.length).unwrap_or(u32::MAX);
+        let classes: &[&str] = match ALPHABETS.iter().find(|(_, alphabet)| *alphabet == self.alphabet) {
+            Some(("hex", _)) => {
+                return v1::ValueGenerator { kind: "token".into(), alphabet: "hex".into(), length, ..Default::default() };
+            }
+            Some(("digits", _)) => &["digit"],
+            Some(("symbols", _)) => &["lower", "upper", "digit", "symbol"],
+            _ => &[],
+        };
+        let classes = classes.iter().map(|class| (*class).to_owned()).collect();
+        v1::ValueGenerator { kind: "password".into(), classes, length, ..Default::default() }
     }
 
     fn characters(self, entropy: &dyn Entropy) -> Zeroizing<Vec<u8>> {

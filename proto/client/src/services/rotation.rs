@@ -54,6 +54,8 @@ service! {
         approve(EmergencyRequest) -> RotateNowResponse;
         /// Rejects an emergency.
         reject(EmergencyRequest) -> RejectEmergencyResponse;
+        /// Records how a value was generated, so that it can be rotated without a schedule.
+        set_generator(SetGeneratorRequest) -> SetGeneratorResponse;
     }
     streams {}
 }

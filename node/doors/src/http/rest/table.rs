@@ -104,6 +104,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/environments/{environment}/rotations", "Rotations.Now"),
     post("/environments/{environment}/rotations/resume/{*path}", "Rotations.Resume"),
     post("/environments/{environment}/rotations/cancel/{*path}", "Rotations.Cancel"),
+    post("/environments/{environment}/rotations/generator/{*path}", "Rotations.SetGenerator"),
     post("/environments/{environment}/emergencies/{id}/approve", "Rotations.Approve"),
     post("/environments/{environment}/emergencies/{id}/reject", "Rotations.Reject"),
     get("/environments/{environment}/creds-roles", "Credentials.ListRoles"),

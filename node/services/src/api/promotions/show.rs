@@ -1,5 +1,6 @@
 //! A promotion as the contract shows it.
 
+use crate::api::rotation::warnings;
 use node_domain::State;
 use node_domain::guard::{Difference, Promotion, PromotionItem, PromotionState};
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -54,6 +55,7 @@ fn item(
         from_created_at_ms: created(state, &plan.from, &item.from, item.from_version),
         to_created_at_ms: created(state, &plan.to, &item.to, item.to_version),
         new_version,
+        warning: warnings::of_write(state, &plan.to, item.to.as_str()).filter(|_| is_told && item.to_version > 0),
     }
 }
 

@@ -3,6 +3,7 @@
 //! History stays whole: nothing is rewound, every value that comes back is a write on the journal. What is the same already is left alone,
 //! so a restore that was cut short goes on when it is asked for again.
 
+use crate::api::rotation::warnings;
 use crate::api::writing::Holding;
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::values::ValueKey;
@@ -78,7 +79,7 @@ pub(crate) enum ChangeKind {
 
 impl Change {
     /// As the caller is shown it: nothing of a value.
-    pub(crate) fn show(&self) -> v1::RestoreDifference {
+    pub(crate) fn show(&self, now: &State, wish: &InPlace) -> v1::RestoreDifference {
         let (then_version, then_bytes) =
             self.then.as_ref().map_or((0, 0), |((_, version), then, _)| (*version, then.seal.size_bytes));
         let kind = match self.kind {
@@ -86,6 +87,7 @@ impl Change {
             ChangeKind::ChangesBack => v1::RestoreDifferenceKind::ChangesBack,
             ChangeKind::Newer => v1::RestoreDifferenceKind::Newer,
         };
+        let warn = if self.kind == ChangeKind::Newer { warnings::of_removal } else { warnings::of_write };
         v1::RestoreDifference {
             path: self.path.to_string(),
             kind: kind.into(),
@@ -93,6 +95,7 @@ impl Change {
             then_version,
             now_bytes: self.now_bytes,
             then_bytes,
+            warning: warn(now, &wish.environment, self.path.as_str()).filter(|_| wish.acts_on(self)),
         }
     }
 }

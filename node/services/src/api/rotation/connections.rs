@@ -1,15 +1,15 @@
 //! The service of connections.
 
-use super::rotation;
+use super::{rotation, warnings};
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use crate::rotation::outside::{administrator, connect};
-use node_adapters::Fault;
+use node_adapters::{Fault, Outside};
 use node_core::status::Refused;
 use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::rotation::{Connection, Home, RotationCommand, SystemKind, SystemTls};
-use node_domain::{Answer, Command, Rejection};
+use node_domain::rotation::{Connection, Home, RotationCommand, Schedule, Strategy, SystemKind, SystemTls, Target};
+use node_domain::{Answer, Command, Rejection, State};
 use proto::v1;
 use std::sync::Arc;
 
@@ -19,6 +19,45 @@ pub struct ConnectionsService(pub Arc<ServiceContext>);
 /// Who stands in a connection before the cluster has put the name of its caller there.
 const NOBODY: &str = "nobody";
 
+/// What a login as the administrator has found, each with the command that fixes it.
+#[derive(Default)]
+struct Findings {
+    /// What the schedules and roles of the connection need.
+    missing: Vec<String>,
+    /// Privileges for managing other users, which nothing needs yet.
+    unneeded: Vec<String>,
+}
+
+impl Findings {
+    async fn of(
+        outside: &dyn Outside,
+        state: &State,
+        environment: &EnvironmentName,
+        connection: &Connection,
+    ) -> Result<Findings, Fault> {
+        let home = state.rotation().of(environment);
+        let users = users(home, &connection.name);
+        let mut missing = outside.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        let mut privileges = outside.missing_privileges().await?;
+        privileges.retain(|privilege| !missing.contains(privilege));
+        let own = connection.admin.clone().map(Target::Secret);
+        let is_through_it =
+            |schedule: &&Arc<Schedule>| schedule.outside.as_ref().is_some_and(|outside| outside.connection == connection.name);
+        let mut schedules = home.schedules.values().filter(is_through_it);
+        let manages_others = schedules
+            .any(|schedule| Some(&schedule.target) != own.as_ref() || schedule.strategy == Strategy::TwoUsers)
+            || state.areas().leases.user_of(environment, &connection.name).is_some();
+        if manages_others {
+            missing.append(&mut privileges);
+        }
+        Ok(Findings { missing, unneeded: privileges })
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.unneeded.iter().map(|privilege| format!("before rotating other users or creating leases: {privilege}")).collect()
+    }
+}
+
 impl ConnectionsService {
     /// Logs in as the administrator, once the journal says who has it done: what is missing there, or why nobody can say.
     async fn missing(
@@ -26,7 +65,7 @@ impl ConnectionsService {
         caller: &Caller,
         asked: &(dyn Asked + Sync),
         (environment, connection): (&EnvironmentName, &Connection),
-    ) -> Result<Result<Vec<String>, Rejection>, Refused> {
+    ) -> Result<Result<Findings, Rejection>, Refused> {
         let (name, admin) = (connection.name.clone(), connection.admin.clone());
         let command = RotationCommand::CheckConnection { environment: environment.clone(), name, admin };
         let done = self.0.submit(&caller.again().doing(Operation::ConnectionCheck), asked, Ok(rotation(command))).await?;
@@ -47,9 +86,7 @@ impl ConnectionsService {
             Ok(outside) => outside,
             Err(why) => return Ok(Err(Rejection::invalid(format!("connection {name}: {why}")))),
         };
-        let users = users(done.view.state.rotation().of(environment), name);
-        let users: Vec<&str> = users.iter().map(String::as_str).collect();
-        Ok(outside.check(&users).await.map_err(|fault| match fault {
+        Ok(Findings::of(&*outside, &done.view.state, environment, connection).await.map_err(|fault| match fault {
             Fault::Refused(why) => Rejection::invalid(format!("{name} lets nobody in: {why}")),
             Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
         }))
@@ -61,12 +98,12 @@ impl ConnectionsService {
         &self,
         caller: &Caller,
         message: &v1::Connection,
-    ) -> Result<Result<(Command, Vec<String>), Rejection>, Refused> {
+    ) -> Result<Result<(Command, Findings), Rejection>, Refused> {
         let (environment, mut connection) = match parse(message) {
             Ok(parsed) => parsed,
             Err(rejection) => return Ok(Err(rejection)),
         };
-        let mut lacking = Vec::new();
+        let mut lacking = Findings::default();
         if !message.unchecked {
             match self.missing(caller, message, (&environment, &connection)).await? {
                 Ok(missing) => lacking = missing,
@@ -74,7 +111,7 @@ impl ConnectionsService {
             }
         }
         // A paused connection is used again only when its administrator has all rights.
-        connection.is_paused |= !lacking.is_empty();
+        connection.is_paused |= !lacking.missing.is_empty();
         let command = RotationCommand::PutConnection { environment, connection: Box::new(connection) };
         Ok(Ok((rotation(command), lacking)))
     }
@@ -84,7 +121,7 @@ impl ConnectionsService {
     pub async fn put_lacking(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
         let (command, lacking) = match self.checked(&caller, &message).await? {
-            Ok((command, lacking)) => (Ok(command), lacking),
+            Ok((command, lacking)) => (Ok(command), lacking.missing),
             Err(rejection) => (Err(rejection), Vec::new()),
         };
         self.0.submit(&caller, &message, command).await?;
@@ -118,7 +155,10 @@ served! {
 impl ConnectionsService {
     async fn put(&self, call: Call<v1::Connection>) -> Reply<v1::Connection> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
-        let command = self.checked(&caller, &message).await?.and_then(|(command, lacking)| match lacking.as_slice() {
+        let checked = self.checked(&caller, &message).await?;
+        let mut warnings = checked.as_ref().map(|(_, findings)| findings.warnings()).unwrap_or_default();
+        let before = self.0.view();
+        let command = checked.and_then(|(command, findings)| match findings.missing.as_slice() {
             [] => Ok(command),
             lacking => Err(Rejection::invalid(format!("connection {} lacks rights: {}", message.name, lacking.join("; ")))),
         });
@@ -126,7 +166,9 @@ impl ConnectionsService {
         let (environment, put) = parse(&message)?;
         let found = done.view.state.rotation().of(&environment).connections.get(&put.name);
         let found = found.ok_or_else(|| Refused::not_found(format!("connection {} was deleted meanwhile", put.name)))?;
-        Ok(show(&environment, found))
+        let old = before.state.rotation().of(&environment).connections.get(&put.name);
+        warnings.extend(old.and_then(|old| warnings::of_moved_connection(&done.view.state, &environment, old, found)));
+        Ok(v1::Connection { warnings, ..show(&environment, found) })
     }
 
     async fn check(&self, call: Call<v1::ConnectionRequest>) -> Reply<v1::CheckConnectionResponse> {
@@ -138,7 +180,7 @@ impl ConnectionsService {
             }
             Err(rejection) => Err(rejection),
         };
-        let (environment, connection, missing) = match checked {
+        let (environment, connection, findings) = match checked {
             Ok(checked) => checked,
             Err(rejection) => {
                 self.0.submit(&caller, &message, Err(rejection)).await?;
@@ -146,11 +188,11 @@ impl ConnectionsService {
             }
         };
         let mut index = self.0.view().state.revision().0;
-        if connection.is_paused && missing.is_empty() {
+        if connection.is_paused && findings.missing.is_empty() {
             let command = RotationCommand::ResumeConnection { environment, name: connection.name };
             index = self.0.submit(&caller.again(), &message, Ok(rotation(command))).await?.index;
         }
-        Ok(v1::CheckConnectionResponse { missing, index })
+        Ok(v1::CheckConnectionResponse { warnings: findings.warnings(), missing: findings.missing, index })
     }
 
     async fn list(&self, call: Call<v1::ListConnectionsRequest>) -> Reply<v1::ListConnectionsResponse> {
@@ -223,6 +265,7 @@ fn show(environment: &EnvironmentName, connection: &Connection) -> v1::Connectio
         updated_by: connection.updated_by.to_string(),
         is_paused: connection.is_paused,
         unchecked: false,
+        warnings: Vec::new(),
     }
 }
 

@@ -4,6 +4,7 @@ mod connections;
 mod emergencies;
 mod schedules;
 mod statuses;
+pub(crate) mod warnings;
 
 pub use connections::ConnectionsService;
 pub(crate) use schedules::SchedulesService;
@@ -134,6 +135,7 @@ served! {
         cancel(v1::RotationRequest) -> v1::Rotation;
         approve(v1::EmergencyRequest) -> v1::RotateNowResponse;
         reject(v1::EmergencyRequest) -> v1::RejectEmergencyResponse;
+        set_generator(v1::SetGeneratorRequest) -> v1::SetGeneratorResponse;
     }
 }
 
@@ -182,6 +184,17 @@ impl RotationsService {
         }
         let emergencies = if message.cursor.is_empty() { emergencies::seen(&done, &asking, &environment) } else { Vec::new() };
         Ok(v1::RotationStatusResponse { rotations, next_cursor, emergencies, index: done.index })
+    }
+
+    async fn set_generator(&self, call: Call<v1::SetGeneratorRequest>) -> Reply<v1::SetGeneratorResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::SecretSetMetadata);
+        let parse = || {
+            let (environment, path) = (EnvironmentName::parse(&message.environment)?, convert::path(&message.path)?);
+            let generator = Box::new(schedules::generator(message.generator.as_ref())?);
+            Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
+        };
+        let done = self.0.submit(&caller, &message, parse()).await?;
+        Ok(v1::SetGeneratorResponse { index: done.index })
     }
 
     async fn resume(&self, call: Call<v1::RotationRequest>) -> Reply<v1::Rotation> {
@@ -271,7 +284,7 @@ impl crate::request::Asked for v1::RotateNowRequest {
     }
 }
 
-convert::asked! { v1::RotationRequest: path, v1::RotationStatusRequest: folder }
+convert::asked! { v1::RotationRequest: path, v1::SetGeneratorRequest: path, v1::RotationStatusRequest: folder }
 
 #[cfg(test)]
 mod tests {

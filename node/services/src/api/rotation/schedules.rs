@@ -1,6 +1,6 @@
 //! The service of schedules.
 
-use super::rotation;
+use super::{rotation, warnings};
 use crate::api::convert;
 use crate::request::{Asked, Call, Reply, ServiceContext, served};
 use crate::rotation::calendar::Calendar;
@@ -54,7 +54,7 @@ impl SchedulesService {
         let (environment, put) = parsed?;
         let found = done.view.state.rotation().of(&environment).schedules.get(&put.target);
         let found = found.ok_or_else(|| Refused::not_found(format!("the schedule for {} was deleted meanwhile", put.target)))?;
-        Ok(show(&environment, found))
+        Ok(v1::Schedule { warning: warnings::of_schedule(&done.view.state, &environment, found), ..show(&environment, found) })
     }
 
     async fn list(&self, call: Call<v1::ListSchedulesRequest>) -> Reply<v1::ListSchedulesResponse> {
@@ -103,6 +103,11 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
         }
         None
     } else {
+        if !message.second_user.is_empty() && (strategy != Strategy::TwoUsers || message.user.is_empty()) {
+            return Err(Rejection::invalid(
+                "a second user needs the strategy two-users and the name of the first user: add `--strategy two-users --user NAME`",
+            ));
+        }
         let (user, second_user) = (message.user.clone(), message.second_user.clone());
         Some(Outside { connection: ConnectionName::parse(&message.connection)?, user, second_user })
     };
@@ -173,7 +178,7 @@ fn minute(text: &str) -> Result<u16, Rejection> {
     }
 }
 
-fn generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
+pub(super) fn generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
     let Some(message) = message else { return Ok(Generator::default()) };
     convert::check_count("names", message.names.len(), limits::DRAWN_NAMES_MAX)?;
     Ok(Generator {
@@ -221,6 +226,7 @@ fn show(environment: &EnvironmentName, schedule: &Schedule) -> v1::Schedule {
         version: schedule.version,
         updated_at_ms: schedule.updated.as_ms(),
         updated_by: schedule.updated_by.to_string(),
+        warning: None,
     }
 }
 

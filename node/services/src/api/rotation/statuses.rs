@@ -62,7 +62,9 @@ pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sig
     let is_no_folder = wanted.cursor.is_empty() && below.peek().is_none();
     let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
     let below = below.chain(path.and_then(|path| home.secrets.get(&path)));
-    let known = below.filter(|secret| rotation.runs.contains_key(&secret.id) || rotation.schedule(secret).is_some());
+    let known = below.filter(|secret| {
+        rotation.runs.contains_key(&secret.id) || rotation.wishes.contains_key(&secret.id) || rotation.schedule(secret).is_some()
+    });
     let visible = known.filter(|secret| sight.shows(secret.path.as_str()));
     let mut fitting =
         visible.map(|secret| show(view, home, secret, &mut calendars)).filter(|shown| wanted.wants(shown, now)).peekable();
@@ -85,6 +87,8 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
         (None, None) => None,
     };
     let wish = rotation.wishes.get(&secret.id);
+    // A requested rotation is due since it was requested, whatever the schedule says.
+    let due = due.into_iter().chain(wish.map(|wish| wish.since)).min();
     let asked = run.and_then(|run| run.beginning.asked.as_ref()).or_else(|| wish.map(|wish| &wish.asked));
     let account = run.and_then(|run| run.beginning.account.as_ref());
     let outside = schedule.and_then(|schedule| schedule.outside.as_ref());

@@ -119,6 +119,7 @@ impl Put {
         let name = target(&schedule.path, &schedule.folder, &schedule.r#type);
         let schedule = client.schedules().put(schedule).await.doing(|| format!("write the schedule for {name}"))?;
         warn_of_nothing(session, &client, &schedule).await;
+        schedule.warning.iter().for_each(|warning| session.out.warn(warning));
         let (version, when) = (schedule.version, when::words(schedule.when.as_ref()));
         session
             .out

@@ -102,6 +102,8 @@ fn remarks(rotation: &v1::Rotation) -> String {
     add(rotation.is_emergency, "emergency".to_owned());
     add(!rotation.asked_by.is_empty(), format!("asked by {}", rotation.asked_by));
     add(!rotation.reason.is_empty(), rotation.reason.clone());
+    let is_queued = rotation.state == "due" && !rotation.asked_by.is_empty() && !rotation.connection.is_empty();
+    add(is_queued, "queued; after a start or a leader change, the leader waits 19 s before it changes a database".to_owned());
     let is_outside = rotation.state == "paused" && !rotation.connection.is_empty();
     add(is_outside, format!("see `holdfast connection check {}`", rotation.connection));
     let next = time::local(rotation.next_try_at_ms);

@@ -61,6 +61,14 @@ impl Put {
             true => self.patch(session, &client, place).await?,
             false => self.put(session, &client, place).await?,
         };
+        if let Some(generate) = self.generate {
+            let (environment, generator) = (environment.clone(), Some(generate.generator()));
+            let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: answer.version, generator };
+            // The value is written either way, for example by a cluster that is too old for this call.
+            if let Err(error) = client.rotations().set_generator(request).await {
+                session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
+            }
+        }
         wrote(session, &path, &environment, &answer)
     }
 

@@ -99,7 +99,10 @@ pub(super) async fn delete(session: &Session, client: &Client, chosen: &Chosen, 
         let done = at * TOGETHER_MAX;
         let answer = client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} are)", targets.len()));
         match answer {
-            Ok(answer) => index = answer.index,
+            Ok(answer) => {
+                answer.warnings.iter().for_each(|warning| session.out.warn(warning));
+                index = answer.index;
+            }
             Err(failure) => return partial("deleted", done, targets.len(), vec![failure]),
         }
     }

@@ -49,6 +49,7 @@ impl Versions {
         answer: Result<v1::VersionsResponse, ClientError>,
     ) -> Result<(), Failure> {
         let answer = answer.doing(|| format!("{verb} {}", self.words(path)))?;
+        answer.warning.iter().for_each(|warning| session.out.warn(warning));
         let document = json!({ "path": path, "versions": answer.versions, "index": answer.index });
         let versions = list(&answer.versions);
         session.out.done(&document, &format!("{done} {versions} of {path} (record {})", answer.index))

@@ -65,6 +65,7 @@ impl Restore {
             delete_newer: self.delete_newer,
         };
         let mut outcome = ask(session, &request).await?;
+        outcome.differences.iter().flat_map(|difference| &difference.warning).for_each(|warning| session.out.warn(warning));
         let acted_on = acted_on(&outcome, self.delete_newer);
         if !self.dry_run && acted_on > 0 {
             let at = outcome.point.revision;

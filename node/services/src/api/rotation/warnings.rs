@@ -1,0 +1,125 @@
+//! What a change means for rotations and leases, told to the caller who made it.
+//!
+//! Warnings about a secret name no connection and no user: the caller may be allowed to write it and nothing else.
+
+use crate::rotation::calendar::Calendar;
+use node_domain::State;
+use node_domain::areas::leases;
+use node_domain::folder::Folder;
+use node_domain::ids::{EnvironmentName, IdentityName, PrincipalName};
+use node_domain::rotation::{Connection, Phase, Schedule, Target};
+use node_domain::secret::Secret;
+
+/// Most secrets that are examined for one warning, on a thread that also answers other calls.
+const EXAMINED_MAX: usize = 5_000;
+
+/// The warning for a new version of a secret that has an earlier one.
+pub(crate) fn of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
+    let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
+    if home.runs.get(&secret.id).is_some_and(|run| run.beginning.account.is_some() && run.phase != Phase::Waiting) {
+        return Some(format!(
+            "{path} is being rotated through a connection: Holdfast will set the password of this value in the database"
+        ));
+    }
+    if home.administered_by(&secret.path).next().is_some() {
+        return Some(format!(
+            "a connection logs in with {path}, and writing it changes no password in the database. Rotations and leases depend on it: \
+             run `holdfast connection check NAME`"
+        ));
+    }
+    home.schedule(secret)?.outside.as_ref()?;
+    Some(format!(
+        "{path} is rotated through a connection, and writing it changes no password in the database. Clients cannot log in unless the \
+         database has the password of this value"
+    ))
+}
+
+/// The warning for a secret whose newest version is deleted or destroyed.
+pub(crate) fn of_removal(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
+    let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
+    if home.administered_by(&secret.path).next().is_some() {
+        return Some(format!(
+            "a connection logs in with {path}. While its newest version is destroyed, no rotation runs and no lease ends there"
+        ));
+    }
+    home.schedule(secret)?.outside.as_ref()?;
+    Some(format!("{path} is not rotated while it has no value, and its last password stays valid in the database"))
+}
+
+/// The warning for what has just been done to a secret, in the state after it.
+pub(crate) fn of_change(state: &State, environment: &str, path: &str) -> Option<String> {
+    let environment = EnvironmentName::parse(environment).ok()?;
+    match connected(state, &environment, path)?.live() {
+        None => of_removal(state, &environment, path),
+        Some(newest) if newest.number > 1 => of_write(state, &environment, path),
+        Some(_) => None,
+    }
+}
+
+/// A schedule counts from each secret's newest version, so an old one is rotated as soon as the schedule exists.
+pub(super) fn of_schedule(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
+    let (secrets, home) = (state.environment(environment).ok()?, state.rotation().of(environment));
+    let (calendar, now) = (Calendar::of(schedule).ok()?, state.stamp());
+    let is_due = |secret: &Secret| {
+        home.schedule(secret).is_some_and(|applied| applied.target == schedule.target)
+            && calendar.due_of(home, secret).is_some_and(|due| due <= now)
+    };
+    let when = if calendar.opening(now) <= now { "now" } else { "when the window opens" };
+    if let Target::Secret(path) = &schedule.target {
+        return is_due(secrets.secrets.get(path)?)
+            .then(|| format!("{path} is already due, counted from its newest version, and is rotated {when}"));
+    }
+    let folder = Folder::parse(schedule.target.prefix()).ok()?;
+    let mut below = secrets.under(&folder, "");
+    let count = below.by_ref().take(EXAMINED_MAX).filter(|secret| is_due(secret)).count();
+    match (count, below.next()) {
+        (_, Some(_)) => Some(format!("secrets that are already due, counted from their newest version, are rotated {when}")),
+        (0, None) => None,
+        (_, None) => {
+            Some(format!("{count} of its secrets are already due, counted from their newest version, and are rotated {when}"))
+        }
+    }
+}
+
+/// Leases know a connection by its name, and follow it to another server.
+pub(super) fn of_moved_connection(
+    state: &State,
+    environment: &EnvironmentName,
+    old: &Connection,
+    new: &Connection,
+) -> Option<String> {
+    if (old.kind, &old.address) == (new.kind, &new.address) {
+        return None;
+    }
+    let mut existing = state.areas().leases.under(environment, "", "");
+    existing.any(|lease| lease.beginning.connection == new.name).then(|| {
+        format!(
+            "leases were created at {}, and are now ended at {}. Unless that is the same database, remove their users by hand",
+            old.address, new.address
+        )
+    })
+}
+
+pub(crate) fn of_deleted_role(state: &State, environment: &EnvironmentName, role: &IdentityName) -> Option<String> {
+    let prefix = format!("{role}/");
+    let count = state.areas().leases.under(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count();
+    (count > 0).then(|| {
+        format!("its leases stay valid until they expire ({count} now): `holdfast lease revoke --prefix {prefix}` ends them")
+    })
+}
+
+/// The leases of a token's principal that end because the token was revoked between the two states.
+pub(crate) fn of_revoked_token(before: &State, after: &State, principal: &PrincipalName) -> Option<String> {
+    let now = after.stamp();
+    let held = before.areas().leases.owned_by(principal);
+    let count = held.filter(|lease| before.is_over(lease, now).is_none() && after.is_over(lease, now).is_some()).count();
+    (count > 0).then(|| format!("leases end with their token: the database users of {count} are removed, with their sessions"))
+}
+
+/// The secret at a path, in an environment that has connections.
+fn connected<'a>(state: &'a State, environment: &EnvironmentName, path: &str) -> Option<&'a Secret> {
+    if state.rotation().of(environment).connections.is_empty() {
+        return None;
+    }
+    state.environment(environment).ok()?.secrets.get(path).map(|secret| &**secret)
+}
