@@ -39,7 +39,7 @@ table! {
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.
 
-    /// Begin the journal of a new cluster. Its first record.
+    /// Initialize a new cluster. This is the first record of its journal.
     Found = 1 "cluster.found" nothing,
     /// Write a new version of a secret.
     SecretPut = 10 "secret.put" Update,
@@ -47,7 +47,7 @@ table! {
     SecretPatch = 11 "secret.patch" Update,
     /// Read a value.
     SecretRead = 12 "secret.read" Read,
-    /// Change what is known besides the value: description, owner, tags, type, expiry.
+    /// Change a secret's metadata: description, owner, tags, type, expiry.
     SecretSetMetadata = 13 "secret.set-metadata" Metadata,
     /// List paths below a prefix.
     SecretList = 14 "secret.list" List Below,
@@ -55,40 +55,40 @@ table! {
     SecretSearch = 15 "secret.search" List Below,
     /// List the versions of a secret.
     SecretHistory = 16 "secret.history" List,
-    /// Make the value of an older version the newest one.
+    /// Write the value of an older version as the newest version.
     SecretRollback = 17 "secret.rollback" Update,
-    /// Hide versions.
+    /// Soft-delete versions.
     SecretDelete = 18 "secret.delete" Delete,
-    /// Show hidden versions again.
+    /// Restore soft-deleted versions.
     SecretUndelete = 19 "secret.undelete" Delete,
-    /// Remove values for good.
+    /// Permanently delete the values of versions.
     SecretDestroy = 20 "secret.destroy" Destroy,
     // A copy, a move and a transaction take the rights of all their parts. The row has that of the first part.
     /// Copy the newest version to another path of the environment.
     SecretCopy = 21 "secret.copy" Read,
     /// Move a secret to another path of the environment.
     SecretMove = 22 "secret.move" Delete,
-    /// Make several changes in one environment, all or none.
+    /// Apply several changes to one environment atomically.
     SecretTransact = 23 "secret.transact" Update,
-    /// Follow changes, without values.
+    /// Watch for changes, without values.
     SecretWatch = 24 "secret.watch" List Below,
     /// List environments.
     EnvironmentList = 40 "environment.list" nothing,
-    /// Make an environment.
+    /// Create an environment.
     EnvironmentCreate = 41 "environment.create" Environments,
     /// Change the settings of an environment, such as the approvals that a promotion needs.
     EnvironmentSet = 42 "environment.set" Governance,
-    /// Make a token.
+    /// Create a token.
     TokenCreate = 50 "token.create" Tokens,
-    /// Look at the token in use.
+    /// Look up the calling token.
     TokenLookupSelf = 51 "token.lookup-self" nothing,
     /// List tokens.
     TokenList = 52 "token.list" Tokens,
-    /// End a token and the tokens that it made.
+    /// Revoke a token and its child tokens.
     TokenRevoke = 53 "token.revoke" Tokens,
-    /// Move the end of a token.
+    /// Renew a token.
     TokenRenew = 54 "token.renew" Tokens,
-    /// Look at a token by its accessor.
+    /// Look up a token by its accessor.
     TokenLookup = 55 "token.lookup" Tokens,
     /// Count one use of a token whose uses are limited. Recorded with the request that used it.
     TokenUse = 56 "token.use" nothing,
@@ -108,72 +108,72 @@ table! {
     RoleList = 66 "role.list" Policies,
     /// Delete a role.
     RoleDelete = 67 "role.delete" Policies,
-    /// Ask whether something would be allowed, and by which rule.
+    /// Test whether a request would be allowed, and by which rule.
     PolicyTest = 68 "policy.test" Policies,
     // It looks at the journal, and takes `audit`, too.
-    /// Ask what changed rules would have refused, by the journal.
+    /// Replay past requests from the journal against a changed policy.
     PolicySimulate = 69 "policy.simulate" Policies,
     /// Search the journal.
     AuditQuery = 70 "audit.query" Audit,
     /// Follow the journal.
     AuditTail = 71 "audit.tail" Audit,
-    /// Take records with their hashes, to keep or check them elsewhere.
+    /// Export audit records with their hashes, to store or verify them elsewhere.
     AuditExport = 72 "audit.export" Audit,
-    /// Ask for the number and the hash of the newest record.
+    /// Get the number and hash of the newest audit record.
     AuditHead = 73 "audit.head" Audit,
     // Takes `audit` on the path of the secret. All other questions to the journal take it on the system.
-    /// Ask who has read a secret.
+    /// List who has read a secret.
     AuditReaders = 74 "audit.readers" Audit,
-    /// Ask what somebody has read.
+    /// List the secrets that a principal has read.
     AuditSeen = 75 "audit.seen" Audit,
-    /// Ask how often secrets were read, changed and refused.
+    /// Count the reads, changes and refusals of each secret.
     AuditTotals = 76 "audit.totals" Audit,
-    /// Look at members and replication.
+    /// Show the members and the replication status.
     ClusterStatus = 80 "cluster.status" Cluster,
-    /// Add a member without a vote.
+    /// Add a non-voting member (learner).
     ClusterAddLearner = 81 "cluster.add-learner" Cluster,
-    /// Let a learner vote.
+    /// Promote a learner to voter.
     ClusterPromote = 82 "cluster.promote" Cluster,
-    /// Take a member out.
+    /// Remove a member.
     ClusterRemove = 83 "cluster.remove" Cluster,
-    /// Hand leadership over.
+    /// Transfer leadership to another node.
     ClusterTransferLeader = 84 "cluster.transfer-leader" Cluster,
-    /// Make a node write a snapshot for its own next start.
+    /// Have a node write a local Raft snapshot.
     ClusterSnapshot = 85 "cluster.snapshot" Cluster,
     // 90 to 109: keys and seals.
-    /// Make the keys of a new cluster.
+    /// Generate the keys of a new cluster.
     SealInit = 90 "seal.init" nothing,
-    /// Open a node's seal. Recorded by the node once it runs.
+    /// Unseal a node. Recorded by the node once it is running.
     SealUnseal = 91 "seal.unseal" nothing,
-    /// Make a node forget its keys.
+    /// Seal a node, which drops its keys from memory.
     SealSeal = 92 "seal.seal" Keys,
-    /// Change the seal: other shares, another passphrase or key service.
+    /// Change the seal to new shares, a new passphrase or a key management service.
     SealRekey = 93 "seal.rekey" Keys,
-    /// Make a new root key and wrap all other keys by it.
+    /// Generate a new root key and re-encrypt all other keys with it.
     KeyRotateRoot = 94 "key.rotate-root" Keys,
     /// Add a version of an environment's key.
     KeyRotate = 95 "key.rotate" Keys,
-    /// Bring older values under the newest key of their environment. Recorded by the leader.
+    /// Re-encrypt older values with the newest key of their environment. Recorded by the leader.
     KeyRewrap = 96 "key.rewrap" nothing,
-    /// Remove a key by which nothing is encrypted any more. Recorded by the leader.
+    /// Remove a key version that no longer encrypts any data. Recorded by the leader.
     KeyRetire = 97 "key.retire" nothing,
-    /// Close an environment: its values cannot be read or written.
+    /// Seal an environment, so that its values cannot be read or written.
     EnvironmentSeal = 98 "environment.seal" Keys,
-    /// Open a closed environment.
+    /// Unseal an environment.
     EnvironmentUnseal = 99 "environment.unseal" Keys,
-    /// Look at keys and their versions.
+    /// Show keys and their versions.
     KeyStatus = 100 "key.status" Keys,
-    /// Add a version of the key for the cluster's own secrets.
+    /// Rotate the system key, which encrypts the cluster's own secrets.
     KeyRotateSystem = 101 "key.rotate-system" Keys,
     /// Remove older root keys.
     KeyDropRoots = 102 "key.drop-roots" Keys,
-    /// Make a user.
+    /// Create a user.
     UserCreate = 110 "user.create" Identities Shown,
     /// List users.
     UserList = 111 "user.list" Identities,
-    /// Look at a user.
+    /// Show a user.
     UserRead = 112 "user.get" Identities,
-    /// Refuse new logins of a user.
+    /// Disable a user, so that they cannot log in.
     UserDisable = 113 "user.disable" Identities,
     /// Allow a disabled user to log in again.
     UserEnable = 114 "user.enable" Identities,
@@ -181,13 +181,13 @@ table! {
     UserDelete = 115 "user.delete" Identities,
     /// Set a password.
     UserPassword = 116 "user.password" Identities,
-    /// Make a second factor for a user.
+    /// Enrol a second factor (TOTP) for a user.
     UserTotpEnrol = 117 "user.totp-enrol" Identities,
-    /// Put a second factor into force by a first code.
+    /// Activate a second factor with its first code.
     UserTotpConfirm = 118 "user.totp-confirm" Identities,
     /// Remove a second factor.
     UserTotpRemove = 119 "user.totp-remove" Identities,
-    /// Let a user log in again who was locked after wrong passwords.
+    /// Unlock a user who was locked out after failed logins.
     UserUnlock = 120 "user.unlock" Identities,
     // Whoever logs in or unwraps has no token yet.
     /// Log in with a password.
@@ -196,82 +196,82 @@ table! {
     LoginMachine = 122 "login.machine" nothing,
     /// Log in with a client certificate.
     LoginCertificate = 123 "login.certificate" nothing,
-    /// Log in with a token that another service has signed, or with a password that a directory (LDAP) knows.
+    /// Log in with a JWT from an identity provider, or with an LDAP password.
     LoginJwt = 124 "login.jwt" nothing,
-    /// Say why a login failed. Recorded with the refused login, whose answer does not say it.
+    /// Record why a login failed. The response to the client does not give the reason.
     LoginFailed = 125 "login.failed" nothing,
-    /// Make a machine: a program that logs in.
+    /// Create a machine (service account).
     MachineCreate = 126 "machine.create" Identities Shown,
     /// List machines.
     MachineList = 127 "machine.list" Identities,
     /// Delete a machine.
     MachineDelete = 128 "machine.delete" Identities,
-    /// Make a secret id for a machine.
+    /// Create a secret id for a machine.
     MachineSecretId = 129 "machine.secret-id" Identities Shown,
-    /// List the secret ids of a machine, without their texts.
+    /// List the secret ids of a machine, without their values.
     MachineSecretIds = 130 "machine.secret-ids" Identities,
-    /// End a secret id.
+    /// Revoke a secret id.
     MachineRevokeSecretId = 131 "machine.revoke-secret-id" Identities,
     // A caller may hand over what he has without any right.
-    /// Wrap something for hand-over.
+    /// Wrap data in a single-use token (response wrapping).
     Wrap = 132 "wrap.wrap" nothing,
-    /// Open what was wrapped; possible once.
+    /// Unwrap a wrapping token. This works only once.
     Unwrap = 133 "wrap.unwrap" nothing,
-    /// Ask what is in a wrapping, without opening it.
+    /// Look up a wrapping token without unwrapping it.
     WrapLookup = 134 "wrap.lookup" nothing,
-    /// Remove a wrapping whose time is up. Recorded with the next one.
+    /// Remove an expired wrapping token. Recorded when the next one is created.
     WrapEnd = 135 "wrap.end" nothing,
-    /// Say which client certificates log in, and with which rights.
+    /// Write a certificate role: which client certificates can log in, and with which policies.
     CertRolePut = 136 "cert-role.put" Identities Shown,
-    /// List such roles.
+    /// List certificate roles.
     CertRoleList = 137 "cert-role.list" Identities,
-    /// Delete such a role.
+    /// Delete a certificate role.
     CertRoleDelete = 138 "cert-role.delete" Identities,
-    /// Accept the signed tokens of another service.
+    /// Add or change an issuer (identity provider) whose JWTs can log in.
     IssuerPut = 139 "issuer.put" Identities Shown,
-    /// List such services.
+    /// List issuers.
     IssuerList = 140 "issuer.list" Identities,
-    /// Stop accepting a service's tokens.
+    /// Delete an issuer.
     IssuerDelete = 141 "issuer.delete" Identities,
     // The cubbyhole of a token belongs to whoever holds that.
-    /// Keep a value in the cubbyhole of the token in use.
+    /// Write a value to the calling token's cubbyhole.
     CubbyholeWrite = 142 "cubbyhole.write" nothing,
-    /// Read a value from it.
+    /// Read a value from the cubbyhole.
     CubbyholeRead = 143 "cubbyhole.read" nothing,
-    /// List what is in it.
+    /// List the contents of the cubbyhole.
     CubbyholeList = 144 "cubbyhole.list" nothing,
-    /// Remove a value from it.
+    /// Delete a value from the cubbyhole.
     CubbyholeDelete = 145 "cubbyhole.delete" nothing,
     /// Raise an alert. Recorded with the request that caused it, or by a node.
     AlertRaise = 170 "alert.raise" nothing,
     /// List alerts.
     AlertList = 171 "alert.list" Alerts,
-    /// Take note of an alert.
+    /// Acknowledge an alert.
     AlertAcknowledge = 172 "alert.acknowledge" Alerts,
-    /// Raise an alert to see whether it arrives.
+    /// Raise a test alert to check its delivery.
     AlertTest = 173 "alert.test" Alerts,
-    /// Say that an alert was delivered, or why not. Recorded by the leader.
+    /// Record that an alert was delivered, or why delivery failed. Recorded by the leader.
     AlertDeliver = 174 "alert.deliver" nothing,
-    /// Say where alerts go.
+    /// Add or change an alert sink (a destination for alerts).
     SinkPut = 175 "sink.put" Alerts Shown,
-    /// Stop sending alerts somewhere.
+    /// Delete an alert sink.
     SinkDelete = 176 "sink.delete" Alerts,
-    /// List where alerts go.
+    /// List alert sinks.
     SinkList = 177 "sink.list" Alerts,
-    /// Remember an address from which a caller came for the first time. Recorded with the request.
+    /// Record the first request of a caller from a new address. Recorded with the request.
     AddressSeen = 178 "address.seen" nothing,
-    /// Ask for values to be carried to another environment.
+    /// Request a promotion of values to another environment.
     PromotionPlan = 180 "promotion.plan" Promote,
     // A plan is shown to who asked for it and to who may promote or approve what it touches. Only the first takes it back.
-    /// Look at promotions.
+    /// Show promotions.
     PromotionRead = 181 "promotion.read" nothing,
     /// Approve a promotion.
     PromotionApprove = 182 "promotion.approve" Approve,
     /// Reject a promotion.
     PromotionReject = 183 "promotion.reject" Approve,
-    /// Carry out an approved promotion.
+    /// Apply an approved promotion.
     PromotionApply = 184 "promotion.apply" Promote,
-    /// Take a promotion back.
+    /// Cancel a promotion.
     PromotionCancel = 185 "promotion.cancel" nothing,
     /// Write a rule for values.
     RulePut = 190 "rule.put" Governance Shown,
@@ -279,132 +279,132 @@ table! {
     RuleDelete = 191 "rule.delete" Governance,
     /// List rules for values.
     RuleList = 192 "rule.list" Governance,
-    /// Ask which stored values break the rules.
+    /// List the stored values that violate value rules.
     RuleCheck = 193 "rule.check" Governance,
-    /// Change what the logins of a user give.
+    /// Change the policies and limits that a user's logins get.
     UserGrant = 196 "user.grant" Identities Shown,
-    /// Change what the logins of a machine give.
+    /// Change the policies and limits that a machine's logins get.
     MachineGrant = 197 "machine.grant" Identities Shown,
     // 230 to 249: snapshots and restores.
     /// Save a snapshot.
     SnapshotSave = 230 "snapshot.save" Cluster,
-    /// Say where a snapshot was saved, with its digest. Recorded by the leader.
+    /// Record where a snapshot was saved, with its digest. Recorded by the leader.
     SnapshotSaved = 231 "snapshot.saved" nothing,
-    /// Say why a snapshot that was due was not saved. Recorded by the leader.
+    /// Record why a scheduled snapshot failed. Recorded by the leader.
     SnapshotFailed = 232 "snapshot.failed" nothing,
     /// List snapshots.
     SnapshotList = 233 "snapshot.list" Cluster,
     /// Delete old snapshots.
     SnapshotPrune = 234 "snapshot.prune" Cluster,
-    /// Say which snapshots were deleted. Recorded by the leader.
+    /// Record which snapshots were deleted. Recorded by the leader.
     SnapshotPruned = 235 "snapshot.pruned" nothing,
-    /// Bring back values from snapshots into the running cluster.
+    /// Restore values from snapshots into the running cluster.
     SnapshotRestore = 236 "snapshot.restore" Cluster,
-    /// Report what a drill has found.
+    /// Report the result of a restore drill.
     DrillReport = 237 "drill.report" Cluster,
-    /// Begin a cluster anew from a snapshot. Its first record after that.
+    /// Restore a cluster from a snapshot. This is the first record afterwards.
     ClusterRestored = 238 "cluster.restored" nothing,
-    /// Go on with one node after a majority was lost. The first record after that.
+    /// Recover from quorum loss with one surviving node. This is the first record afterwards.
     ClusterRecovered = 239 "cluster.recovered" nothing,
-    /// Say which records lie in the backup store, so that nodes may let go of theirs. Recorded by the leader.
+    /// Record which audit records were archived to the backup store, so that nodes can delete their copies. Recorded by the leader.
     JournalArchived = 240 "journal.archived" nothing,
     // 250 to 269: members and their work.
-    /// Let a node take no more calls.
+    /// Drain a node, so that it accepts no more requests.
     ClusterDrain = 250 "cluster.drain" Cluster,
-    /// Let a drained node take calls again.
+    /// Let a drained node accept requests again.
     ClusterResume = 251 "cluster.resume" Cluster,
-    /// Put a learner in a member's place.
+    /// Replace a member with a learner.
     ClusterReplace = 252 "cluster.replace" Cluster,
-    /// Take a voter's vote.
+    /// Demote a voter to learner.
     ClusterDemote = 253 "cluster.demote" Cluster,
-    /// Note who is a member. Recorded by the leader.
+    /// Record the current members. Recorded by the leader.
     MemberSeen = 255 "member.seen" nothing,
-    /// Note who has left for good. Recorded by the leader.
+    /// Record that a member was removed permanently. Recorded by the leader.
     MemberLeft = 256 "member.left" nothing,
-    /// Say which version a node runs and what it understands. Recorded by the leader.
+    /// Record a node's version and feature level. Recorded by the leader.
     MemberAnnounced = 257 "member.announced" nothing,
-    /// Begin to use records that all members understand now. Recorded by the leader.
+    /// Raise the cluster's feature level, once all members support it. Recorded by the leader.
     LevelRaised = 258 "level.raised" nothing,
     // 270 to 279: self-repair.
-    /// Say that a node found damage and repairs it.
+    /// Record that a node found damage and is repairing it.
     RepairBegin = 270 "repair.began" nothing,
-    /// Say that a repair is done.
+    /// Record that a repair succeeded.
     RepairDone = 271 "repair.done" nothing,
-    /// Say why a repair failed.
+    /// Record why a repair failed.
     RepairFail = 272 "repair.failed" nothing,
-    /// Note the digest of the state that a majority has; each node compares its own. Recorded by the leader.
+    /// Record the state digest that a majority agrees on; each node compares its own with it. Recorded by the leader.
     StateCheck = 273 "state.check" nothing,
     // 300 to 319: rotation.
     // It takes `read` on the secret of the administrator, too.
-    /// Log in to an outside system as its administrator, and keep it as a connection.
+    /// Add or change a connection to a rotation target, after testing its admin login.
     ConnectionPut = 300 "connection.put" Governance,
-    /// Log in to an outside system as its administrator, to see what is missing there.
+    /// Test the admin login of a connection, and report missing privileges.
     ConnectionCheck = 301 "connection.check" Governance,
-    /// List outside systems.
+    /// List connections.
     ConnectionList = 302 "connection.list" Governance Below,
-    /// Forget an outside system.
+    /// Delete a connection.
     ConnectionDelete = 303 "connection.delete" Governance,
     // Where new values go to a connection, it takes `read` and `update` on what it is about, too.
-    /// Say which secrets change by themselves, when and how.
+    /// Write a rotation schedule: which secrets are rotated, when and how.
     SchedulePut = 304 "schedule.put" Governance,
-    /// List schedules.
+    /// List rotation schedules.
     ScheduleList = 305 "schedule.list" Governance Below,
-    /// Delete a schedule.
+    /// Delete a rotation schedule.
     ScheduleDelete = 306 "schedule.delete" Governance,
-    /// Have a secret changed as soon as possible.
+    /// Rotate a secret as soon as possible.
     RotationNow = 307 "rotation.now" Update,
-    /// Look at what is due, under way and late.
+    /// Show which rotations are due, in progress or overdue.
     RotationStatus = 308 "rotation.status" List Below,
-    /// Try a rotation again now.
+    /// Retry a failed rotation now.
     RotationResume = 309 "rotation.resume" Update,
-    /// Give a rotation up.
+    /// Cancel a rotation.
     RotationCancel = 310 "rotation.cancel" Update,
-    /// Draw a new value for a secret. Recorded by the leader.
+    /// Generate the new value of a rotation. Recorded by the leader.
     RotationBegin = 311 "rotation.began" nothing,
-    /// Say what went wrong with a rotation. Recorded by the leader.
+    /// Record why a rotation failed. Recorded by the leader.
     RotationFail = 312 "rotation.failed" nothing,
-    /// Say that an outside system has the current value back. Recorded by the leader.
+    /// Record that the rotation target was rolled back to the current value. Recorded by the leader.
     RotationUndo = 313 "rotation.undone" nothing,
-    /// Give readers the new value. Recorded by the leader.
+    /// Publish the new value of a rotation to readers. Recorded by the leader.
     RotationFinish = 314 "rotation.finished" nothing,
-    /// End the old value. Recorded by the leader.
+    /// Revoke the old value after a rotation. Recorded by the leader.
     RotationEnd = 315 "rotation.ended" nothing,
-    /// Note the first read of a version after which the secret changes. Recorded with the request.
+    /// Record the first read of a version that is rotated after being read. Recorded with the request.
     RotationRead = 316 "rotation.read" nothing,
-    /// Approve an emergency that somebody else asked for.
+    /// Approve an emergency rotation that someone else requested.
     RotationApprove = 317 "rotation.approve" Approve,
     // Whoever asked for an emergency takes it back without any right.
-    /// Reject an emergency, or take one's own back.
+    /// Reject an emergency rotation, or cancel your own.
     RotationReject = 318 "rotation.reject" Approve,
     // 320 to 339: credentials for a while.
-    /// Say which credentials can be asked for.
+    /// Write a role for dynamic credentials.
     CredsRolePut = 320 "creds-role.put" Governance,
-    /// List which credentials can be asked for.
+    /// List roles for dynamic credentials.
     CredsRoleList = 321 "creds-role.list" List Below,
-    /// Give no more credentials of a role.
+    /// Delete a role for dynamic credentials.
     CredsRoleDelete = 322 "creds-role.delete" Governance,
     // Credentials are asked for at the path `creds/ROLE`.
-    /// Make a user in an outside system for a while.
+    /// Create dynamic credentials: a temporary database user with a lease.
     CredsCreate = 323 "creds.create" Read,
-    /// Say that the outside system has the user. Recorded by the node that made it.
+    /// Record that the database user was created. Recorded by the node that created it.
     CredsMade = 324 "creds.made" nothing,
     /// List leases.
     LeaseList = 325 "lease.list" List Below,
     // Whoever has a lease renews and revokes it without any right.
-    /// Move the end of a lease.
+    /// Renew a lease.
     LeaseRenew = 326 "lease.renew" Update,
-    /// End leases.
+    /// Revoke leases.
     LeaseRevoke = 327 "lease.revoke" Delete,
-    /// Forget leases whose users may still be there.
+    /// Force-remove leases, although their database users may still exist.
     LeaseForget = 328 "lease.forget" Governance,
-    /// End a lease whose time is up or whose token has ended. Recorded by the leader.
+    /// Revoke a lease that has expired or whose token is no longer valid. Recorded by the leader.
     LeaseExpire = 329 "lease.expired" nothing,
-    /// Say why an outside system still has the user. Recorded by the leader.
+    /// Record why the database user of a lease could not be removed. Recorded by the leader.
     LeaseFail = 330 "lease.failed" nothing,
-    /// Say that the user is gone. Recorded by the leader.
+    /// Record that the database user of a lease was removed. Recorded by the leader.
     LeaseEnd = 331 "lease.ended" nothing,
-    /// Ask for the newest state before a request that needs it is answered.
+    /// Wait for the newest state before answering a request that depends on it.
     CatchUp = 280 "door.catch-up" nothing,
-    /// Make a root token by opening the seal.
+    /// Generate a root token with the unseal keys.
     RootMint = 281 "seal.root" nothing,
 }

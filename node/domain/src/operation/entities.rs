@@ -5,21 +5,21 @@
 macro_rules! entities {
     ($($before:tt)*) => {
         table! { $($before)*
-            /// Make or change an entity: a person or a program, whatever it logs in with.
+            /// Create or change an entity: one identity for a person or program across auth methods.
             EntityPut = 360 "entity.put" Identities,
             /// Delete entities.
             EntityDelete = 361 "entity.delete" Identities,
-            /// Make one entity of several.
+            /// Merge several entities into one.
             EntityMerge = 362 "entity.merge" Identities,
-            /// Look at entities.
+            /// Show entities.
             EntityRead = 363 "entity.read" Identities,
-            /// Remember under which name somebody has logged in. Recorded by the node that let him in.
+            /// Record the alias under which a client logged in. Recorded by the node that handled the login.
             EntityMet = 364 "entity.met" nothing,
-            /// Make or change a group of entities.
+            /// Create or change a group of entities.
             GroupPut = 365 "group.put" Identities,
             /// Delete a group.
             GroupDelete = 366 "group.delete" Identities,
-            /// Look at groups.
+            /// Show groups.
             GroupRead = 367 "group.read" Identities,
         }
     };

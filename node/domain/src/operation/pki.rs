@@ -6,33 +6,33 @@
 macro_rules! pki {
     ($($before:tt)*) => {
         table! { $($before)*
-            /// Make a key of a certificate authority, with a root certificate or a request for one.
+            /// Generate the key of a certificate authority, with a root certificate or a signing request (CSR).
             PkiCreate = 380 "pki.create" Update,
-            /// Take in certificates of an authority that were signed elsewhere, with their keys or without.
+            /// Import CA certificates that were signed elsewhere, with or without their keys.
             PkiImport = 381 "pki.import" Update,
-            /// Look at an authority, a role or a certificate.
+            /// Read a certificate authority, a role or a certificate.
             PkiRead = 382 "pki.read" Read,
-            /// List authorities, their roles or their certificates.
+            /// List certificate authorities, their roles or their certificates.
             PkiList = 383 "pki.list" List Below,
-            /// Change the settings of an authority.
+            /// Change the settings of a certificate authority.
             PkiConfigure = 384 "pki.configure" Update,
-            /// Delete an authority, or certificates and keys of its own.
+            /// Delete a certificate authority, or its issuer certificates and keys.
             PkiDelete = 385 "pki.delete" Destroy,
-            /// Say which certificates can be asked for.
+            /// Write a PKI role: which certificates can be requested.
             PkiRolePut = 386 "pki-role.put" Update,
             /// Delete a role for certificates.
             PkiRoleDelete = 387 "pki-role.delete" Delete,
             /// Issue a certificate with its key.
             PkiIssue = 388 "pki.issue" Update,
-            /// Sign a certificate for a key that somebody else has.
+            /// Sign a certificate signing request (CSR).
             PkiSign = 389 "pki.sign" Update,
-            /// Sign a certificate that no role limits, or one of another authority.
+            /// Sign a certificate without the limits of a role, or an intermediate CA certificate.
             PkiSignAny = 390 "pki.sign-any" Update,
             /// Revoke a certificate.
             PkiRevoke = 391 "pki.revoke" Update,
-            /// Forget certificates that have ended.
+            /// Remove expired certificates.
             PkiTidy = 392 "pki.tidy" Update,
-            /// Begin the next list of revoked certificates.
+            /// Rebuild the certificate revocation list (CRL).
             PkiCrl = 393 "pki.crl" Read,
         }
     };

@@ -6,30 +6,30 @@ macro_rules! ssh {
     ($($before:tt)*) => {
         table! { $($before)*
             // Whoever changes an authority or a role decides who logs in to hosts: the right to change secrets is not enough.
-            /// Make or bring the key of an authority that signs for SSH.
+            /// Generate or import the key of an SSH certificate authority.
             SshAuthorityPut = 400 "ssh-authority.put" Governance,
-            /// Look at such an authority: its public key.
+            /// Read the public key of an SSH certificate authority.
             SshAuthorityRead = 401 "ssh-authority.read" Read,
-            /// Delete such an authority. What it has signed counts on.
+            /// Delete an SSH certificate authority. Certificates that it has signed stay valid.
             SshAuthorityDelete = 402 "ssh-authority.delete" Destroy,
-            /// Say whose keys are signed, or where passwords log in once.
+            /// Write an SSH role, for signing keys or for one-time passwords.
             SshRolePut = 403 "ssh-role.put" Governance,
-            /// Look at such a role.
+            /// Read an SSH role.
             SshRoleRead = 404 "ssh-role.read" Read,
-            /// List such roles.
+            /// List certificate roles.
             SshRoleList = 405 "ssh-role.list" List Below,
-            /// Delete such a role.
+            /// Delete a certificate role.
             SshRoleDelete = 406 "ssh-role.delete" Destroy,
             /// Sign a key for SSH.
             SshSign = 407 "ssh.sign" Update,
-            /// Make a password that logs in once.
+            /// Create a one-time SSH password.
             SshPasswordCreate = 408 "ssh-password.create" Update,
-            /// Log in by such a password. Asked by the host.
+            /// Verify and use up a one-time SSH password. Called by the host.
             SshPasswordUse = 409 "ssh-password.use" nothing,
-            /// List such passwords, without their texts.
+            /// List one-time SSH passwords, without their values.
             SshPasswordList = 410 "ssh-password.list" List Below,
             // Whoever asked for a password takes it back without any right.
-            /// Take such passwords back.
+            /// Revoke one-time SSH passwords.
             SshPasswordRevoke = 411 "ssh-password.revoke" Delete,
         }
     };

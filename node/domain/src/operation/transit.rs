@@ -6,40 +6,40 @@
 macro_rules! transit {
     ($($before:tt)*) => {
         table! { $($before)*
-            /// Make a key that encrypts or signs for others.
+            /// Create a transit key (encryption as a service).
             TransitCreate = 340 "transit.create" Create,
-            /// Look at a key: its terms and its public halves.
+            /// Read a transit key's settings and public keys.
             TransitRead = 341 "transit.read" Read,
-            /// List keys.
+            /// List transit keys.
             TransitList = 342 "transit.list" List Below,
-            /// Change the terms of a key.
+            /// Change the settings of a transit key.
             TransitConfigure = 343 "transit.configure" Update,
-            /// Add a version of a key.
+            /// Rotate a transit key by adding a version.
             TransitRotate = 344 "transit.rotate" Update,
-            /// Remove old versions of a key for good.
+            /// Permanently remove old versions of a transit key.
             TransitTrim = 345 "transit.trim" Destroy,
-            /// Delete a key, and with it what it has encrypted.
+            /// Delete a transit key. Data encrypted with it can no longer be decrypted.
             TransitDelete = 346 "transit.delete" Destroy,
-            /// Encrypt by a key.
+            /// Encrypt data with a transit key.
             TransitEncrypt = 347 "transit.encrypt" Update,
-            /// Decrypt by a key.
+            /// Decrypt data with a transit key.
             TransitDecrypt = 348 "transit.decrypt" Read,
-            /// Bring a ciphertext under the newest version of its key.
+            /// Re-encrypt a ciphertext with the newest version of its key.
             TransitRewrap = 349 "transit.rewrap" Update,
-            /// Draw a new key for use elsewhere, encrypted by this one.
+            /// Generate a data key, encrypted with a transit key.
             TransitDataKey = 350 "transit.data-key" Update,
-            /// Sign by a key.
+            /// Sign data with a transit key.
             TransitSign = 351 "transit.sign" Update,
             /// Verify a signature or an HMAC.
             TransitVerify = 352 "transit.verify" Update,
-            /// Make an HMAC by a key.
+            /// Compute an HMAC with a transit key.
             TransitHmac = 353 "transit.hmac" Update,
-            /// Take a key out, where its terms allow that.
+            /// Export a transit key, if it is exportable.
             TransitExport = 354 "transit.export" Read,
-            /// Take a key out with its terms and all its versions, where its terms allow that.
+            /// Back up a transit key with its settings and all versions, if its settings allow that.
             TransitBackup = 355 "transit.backup" Read,
             // It takes `read` on the backup, too, and `destroy` on a key that it replaces.
-            /// Bring a key back from a backup.
+            /// Restore a transit key from a backup.
             TransitRestore = 356 "transit.restore" Create,
         }
     };
