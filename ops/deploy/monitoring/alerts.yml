@@ -22,7 +22,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} runs and answers no requests"
+          summary: "{{ $labels.instance }} is running but not ready to answer requests"
           manual: operate/alerts.md#a-node-is-not-ready
       - alert: HoldfastNodeSealed
         expr: holdfast_indicator_status{indicator="keys"} == 2
@@ -49,7 +49,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}, or a node that it leads, lacks many entries"
+          summary: "{{ $labels.instance }} or one of its followers is far behind in replication"
           manual: operate/alerts.md#a-node-lags
       - alert: HoldfastZones
         expr: max by (job) (holdfast_indicator_status{indicator="zones"}) > 0
@@ -68,7 +68,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} have no outcome"
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail for lack of a leader or time out"
           manual: operate/alerts.md#requests-are-slow-or-lost
       - alert: HoldfastErrorBudget
         expr: >-
@@ -77,28 +77,28 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Less than 99.9 % of a day's requests to {{ $labels.job }} have an outcome: {{ $value | humanizePercentage }} were lost"
+          summary: "Less than 99.9 % of a day's requests to {{ $labels.job }} were completed: {{ $value | humanizePercentage }} were lost"
           manual: operate/alerts.md#requests-are-slow-or-lost
       - alert: HoldfastSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(holdfast_operation_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "One request in a hundred to {{ $labels.job }} takes {{ $value | humanizeDuration }} or longer"
+          summary: "The p99 request latency of {{ $labels.job }} is {{ $value | humanizeDuration }}"
           manual: operate/alerts.md#requests-are-slow-or-lost
       - alert: HoldfastThrottled
         expr: sum by (job) (rate(holdfast_throttled_total[5m])) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second, because their callers ask too much"
+          summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second because of rate limits"
           manual: operate/alerts.md#a-caller-asks-too-much
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_connections_refused_total[10m]) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no room for more connections"
+          summary: "{{ $labels.instance }} is refusing connections at its connection limit"
           manual: operate/alerts.md#no-room-for-connections
 
   - name: holdfast-disk
@@ -115,28 +115,28 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Writes of the log of {{ $labels.instance }} take {{ $value | humanizeDuration }} again and again"
+          summary: "Writes to the Raft log of {{ $labels.instance }} repeatedly take {{ $value | humanizeDuration }}"
           manual: operate/alerts.md#a-disk-hangs-or-fails
       - alert: HoldfastDiskFillsUp
         expr: holdfast_indicator_status{indicator="storage"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} fills up"
+          summary: "The disk of {{ $labels.instance }} is filling up"
           manual: operate/alerts.md#a-disk-fills-up
       - alert: HoldfastDiskFull
         expr: holdfast_indicator_status{indicator="storage"} == 2
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full or does not answer: the node will end"
+          summary: "The disk of {{ $labels.instance }} is full or unresponsive"
           manual: operate/alerts.md#a-disk-fills-up
       - alert: HoldfastRecordsStay
         expr: holdfast_indicator_status{indicator="archive"} > 0
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: "Old records do not leave {{ $labels.instance }} for the backup store"
+          summary: "Old audit records of {{ $labels.instance }} are not being archived to the backup store"
           manual: operate/alerts.md#old-records-stay-on-the-nodes
       - alert: HoldfastDamage
         expr: holdfast_indicator_status{indicator="damage"} == 2
@@ -153,7 +153,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of {{ $labels.instance }} is wrong, or the time of the log is"
+          summary: "The clock of {{ $labels.instance }} is wrong, or the timestamps in the Raft log are"
           manual: operate/alerts.md#a-wrong-clock
       - alert: HoldfastCertificateExpires
         # One that is made for days is never good for two weeks: its node knows when it should have been replaced.
@@ -165,7 +165,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "A certificate of {{ $labels.instance }} is good for {{ $value | humanize }} more days"
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanize }} days"
           manual: operate/alerts.md#certificates-expire
       - alert: HoldfastCertificatesRefused
         expr: max by (job, instance) (holdfast_indicator_status{indicator=~"certificates|client-revocations"}) > 0
@@ -179,21 +179,21 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.job }} saves no snapshots, or too seldom"
+          summary: "Backup snapshots of {{ $labels.job }} are missing or overdue"
           manual: operate/alerts.md#snapshots-fail-or-are-late
       - alert: HoldfastDrillDue
         expr: max by (job) (holdfast_indicator_status{indicator="drill"}) > 0
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: "Nobody has shown lately that the snapshots of {{ $labels.job }} bring it back"
+          summary: "No recent restore drill has passed for {{ $labels.job }}"
           manual: operate/alerts.md#a-drill-is-due-or-failed
       - alert: HoldfastRotationLate
         expr: max by (job) (holdfast_indicator_status{indicator="rotation"}) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "Secrets of {{ $labels.job }} that are due do not change"
+          summary: "Secrets of {{ $labels.job }} are overdue for rotation"
           manual: operate/alerts.md#a-secret-does-not-change
 
   - name: holdfast-security
@@ -208,7 +208,7 @@ groups:
         expr: increase(holdfast_alert_deliveries_total{outcome="failed"}[30m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: "Alerts of {{ $labels.job }} do not reach a sink"
+          summary: "Alerts of {{ $labels.job }} cannot be delivered to a sink"
           manual: operate/alerts.md#alerts-do-not-arrive
       - alert: HoldfastRefusals
         expr: sum by (job) (rate(holdfast_operations_total{refused="yes"}[5m])) > 1
@@ -222,14 +222,14 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Callers without a valid token send {{ $labels.job }} {{ $value | humanize }} requests a second"
+          summary: "Unauthenticated clients send {{ $labels.job }} {{ $value | humanize }} requests a second"
           manual: operate/alerts.md#many-refusals
       - alert: HoldfastRootTokenLeft
         expr: max by (job) (holdfast_indicator_status{indicator="root-token"}) > 0
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: "A root token of {{ $labels.job }} that never ends is left over"
+          summary: "A root token of {{ $labels.job }} that never expires is still active"
           manual: operate/alerts.md#a-root-token-is-left-over
       - alert: HoldfastFilesExposed
         expr: holdfast_indicator_status{indicator="files"} > 0
