@@ -161,7 +161,7 @@ when_a_file_belongs_to_root() {
 when_the_seal_file_is_gone() {
     on node2 rm /etc/holdfast/seal.json
     on node2 systemctl restart holdfast || true
-    until_so "node 2 says what is wrong" service_says node2 'put seal.json of another node there'
+    until_so "node 2 says what is wrong" service_says node2 'copy seal.json from another node'
     on node1 scp -p /etc/holdfast/seal.json root@10.0.0.2:/etc/holdfast/seal.json
     page=ops/docs/operate/emergency.md
     walk on node2 "Fix file ownership"

@@ -18,7 +18,7 @@ port=${HOLDFAST_UPGRADE_PORT:-7500}
 . "$(dirname "$0")/begin.sh"
 export HOLDFAST_CONFIG=$home/kit/client.toml XDG_STATE_HOME=$home/state
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE
-required='from now on only nodes that prove that they hold the ring are spoken to'
+required='from now on.* prove that they hold the'
 declare -A nodes=()
 
 fail() {
@@ -71,7 +71,7 @@ compared() { [ "$(newest version state.check)" -gt "$1" ]; }
 equal_states() {
     until_so "the states are compared" compared "$(newest seq secret.put)"
     for node in 1 2 3; do until_so "node $node answers" is_there "$node"; done
-    ! grep -h 'has come apart' "$home"/node*.log || fail "the nodes have different states"
+    ! grep -hE 'has come apart|has diverged' "$home"/node*.log || fail "the nodes have different states"
 }
 leads() {
     "$old/holdfast" --timeout 5s cluster status | grep -Eq "^leader +node $1," && return

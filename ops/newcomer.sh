@@ -87,8 +87,8 @@ printf x | dd of="$home/journal.hfj" bs=1 seek=1000 conv=notrunc status=none
 ! ops/verify-journal.py "$home/journal.hfj" 2> /dev/null || fail "a changed journal was not noticed"
 
 say "the root token has done its work"
-for _ in $(seq 60); do holdfast operator status > "$home/status" 2>&1; grep -q 'a root token that never ends' "$home/status" && break; sleep 0.2; done
-grep 'a root token that never ends' "$home/status" || fail "operator status does not say that the root token is left over"
+for _ in $(seq 60); do holdfast operator status > "$home/status" 2>&1; grep -q 'a root token that never expires' "$home/status" && break; sleep 0.2; done
+grep 'a root token that never expires' "$home/status" || fail "operator status does not say that the root token is left over"
 holdfast token revoke --self
 unset HOLDFAST_TOKEN_FILE
 rm "$home/root-token"

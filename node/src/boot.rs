@@ -102,7 +102,10 @@ impl Node {
         let file = read_seal(&config.seal.file).map_err(|cause| BootError { cause, ..doing() })?;
         let missing = || BootError { cause: format!("seal file {} is missing", config.seal.file.display()), ..doing() };
         let file = file.ok_or_else(missing)?;
-        let people = || BootError { cause: format!("a seal of kind {} needs holdfast operator unseal", file.kind()), ..doing() };
+        let people = || BootError {
+            cause: format!("a seal of kind {} must be unsealed with holdfast operator unseal", file.kind()),
+            ..doing()
+        };
         let keeper = Keeper::new(&ambient, &config.seal);
         let unsealed = by_itself(&config, &keeper, &file).await.ok_or_else(people)?.map_err(failed("unseal"))?;
         let listener = network::listen(&config.listen.client)
@@ -268,7 +271,7 @@ impl Node {
         let ended = |ended: Option<Result<Result<(), String>, tokio::task::JoinError>>| match ended {
             Some(Ok(Err(reason))) => reason,
             Some(Err(error)) => error.to_string(),
-            Some(Ok(Ok(()))) | None => "a part of the node ended".to_owned(),
+            Some(Ok(Ok(()))) | None => "a component of the node stopped".to_owned(),
         };
         loop {
             tokio::select! {
@@ -283,7 +286,7 @@ impl Node {
                         return reason.clone();
                     }
                     if changed.is_err() {
-                        return "replication ended".to_owned();
+                        return "replication stopped".to_owned();
                     }
                 }
             }
@@ -312,7 +315,7 @@ impl Node {
         self.gate.close();
         self.stop_clients.cancel();
         if tokio::time::timeout(DRAIN, drain(&mut self.clients)).await.is_err() {
-            tracing::warn!("calls were still under way after {DRAIN:?} and are cut off");
+            tracing::warn!("requests were still running after {DRAIN:?} and were cancelled");
             self.clients.abort_all();
         }
         self.stop_peers.cancel();
@@ -323,10 +326,10 @@ impl Node {
         let closing = raft::offload(move || {
             drop(index);
             if let Err(error) = journal.sync_blocking() {
-                tracing::warn!(%error, "the journal was not synced; the log brings it up again");
+                tracing::warn!(%error, "the journal could not be synced; it will be recovered from the Raft log");
             }
             if let Err(error) = materializer.flush() {
-                tracing::warn!(%error, "the materialized state was not flushed; the log brings it up again");
+                tracing::warn!(%error, "the state database could not be flushed; it will be recovered from the Raft log");
             }
             drop(materializer);
             journal.close();
@@ -343,7 +346,7 @@ impl Node {
         let deadline = tokio::time::Instant::now() + LETTING_GO;
         while self.stores.strong_count() > 0 {
             if tokio::time::Instant::now() > deadline {
-                return Err("a call still holds the node's stores".to_owned());
+                return Err("a request is still using the node's storage".to_owned());
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

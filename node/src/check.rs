@@ -108,31 +108,32 @@ pub async fn members(config: &Config, ambient: &Ambient) -> Vec<Finding> {
 fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {
     let place = config.node.data.display();
     let good = |says: String| match rustix::fs::statfs(&config.node.data).ok().and_then(|found| lost_with(found.f_type as u32)) {
-        Some(what) => Finding::warning("data", format!("{place} is lost {what}"), "give it a volume or a disk that stays"),
+        Some(what) => Finding::warning("data", format!("{place} will be lost {what}"), "put it on a persistent volume or disk"),
         None => Finding::good("data", says),
     };
     if runs {
-        return good(format!("a node runs on {place}"));
+        return good(format!("a running node is using {place}"));
     }
     match Identity::exists(disk, &config.node.data) {
         Ok(true) => {}
         // A node of a kit without keys gets its identity with them.
         Ok(false) if config.node.data.join(node_core::seal::PLAN_FILE).exists() => {
-            return Finding::good("data", format!("{place} is that of a new node without keys"));
+            return Finding::good("data", format!("{place} belongs to a new node that is not initialized yet"));
         }
         Ok(false) => {
-            let mend = "is its volume mounted? If the node is new, copy data/ of its kit there. If the data lies elsewhere, put node.data \
-                        right, or the variable HOLDFAST_NODE_DATA, which counts before it. A node that has lost its data comes back under a \
-                        new number";
+            let mend = "check that its volume is mounted. For a new node, copy data/ of its kit there. If the data is elsewhere, \
+                 correct node.data or the variable HOLDFAST_NODE_DATA, which overrides it. A node that has lost its data must \
+                 rejoin under a new node id";
             return Finding::wrong("data", format!("{place} is not the data directory of a node"), mend);
         }
-        Err(error) => return Finding::wrong("data", error.to_string(), "let the user who runs the node own the directory"),
+        Err(error) => {
+            return Finding::wrong("data", error.to_string(), "make the user who runs the node the owner of the directory");
+        }
     }
     match tempfile::tempfile_in(&config.node.data) {
         Ok(_) => good(format!("{place} can be written")),
         Err(error) => {
-            let mend =
-                format!("let the user who runs the node own it: chown -R holdfast: {place}; or mount its disk for writing");
+            let mend = format!("make the node's user its owner (chown -R holdfast: {place}), or mount its disk read-write");
             Finding::wrong("data", format!("{place} cannot be written: {error}"), mend)
         }
     }
@@ -142,19 +143,19 @@ fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {
 fn lost_with(kind: u32) -> Option<&'static str> {
     match kind {
         // tmpfs and ramfs.
-        0x0102_1994 | 0x8584_58F6 => Some("when this machine stops: it lies in memory"),
+        0x0102_1994 | 0x8584_58F6 => Some("when this machine stops: it is on an in-memory file system"),
         // overlayfs.
-        0x794C_7630 => Some("with this container: it lies on no volume"),
+        0x794C_7630 => Some("with this container: it is not on a volume"),
         _ => None,
     }
 }
 
 fn room(data: &Path) -> Finding {
     let Ok(room) = Room::of(data) else {
-        return Finding::wrong("disk", format!("{} cannot be looked at", data.display()), "is its disk mounted?");
+        return Finding::wrong("disk", format!("{} cannot be accessed", data.display()), "is its disk mounted?");
     };
     let says = format!("{} MiB are free below {}{}", room.free >> 20, data.display(), room.for_files());
-    let mend = "make room, or give the volume more: a node without room ends";
+    let mend = "free up space or enlarge the volume: a node cannot work with a full disk";
     match room.grade() {
         Grade::Fail => Finding::wrong("disk", says, mend),
         Grade::Warn => Finding::warning("disk", says, mend),
@@ -165,21 +166,21 @@ fn room(data: &Path) -> Finding {
 fn seal(config: &Config, disk: &dyn Disk) -> Finding {
     let key = &config.seal.key_file;
     match own_seal(config) {
-        Err(error) => Finding::wrong("seal", error, "put seal.json of another node there: all nodes have the same"),
+        Err(error) => Finding::wrong("seal", error, "copy seal.json from another node: it is the same on all nodes"),
         Ok(None) => Finding::warning(
             "seal",
-            format!("{} is not there: the node has no keys yet", config.seal.file.display()),
-            "holdfast operator init makes those of a new cluster, and adopt fetches a cluster's",
+            format!("{} is not there: the node is not initialized yet", config.seal.file.display()),
+            "run holdfast operator init for a new cluster, or holdfast operator adopt to join an existing one",
         ),
         Ok(Some(file)) => match (file.kind(), std::fs::read(key).map(zeroize::Zeroizing::new)) {
             (SealKind::KeyFile, Err(error)) => {
-                let says = format!("its key file {} does not read: {error}", key.display());
-                let mend = mend(&says, "put the key file there, or open the node by holdfast operator unseal < seal.key");
+                let says = format!("its key file {} cannot be read: {error}", key.display());
+                let mend = mend(&says, "put the key file there, or unseal the node with holdfast operator unseal < seal.key");
                 Finding::wrong("seal", says, mend)
             }
             (SealKind::KeyFile, Ok(_)) => seal_with_key(config, disk, &file),
-            (SealKind::AwsKms, _) => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
-            _ => Finding::good("seal", format!("kind {}: the node waits for people after each start", file.kind())),
+            (SealKind::AwsKms, _) => Finding::good("seal", format!("kind {}: unseals automatically", file.kind())),
+            _ => Finding::good("seal", format!("kind {}: must be unsealed manually after each start", file.kind())),
         },
     }
 }
@@ -198,7 +199,7 @@ fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
     match Identity::open(disk, data, unsealed.ring.identity(), Some(&file.cluster())) {
         Ok(identity) if identity.node != id => {
             let says = format!("{} is the data of node {}, not of node {id}", data.display(), identity.node);
-            Finding::wrong("seal", says, "put node.id or node.data right")
+            Finding::wrong("seal", says, "correct node.id or node.data")
         }
         Err(error @ (IdentityError::OtherCluster { .. } | IdentityError::WrongKey { .. })) => {
             Finding::wrong("seal", error.to_string(), "put seal.json and the key of another node of this cluster there")
@@ -207,7 +208,7 @@ fn seal_with_key(config: &Config, disk: &dyn Disk, file: &SealFile) -> Finding {
             Finding::wrong("seal", error.to_string(), "where that cannot be done, replace the node: holdfast cluster replace")
         }
         // Data that is missing or does not read has a finding of its own.
-        _ => Finding::good("seal", format!("kind {}: opens by itself", file.kind())),
+        _ => Finding::good("seal", format!("kind {}: unseals automatically", file.kind())),
     }
 }
 
@@ -215,7 +216,7 @@ fn rights(config: &Config) -> Finding {
     let open = exposure::private_paths(config).into_iter().filter(|path| exposure::is_open_to_all(path));
     let open: Vec<String> = open.map(|path| path.display().to_string()).collect();
     if open.is_empty() {
-        return Finding::good("rights", "keys, seal and data are open to few");
+        return Finding::good("rights", "the keys, seal and data are not world-readable");
     }
     let open = open.join(" ");
     Finding::warning("rights", format!("every user of this machine may read {open}"), format!("chmod o-rwx {open}"))
@@ -232,14 +233,14 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
         }
     };
     let judge = |(name, left): (&'static str, Left)| match left.days {
-        days if days < 0.0 => Finding::wrong(name, expires(days), format!("if this machine's date is right: {renew}")),
+        days if days < 0.0 => Finding::wrong(name, expires(days), format!("if this machine's date is correct: {renew}")),
         days if left.is_short() => Finding::warning(name, expires(days), renew),
         days => Finding::good(name, expires(days)),
     };
     let peer = ambient::read("tls.peer_certificate", &config.tls.peer_certificate).unwrap_or_default();
     let lacking = lacking_purpose(&peer).map(|purpose| {
-        let says = format!("it is not made for {purpose}: other nodes refuse it");
-        Finding::warning("certificate-peer", says, "have your authority make it for serverAuth and clientAuth")
+        let says = format!("the certificate is not valid for {purpose}: other nodes refuse it");
+        Finding::warning("certificate-peer", says, "have your CA issue it for serverAuth and clientAuth")
     });
     loaded.lifetimes(&*ambient.clock).certificates.into_iter().map(judge).chain(lacking).collect()
 }
@@ -266,9 +267,9 @@ fn ports(config: &Config) -> Vec<Finding> {
         Ok(_) => Finding::good(setting, format!("{address} is free")),
         Err(error) => {
             let mend = match error.kind() {
-                std::io::ErrorKind::AddrInUse => "`ss -ltnp` shows who listens there: end it, or choose another port",
+                std::io::ErrorKind::AddrInUse => "`ss -ltnp` shows which process listens there: stop it, or choose another port",
                 std::io::ErrorKind::AddrNotAvailable => "this machine has no such address: `ip address` shows those that it has",
-                std::io::ErrorKind::PermissionDenied => "choose a port from 1024 on",
+                std::io::ErrorKind::PermissionDenied => "choose a port of 1024 or higher",
                 _ => "choose another address",
             };
             Finding::wrong(setting, format!("cannot listen on {address}: {error}"), mend)
@@ -281,7 +282,9 @@ fn ports(config: &Config) -> Vec<Finding> {
 fn advertised(config: &Config) -> Vec<Finding> {
     let settings = [("advertise.client", &config.advertise.client), ("advertise.peer", &config.advertise.peer)];
     let wrong = settings.into_iter().filter_map(|(setting, address)| Some((setting, check_address(address.as_ref()?).err()?)));
-    wrong.map(|(setting, why)| Finding::warning(setting, why, "until then others go by the address that they know")).collect()
+    wrong
+        .map(|(setting, why)| Finding::warning(setting, why, "until then, other nodes use the address that they already know"))
+        .collect()
 }
 
 fn open_files(config: &Config) -> Finding {
@@ -289,22 +292,22 @@ fn open_files(config: &Config) -> Finding {
     if room >= wanted as usize {
         return Finding::good("open files", format!("enough for {wanted} connections"));
     }
-    let says = format!("there are enough for {room} connections, and limits.connections_max is {wanted}");
-    Finding::warning("open files", says, "LimitNOFILE=65536 in the service's unit, or ulimit -n")
+    let says = format!("the open-file limit allows {room} connections, but limits.connections_max is {wanted}");
+    Finding::warning("open files", says, "set LimitNOFILE=65536 in the systemd unit, or raise ulimit -n")
 }
 
 fn locked_memory() -> Finding {
     if storage_crypto::arena::memory_protection().locked {
         return Finding::good("memory", "keys stay out of swap");
     }
-    Finding::warning("memory", "keys may be swapped out", "LimitMEMLOCK=64M in the service's unit, or ulimit -l")
+    Finding::warning("memory", "keys may be swapped out", "set LimitMEMLOCK=64M in the systemd unit, or raise ulimit -l")
 }
 
 fn snapshots(config: &Config) -> Finding {
     let Some(to) = &config.backup.to else {
         return Finding::warning(
             "snapshots",
-            "none are saved: a lost cluster would not come back",
+            "no snapshots are saved, so a lost cluster could not be restored",
             "set backup.to on every node",
         );
     };
@@ -312,17 +315,17 @@ fn snapshots(config: &Config) -> Finding {
     match directory.map(|directory| owner::may_write(directory, config)) {
         Some(Err(why)) => {
             let mend = "is its volume mounted, and does it belong to the user who runs the node?";
-            Finding::warning("snapshots", format!("none can be saved to {to}: {why}"), mend)
+            Finding::warning("snapshots", format!("snapshots cannot be saved to {to}: {why}"), mend)
         }
         Some(Ok(())) if directory.is_some_and(|directory| directory.starts_with(&config.node.data)) => Finding::warning(
             "snapshots",
-            format!("saved to {to}, among the node's own data: they are lost together"),
-            "let backup.to name a directory that all nodes share, or an object store",
+            format!("saved to {to}, inside the node's own data directory: both would be lost together"),
+            "set backup.to to a directory that all nodes share, or to an object store",
         ),
         Some(Ok(())) => Finding::good("snapshots", format!("saved to {to}")),
         None if !cfg!(feature = "s3") && to.starts_with("s3:") => Finding::warning(
             "snapshots",
-            format!("none can be saved to {to}: this holdfastd was built without S3"),
+            format!("snapshots cannot be saved to {to}: this holdfastd was built without S3"),
             "build it with `cargo build --release`",
         ),
         // An object store is not tried: the service has the credentials for it, and the user who runs this check may have others.
@@ -333,7 +336,7 @@ fn snapshots(config: &Config) -> Finding {
 /// What mends a file that cannot be read.
 fn mend(error: &str, otherwise: &str) -> String {
     let is_closed = error.contains("Permission denied");
-    if is_closed { "give it to the user who runs the node".to_owned() } else { otherwise.to_owned() }
+    if is_closed { "make the user who runs the node its owner".to_owned() } else { otherwise.to_owned() }
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ const USAGE: u8 = 2;
 /// Exit code for everything else that goes wrong.
 const FAILED: u8 = 1;
 
-/// A secrets manager whose every read is on a replicated, tamper-evident journal before it is answered.
+/// The Holdfast server: a secrets manager that records every read in a replicated, tamper-evident audit log before it answers.
 #[derive(Parser)]
 #[command(name = "holdfastd", version, after_help = EXAMPLES)]
 struct Arguments {
@@ -44,13 +44,13 @@ const EXAMPLES: &str = "Examples:
 enum Subcommands {
     /// Run one node of a cluster
     Server {
-        /// Settings of the node
+        /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
         config: PathBuf,
-        /// One setting over the file's and the environment's, such as log.level=debug (repeatable)
+        /// Override one setting from the file or the environment, such as log.level=debug (repeatable)
         #[arg(long = "set", value_name = "TABLE.KEY=VALUE")]
         set: Vec<String>,
-        /// Read the settings, say whether they can be used, and stop
+        /// Validate the settings and exit
         #[arg(long)]
         check: bool,
     },
@@ -59,19 +59,20 @@ enum Subcommands {
         /// Keep the data here across restarts
         #[arg(long)]
         data: Option<PathBuf>,
-        /// Nodes listen for clients at PORT+1 … and for each other at PORT+101 …
+        /// Base port: nodes listen for clients from PORT+1 and for each other from PORT+101
         #[arg(long, default_value_t = 7100)]
         port: u16,
         /// What to log: error, warn, info, debug, trace
         #[arg(long, default_value = "warn")]
         log: String,
     },
-    /// Lay out certificates, keys and settings: a directory for each node
+    /// Create a kit (bootstrap bundle): a directory with certificates, keys and settings for each node
     Kit {
-        /// Directory to make
+        /// Directory to create
         #[arg(long)]
         out: PathBuf,
-        /// A node: id=1,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200 (repeatable; three on this machine where none is named). A node with a name, such as node1.example.com:7100, listens on all addresses of its machine
+        /// A node: id=1,zone=a,client=10.0.0.1:7100,peer=10.0.0.1:7200 (repeatable; the default is three nodes on this machine). A node
+        /// given by host name, such as node1.example.com:7100, listens on all interfaces
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
         /// First port where no node is named
@@ -80,77 +81,78 @@ enum Subcommands {
         /// Add the named nodes to an existing kit
         #[arg(long, requires = "nodes")]
         add: bool,
-        /// New certificates, by the kit's authority, for its nodes or those with --id; running nodes take them when they are copied there
+        /// Renew the certificates of the kit's nodes, or of those given by --id; running nodes load them once they are copied there
         #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         renew: bool,
         /// Renew the certificates of this node only (repeatable)
         #[arg(long = "id", value_name = "ID", requires = "renew", conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         ids: Vec<u64>,
-        /// A further name or address that clients reach the nodes by, such as a balancer's (repeatable)
+        /// An additional host name or address for the nodes' certificates, such as a load balancer's (repeatable)
         #[arg(long = "name", value_name = "NAME")]
         names: Vec<String>,
-        /// Lay out new nodes around the seal.json (and seal.key) in this directory, to restore a lost cluster on them
+        /// Create new nodes for the seal.json (and seal.key) in this directory, to restore a lost cluster on them
         #[arg(long, value_name = "DIR", conflicts_with_all = ["add", "seal"], requires = "nodes")]
         around: Option<PathBuf>,
-        /// What unseals the nodes: a key file beside each, or nothing yet (`holdfast operator init` makes the keys)
+        /// How the nodes are unsealed: by a key file on each node, or not set up yet (`holdfast operator init` generates the keys)
         #[arg(long, value_enum, default_value_t = KitSeal::KeyFile, conflicts_with = "add")]
         seal: KitSeal,
     },
-    /// Look for what would keep a node from starting or working, and say how to mend it; exits 1 when something is wrong
+    /// Check for problems that would keep a node from starting or working, and say how to fix them; exits 1 if a check fails
     Check {
-        /// Settings of the node
+        /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
         config: PathBuf,
-        /// One setting over the file's and the environment's, as for the server (repeatable)
+        /// Override one setting from the file or the environment, as for the server (repeatable)
         #[arg(long = "set", value_name = "TABLE.KEY=VALUE")]
         set: Vec<String>,
-        /// Leave the other members alone
+        /// Do not contact the other members
         #[arg(long)]
         offline: bool,
     },
-    /// Tell a node where the others are, after all of them have moved; it finds them, and they the rest. It may be running
+    /// Give a node the new addresses of other members, after all addresses have changed. The node may be running
     Moved {
-        /// Settings of the node
+        /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
         config: PathBuf,
-        /// Where another node is reached by nodes: 2=10.1.0.2:7200 (repeatable)
+        /// The new peer address of another node: 2=10.1.0.2:7200 (repeatable)
         #[arg(long = "node", value_name = "ID=ADDRESS", value_parser = moved::parse, required = true)]
         nodes: Vec<(u64, String)>,
     },
-    /// Print what opens a seal that a key management service keeps, for `holdfast operator root`: on a machine that may use its key
+    /// Print the seal key that a key management service protects, for `holdfast operator root`. Run it on a machine that may use the KMS
+    /// key
     SealKey {
-        /// Settings of the node
+        /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
         config: PathBuf,
     },
-    /// What the data directory of a node that does not run holds: of survivors, which is furthest
+    /// Show what a stopped node's data directory contains, to find the most up-to-date surviving node
     Inspect {
-        /// Settings of the node
+        /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
         config: PathBuf,
-        /// Read shares or the passphrase from standard input, one a line
+        /// Read unseal shares or the passphrase from standard input, one per line
         #[arg(long)]
         unseal_stdin: bool,
     },
-    /// Go on with this node alone after a majority was lost for good; what it does not have is lost
+    /// Recover from permanent quorum loss with this node alone; data that it does not have is lost
     Recover {
-        /// Settings of the node: the furthest of the survivors (holdfastd inspect)
+        /// Settings file of the most up-to-date surviving node (see holdfastd inspect)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
         config: PathBuf,
-        /// Say that you know what this means: without it nothing is done
+        /// Confirm that you accept possible data loss; without this flag nothing is changed
         #[arg(long, required = true)]
         i_accept_loss: bool,
-        /// A new, empty node that is a member from now on (repeatable); others join later
+        /// A new, empty node to add as a member (repeatable); more can join later
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
-        /// What `holdfastd inspect` said on another survivor: nothing is done where that one is further (repeatable)
+        /// The output of `holdfastd inspect` on another surviving node; recovery is refused if that node is more up to date (repeatable)
         #[arg(long = "survivor", value_name = "FILE")]
         survivors: Vec<PathBuf>,
-        /// Read shares or the passphrase from standard input, one a line
+        /// Read unseal shares or the passphrase from standard input, one per line
         #[arg(long)]
         unseal_stdin: bool,
     },
-    /// Bring a lost cluster back from its snapshots: this node, with an empty data directory, begins it anew
+    /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
     Restore {
         /// Settings of the node, with the cluster's old seal file
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
@@ -158,31 +160,31 @@ enum Subcommands {
         /// Where the snapshots are: a directory, file:///path or s3://bucket/prefix
         #[arg(long)]
         from: String,
-        /// As of this record; the newest there is when left out
+        /// Restore to this journal record (default: the newest)
         #[arg(long, conflicts_with = "at_time")]
         at_revision: Option<u64>,
-        /// As of this time, such as 2026-11-22T10:00:00Z
+        /// Restore to this point in time, such as 2026-11-22T10:00:00Z
         #[arg(long)]
         at_time: Option<String>,
         /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
-        /// A kit: all of its nodes with a number from this node's on are members
+        /// A kit whose nodes with this node's id or higher become the members
         #[arg(long)]
         kit: Option<PathBuf>,
-        /// A new file for the root token; root-token beside the settings when left out
+        /// File to create for the new root token (default: root-token beside the settings file)
         #[arg(long)]
         token_file: Option<PathBuf>,
-        /// Check everything and say what would come back; write nothing
+        /// Check everything and show what would be restored, without writing anything
         #[arg(long)]
         dry_run: bool,
-        /// For a trial beside the cluster: send its alerts nowhere
+        /// Remove the alert sinks, for a trial restore beside the running cluster
         #[arg(long)]
         without_sinks: bool,
-        /// Read shares or the passphrase from standard input, one a line
+        /// Read unseal shares or the passphrase from standard input, one per line
         #[arg(long)]
         unseal_stdin: bool,
-        /// Say it as a JSON document
+        /// Print the result as JSON
         #[arg(long)]
         json: bool,
     },
@@ -192,7 +194,7 @@ enum Subcommands {
 fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<Point, Failure> {
     let Some(time) = at_time else { return Ok(at_revision.map_or(Point::Newest, Point::Revision)) };
     let time: jiff::Timestamp =
-        time.parse().map_err(|_| usage(format!("--at-time {time:?} is no time: write it as 2026-11-22T10:00:00Z")))?;
+        time.parse().map_err(|_| usage(format!("invalid --at-time {time:?}: write it as 2026-11-22T10:00:00Z")))?;
     Ok(Point::Time(u64::try_from(time.as_microsecond()).unwrap_or(0)))
 }
 
@@ -201,7 +203,7 @@ fn parse_point(at_revision: Option<u64>, at_time: Option<&str>) -> Result<Point,
 enum KitSeal {
     /// A key file beside each node
     KeyFile,
-    /// No keys at all
+    /// No keys yet; `holdfast operator init` generates them
     None,
 }
 
@@ -346,7 +348,7 @@ fn check(path: &Path, set: &[String], offline: bool) -> Result<(), Failure> {
     found.iter().for_each(|finding| say(&finding.to_string()));
     match found.iter().filter(|finding| finding.verdict == Verdict::Wrong).count() {
         0 => Ok(()),
-        wrong => Err(failed(format!("{wrong} of {} things are wrong", found.len()))),
+        wrong => Err(failed(format!("{wrong} of {} checks failed", found.len()))),
     }
 }
 
@@ -363,12 +365,15 @@ fn tell_moved(path: &Path, nodes: Vec<(u64, String)>) -> Result<(), Failure> {
     let disk = Ambient::real().disk;
     if !storage::Identity::exists(&*disk, &config.node.data).map_err(failed)? {
         let place = config.node.data.display();
-        return Err(failed(format!("{place} is not the data directory of a node: put node.data or HOLDFAST_NODE_DATA right")));
+        return Err(failed(format!("{place} is not the data directory of a node: correct node.data or HOLDFAST_NODE_DATA")));
     }
     moved::tell(&*disk, &config.node.data, &nodes.into_iter().collect())
-        .map_err(|error| failed(format!("write beside {}: {error}", config.node.data.display())))?;
+        .map_err(|error| failed(format!("cannot write next to {}: {error}", config.node.data.display())))?;
     let id = config.node.id;
-    say(&format!("node {id} looks for them there while it has no leader; `holdfast cluster status` shows when they have met"));
+    say(&format!(
+        "node {id} will try these addresses while it has no leader; `holdfast cluster status` shows when the nodes have \
+         reconnected"
+    ));
     Ok(())
 }
 
@@ -428,10 +433,11 @@ fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Resu
 }
 
 fn describe(report: &RestoreReport, seconds: f64) -> String {
-    let word = if report.dry_run { "would come back" } else { "came back" };
+    let word = if report.dry_run { "would be restored" } else { "was restored" };
     let environments: Vec<String> = report.environments.iter().map(|(name, secrets)| format!("{name} {secrets}")).collect();
     let mut text = format!(
-        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} tokens end; members: {:?}",
+        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} \
+         tokens are revoked; members: {:?}",
         report.cluster,
         report.revision,
         report.epoch,
@@ -447,7 +453,7 @@ fn describe(report: &RestoreReport, seconds: f64) -> String {
     );
     if report.values_gone > 0 {
         text.push_str(&format!(
-            "\n{} of the values were destroyed while the snapshot was written, and stay so",
+            "\n{} of the values were destroyed while the snapshot was written, and remain destroyed",
             report.values_gone
         ));
     }
@@ -504,7 +510,7 @@ fn make_kit(out: &Path, nodes: &[NodePlan], add: bool, around: Option<&Path>, se
 fn renew_kit(out: &Path, ids: &[u64], names: &[String]) -> Result<(), Failure> {
     for id in kit::renew_for(out, ids, names).map_err(failed)? {
         say(&format!(
-            "{}/tls is new: copy it to node {id}, which takes it within seconds",
+            "{}/tls was renewed: copy it to node {id}, which loads it within seconds",
             kit::node_directory(out, id).display()
         ));
     }

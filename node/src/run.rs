@@ -89,7 +89,7 @@ pub async fn serve(
         };
         health.board.set(None);
         if again.is_some() {
-            tracing::error!("this node starts again, to mend its copy of the state");
+            tracing::error!("this node is restarting to repair its copy of the state");
             sealed = SealedPort::open(&config, &listener, desk.clone())?;
             node.let_go().await.map_err(ServerError::Stopped)?;
             continue;
@@ -191,9 +191,10 @@ impl SealedPort {
         let routes = tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None }));
         let routes = routes.into_axum_router().fallback(move || {
             let words = if desk.is_uninitialized() {
-                "this node has no keys yet: holdfast operator init makes those of a new cluster, and adopt fetches a cluster's"
+                "this node has no keys yet: run holdfast operator init for a new cluster, or holdfast operator adopt to join an \
+                 existing one"
             } else {
-                "this node is sealed: holdfast operator unseal (holdfast operator status says more)"
+                "this node is sealed: run holdfast operator unseal (holdfast operator status shows details)"
             };
             let status = tonic::Status::from(Refused::Elsewhere(words.to_owned()));
             std::future::ready(status.into_http::<tonic::body::Body>())
@@ -201,7 +202,7 @@ impl SealedPort {
         let serving = serve::sealed(own, tls, (routes.into(), board, clock), stop.clone());
         let serving = tokio::spawn(async move {
             if let Err(error) = serving.await {
-                tracing::error!(error, "the port of the sealed node failed");
+                tracing::error!(error, "the listener of the sealed node failed");
             }
         });
         Ok(SealedPort { stop, serving })
@@ -211,7 +212,7 @@ impl SealedPort {
     async fn close(mut self) {
         self.stop.cancel();
         if tokio::time::timeout(CLOSING, &mut self.serving).await.is_err() {
-            tracing::warn!("somebody holds on to the port of the sealed node: it is closed all the same");
+            tracing::warn!("a client still holds a connection to the sealed node: closing the port anyway");
             self.serving.abort();
         }
     }

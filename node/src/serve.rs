@@ -86,7 +86,7 @@ pub(crate) async fn clients(
     let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
     watching.abort();
     closing.abort();
-    served.map_err(|error| format!("serve clients: {error:?}"))
+    served.map_err(|error| format!("cannot serve clients: {error:?}"))
 }
 
 /// Serves a node that is not unsealed, until `stop`: health, reflection and `routes`.
@@ -109,7 +109,7 @@ pub(crate) async fn sealed(
     let services = Received::new(Doors::new(routes, plain), None);
     let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
     closing.abort();
-    served.map_err(|error| format!("serve clients: {error:?}"))
+    served.map_err(|error| format!("cannot serve clients: {error:?}"))
 }
 
 fn server() -> Server {

@@ -46,7 +46,7 @@ impl ServiceManager {
             socket.send_to_addr(news.as_bytes(), manager)
         });
         if let Err(error) = told {
-            tracing::debug!(%error, "the service manager was not told");
+            tracing::debug!(%error, "the service manager (systemd) could not be notified");
         }
     }
 }

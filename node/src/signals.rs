@@ -36,7 +36,7 @@ pub async fn go_on(known: Config, read: impl Fn() -> Result<Config, ConfigError>
 async fn pass_over(kind: SignalKind) {
     let Ok(mut asked) = signal(kind) else { return };
     while asked.recv().await.is_some() {
-        tracing::info!(signal = kind.as_raw_value(), "a signal that asks for nothing here; this node goes on");
+        tracing::info!(signal = kind.as_raw_value(), "ignoring a signal that this node does not use");
     }
 }
 
@@ -52,9 +52,9 @@ async fn reload(mut known: Config, read: Arc<impl Fn() -> Result<Config, ConfigE
                 tracing::info!("{said}");
             }
             Ok(Err(error)) => {
-                tracing::warn!(%error, "the settings were read again and cannot be used: this node goes on as it is")
+                tracing::warn!(%error, "the reloaded settings are invalid: this node keeps its current settings")
             }
-            Err(error) => tracing::warn!(%error, "the settings were not read again"),
+            Err(error) => tracing::warn!(%error, "the settings could not be reloaded"),
         }
     }
 }
@@ -64,10 +64,10 @@ fn take_over(known: &mut Config, new: &Config) -> String {
     if known.log.level != new.log.level {
         match logging::change_level(&new.log.level) {
             Ok(()) => known.log.level.clone_from(&new.log.level),
-            Err(error) => tracing::warn!(error, "the level of log lines stays as it is"),
+            Err(error) => tracing::warn!(error, "the log level could not be changed"),
         }
     }
     let (level, waiting) = (&known.log.level, known.differing(new));
     let waiting = if waiting.is_empty() { String::new() } else { format!("; after a restart: {}", waiting.join(", ")) };
-    format!("the settings were read again: log.level is {level}{waiting}")
+    format!("the settings were reloaded: log.level is {level}{waiting}")
 }

@@ -23,7 +23,7 @@ def rotate(cluster: Cluster, systems: list[System]) -> list[str]:
 
     def are_told() -> bool:
         told = [alert["text"] for alert in cluster.ask("GET", "/alerts")["alerts"]]
-        return any("refuses the passwords" in text and all(secret.path in text for secret in secrets) for text in told)
+        return any("rejects the passwords" in text and all(secret.path in text for secret in secrets) for text in told)
 
     change()
     server.owner(f"ALTER ROLE {FIRST} PASSWORD '{BY_HAND}'; ALTER ROLE {ADMINISTRATOR} PASSWORD '{PASSWORD}'")

@@ -95,7 +95,7 @@ impl Compaction {
                 _ = checks.tick() => {
                     let applied = *applied.borrow();
                     if self.is_due(applied) && let Err(error) = self.take().await {
-                        tracing::error!(%error, "snapshot failed, the log stays until one succeeds");
+                        tracing::error!(%error, "snapshot failed; the log is not compacted until one succeeds");
                     }
                     self.purge().await;
                 }
@@ -123,7 +123,7 @@ impl Compaction {
             let Some((position, write)) = capture.await.map_err(io::Error::other)? else { return Ok(None) };
             match blocking(write).await {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted && tries < TRIES_MAX => {
-                    tracing::info!(%error, tries, "the snapshot is begun again from a newer state");
+                    tracing::info!(%error, tries, "restarting the snapshot from a newer state");
                     tries += 1;
                 }
                 written => break (bytes, position, written?),

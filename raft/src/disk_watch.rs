@@ -41,13 +41,16 @@ impl DiskWatch {
         let was = *self.stalled.borrow();
         match under_way {
             Some(taken) if !was => {
-                tracing::error!(?taken, "the disk of the log stalls: this node does not lead until it writes again");
+                tracing::error!(
+                    ?taken,
+                    "the disk of the log stalls: this node will not be the leader until writes succeed again"
+                );
                 self.raft.runtime_config().heartbeat(false);
                 self.stalled.send_replace(true);
                 self.hand_over().await;
             }
             None if was => {
-                tracing::info!("the disk of the log writes again");
+                tracing::info!("writes to the log's disk succeed again");
                 self.raft.runtime_config().heartbeat(true);
                 self.stalled.send_replace(false);
             }

@@ -39,7 +39,7 @@ pub(crate) fn split(entry: &Entry) -> (Vec<u8>, Bytes) {
 pub(crate) fn join(head: &[u8], payload: Bytes) -> io::Result<Entry> {
     let (log_id, payload) = match codec::decode(Kind::RaftEntry, head)? {
         Head::Proposed(log_id) => (log_id, EntryPayload::Normal(Payload(payload))),
-        _ if !payload.is_empty() => return Err(malformed("log entry that was not proposed has a payload")),
+        _ if !payload.is_empty() => return Err(malformed("an internal log entry unexpectedly has a payload")),
         Head::Blank(log_id) => (log_id, EntryPayload::Blank),
         Head::Membership(log_id, membership) => (log_id, EntryPayload::Membership(membership)),
     };
@@ -66,9 +66,9 @@ pub(crate) fn decode(record: &Bytes) -> io::Result<Entry> {
 }
 
 fn head_end(record: &Bytes) -> io::Result<usize> {
-    let length = record.first_chunk::<4>().ok_or_else(|| malformed("log record is shorter than its head"))?;
+    let length = record.first_chunk::<4>().ok_or_else(|| malformed("log record is shorter than its header"))?;
     let end = 4 + u32::from_le_bytes(*length) as usize;
-    if end <= record.len() { Ok(end) } else { Err(malformed("log record ends inside its head")) }
+    if end <= record.len() { Ok(end) } else { Err(malformed("log record ends inside its header")) }
 }
 
 fn malformed(what: &str) -> io::Error {

@@ -39,8 +39,8 @@ impl Epoch {
         let (left_behind, older, newer) =
             if theirs < ours { (format!("node {sender}"), theirs, ours) } else { ("this node".to_owned(), ours, theirs) };
         Err(format!(
-            "{left_behind} holds data of epoch {older}, and the cluster was restored since: it is at epoch {newer}; set that data aside \
-             and let the node join under a new number"
+            "{left_behind} holds data of epoch {older}, but the cluster was restored since and is at epoch {newer}; move that \
+             data aside and let the node join under a new node id"
         ))
     }
 }
@@ -56,7 +56,7 @@ mod tests {
             epoch.admit(3, welcome).unwrap();
         }
         assert!(epoch.admit(3, 1).unwrap_err().starts_with("node 3 holds data of epoch 1"));
-        assert!(epoch.admit(3, 4).unwrap_err().starts_with("this node holds data of epoch 2"));
+        assert!(epoch.admit(3, 4).unwrap_err().starts_with("this node's data data of epoch 2"));
         let empty = Epoch::default();
         empty.admit(3, 7).unwrap();
         empty.set(7);

@@ -83,7 +83,7 @@ impl LogStore {
             let _ = sender.send(result);
         });
         request(&self.wal, done);
-        receiver.await.map_err(|_| io::Error::other("write-ahead log went away"))?
+        receiver.await.map_err(|_| io::Error::other("the write-ahead log has stopped"))?
     }
 }
 

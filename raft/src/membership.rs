@@ -17,7 +17,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
     /// Only the leader changes it.
-    #[error("this node does not lead, node {} does", .leader.map_or("?".to_owned(), |id| id.to_string()))]
+    #[error("this node is not the leader; node {} is", .leader.map_or("?".to_owned(), |id| id.to_string()))]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,
@@ -32,7 +32,7 @@ pub enum MembershipError {
     #[error("node {0} is not a member: add it as a learner first")]
     NotMember(u64),
     /// The learner lacks too many entries to vote.
-    #[error("node {id} lacks {lag} log entries, at most {lag_max} may be missing to become a voter")]
+    #[error("node {id} is {lag} log entries behind; to become a voter it may be at most {lag_max} behind")]
     Behind {
         /// The learner.
         id: u64,

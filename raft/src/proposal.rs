@@ -31,16 +31,16 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// It did not enter the log: another node leads.
-    #[error("this node does not lead{}", of_leader(*leader))]
+    #[error("this node is not the leader{}", of_leader(*leader))]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,
     },
     /// It did not enter the log: this node leads, but has not heard from a quorum of late, or never since it was elected.
-    #[error("no quorum answers this node, which leads")]
+    #[error("this node is the leader but cannot reach a quorum")]
     NoQuorum,
     /// It did not enter the log: as much as may wait is waiting.
-    #[error("too much is waiting to enter the log, try again")]
+    #[error("too many writes are queued for the log, try again")]
     Busy,
     /// It did not enter the log: it is too large for one.
     #[error("payload has {bytes} bytes, at most {PAYLOAD_BYTES_MAX} fit a log entry")]
@@ -57,7 +57,7 @@ pub enum ProposeError {
 }
 
 fn of_leader(leader: Option<u64>) -> String {
-    leader.map_or_else(|| " and knows no leader".to_owned(), |id| format!(", node {id} does"))
+    leader.map_or_else(|| " and knows no leader".to_owned(), |id| format!(", node {id} is"))
 }
 
 /// A payload on its way. Dropping it takes nothing back.
@@ -90,13 +90,13 @@ impl Future for Proposal {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            State::Refused(error) => {
-                Poll::Ready(Err(error.take().unwrap_or_else(|| ProposeError::Unknown("it was answered before".to_owned()))))
-            }
+            State::Refused(error) => Poll::Ready(Err(error
+                .take()
+                .unwrap_or_else(|| ProposeError::Unknown("the request was already answered".to_owned())))),
             State::Entered(answer, raft) => Pin::new(answer).poll(context).map(|answer| match answer {
                 Ok(Ok(response)) => Ok((response.log_id.index, response.data)),
                 Ok(Err(error)) => Err(refusal(error)),
-                Err(_) => Err(ProposeError::Unknown(format!("the node went away: {}", role::stop_reason(raft)))),
+                Err(_) => Err(ProposeError::Unknown(format!("the node stopped: {}", role::stop_reason(raft)))),
             }),
         }
     }

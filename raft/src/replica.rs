@@ -75,10 +75,10 @@ pub enum StartError {
     #[error("replication settings: {0}")]
     Config(#[from] openraft::ConfigError),
     /// The machine's snapshot cannot be used.
-    #[error("read where the newest snapshot stands: {0}")]
+    #[error("cannot read the position of the newest snapshot: {0}")]
     Snapshot(#[source] io::Error),
     /// The log or the state is not what raft left behind.
-    #[error("start raft: {0}")]
+    #[error("cannot start Raft: {0}")]
     Raft(String),
 }
 
@@ -86,7 +86,7 @@ pub enum StartError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// Only the leader can say.
-    #[error("this node does not lead")]
+    #[error("this node is not the leader")]
     NotLeader {
         /// The leader, where one is known.
         leader: Option<u64>,

@@ -24,7 +24,7 @@ impl SnapshotFile {
     /// When it is not there or cannot be read.
     pub fn open(disk: &dyn Disk, path: impl Into<PathBuf>) -> io::Result<SnapshotFile> {
         let path = path.into();
-        let named = |error: io::Error| io::Error::new(error.kind(), format!("open snapshot {}: {error}", path.display()));
+        let named = |error: io::Error| io::Error::new(error.kind(), format!("cannot open snapshot {}: {error}", path.display()));
         let file = disk.open(&path).map_err(named)?;
         let length = file.len().map_err(named)?;
         Ok(SnapshotFile { path, file, length })

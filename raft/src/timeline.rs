@@ -68,7 +68,7 @@ pub fn next_position(before: &[u8], id: u64, members: BTreeMap<u64, Member>) -> 
 /// When the log is not empty, `position` is not one, or the disk fails.
 pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
     if wal.last().is_some() || wal.vote().is_some() {
-        return Err(io::Error::other("the log is not empty: a timeline begins with an empty one"));
+        return Err(io::Error::other("the log is not empty: a new epoch must start with an empty log"));
     }
     let log_id = decode_position(position)?.last_log_id.ok_or_else(|| io::Error::other("the position is before every entry"))?;
     let leader = *log_id.committed_leader_id();
@@ -83,7 +83,7 @@ pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
 fn durably(request: impl FnOnce(Done)) -> io::Result<()> {
     let (done, answer) = Done::channel();
     request(done);
-    answer.recv().map_err(|_| io::Error::other("write-ahead log went away"))?
+    answer.recv().map_err(|_| io::Error::other("the write-ahead log has stopped"))?
 }
 
 /// Index of the last entry that a log says is committed; it may have been more.
@@ -136,7 +136,7 @@ pub enum LogPayloadsError {
         wanted: u64,
     },
     /// The disk failed, or what it holds is damaged.
-    #[error("read the log: {0}")]
+    #[error("cannot read the log: {0}")]
     Io(#[from] io::Error),
 }
 

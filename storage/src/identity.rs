@@ -27,8 +27,8 @@ const KEY_VERSION: u32 = 1;
 pub enum IdentityError {
     /// There is no identity.
     #[error(
-        "{path} is missing: this is not the data directory of a node; copy data/ of the node's kit there if the node is new, or check the path; \
-         a node that has lost its data comes back under a new number",
+        "{path} is missing: this is not the data directory of a node; copy data/ of the node's kit there if the node is new, or \
+         check the path; a node that has lost its data must rejoin under a new node id",
         path = path.display()
     )]
     Missing {
@@ -60,7 +60,7 @@ pub enum IdentityError {
         format: u64,
     },
     /// The identity key is not the one that sealed the storage key.
-    #[error("wrong identity key: {path} was sealed with that of another seal file; use the seal.json that was laid out with it", path = path.display())]
+    #[error("wrong identity key: {path} was encrypted with another seal file; use the seal.json that was created with it", path = path.display())]
     WrongKey {
         /// The file.
         path: PathBuf,
@@ -210,7 +210,7 @@ impl Identity {
             OpenError::WrongKey => IdentityError::WrongKey { path: path.clone() },
             other => damaged(&other.to_string()),
         })?;
-        let storage_key = Key::from_slice(key.expose()).ok_or_else(|| damaged("its storage key has another length"))?;
+        let storage_key = Key::from_slice(key.expose()).ok_or_else(|| damaged("its storage key has the wrong length"))?;
         Ok(Identity { cluster, node: file.node_id, zone: file.zone, storage_key })
     }
 

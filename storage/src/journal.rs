@@ -113,7 +113,7 @@ pub enum JournalError {
         why: String,
     },
     /// A block does not follow the last one.
-    #[error("journal block {first_seq} does not follow the head at {next_seq}: {why}")]
+    #[error("journal block {first_seq} does not continue the journal at record {next_seq}: {why}")]
     NotNext {
         /// The block's first record.
         first_seq: u64,
@@ -202,7 +202,7 @@ impl Journal {
         match answer.recv() {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(JournalError::Failed(error.to_string())),
-            Err(_) => Err(JournalError::Failed("the journal's writer is gone".to_owned())),
+            Err(_) => Err(JournalError::Failed("the journal writer has stopped".to_owned())),
         }
     }
 

@@ -204,7 +204,7 @@ impl JournalIndex {
 
     /// Rows of a chapter are not what they should be: it is read from the journal until it is built anew.
     fn distrust(&self, number: u64, why: &str) {
-        tracing::error!(chapter = number, why, "the index of the journal is damaged; this part of it is built anew");
+        tracing::error!(chapter = number, why, "the journal index is damaged; rebuilding the damaged part");
         self.shelf.lock().distrust(number);
     }
 

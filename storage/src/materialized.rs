@@ -82,7 +82,7 @@ pub enum MaterializedError {
         why: String,
     },
     /// A row is not what was written.
-    #[error("a row of database {path} does not open: {why}; move it aside and rebuild it from the log", path = path.display())]
+    #[error("a row of database {path} cannot be decrypted: {why}; move it aside and rebuild it from the log", path = path.display())]
     Damaged {
         /// The database's directory.
         path: PathBuf,
@@ -135,7 +135,7 @@ impl Database {
             Shelf::Memory(Mutex::default())
         } else {
             if IS_STUCK.load(Relaxed) {
-                let cause = "an earlier one did not close on a disk without room: the program has to be started anew";
+                let cause = "the database could not be closed earlier because the disk was full: restart the node";
                 return Err(MaterializedError::Io { doing: OPENING, path: dir.to_owned(), source: io::Error::other(cause) });
             }
             wait_until_let_go(dir);
@@ -205,7 +205,7 @@ impl Database {
         let place = self.keyspace.place(key);
         let Some(blob) = self.guarded(|| self.shelf.get(&place))? else { return Ok(None) };
         let (stored, value) = self.open_row(&place, &blob)?;
-        if stored == key { Ok(Some(value)) } else { Err(self.damaged("two keys share one place")) }
+        if stored == key { Ok(Some(value)) } else { Err(self.damaged("two keys map to the same row")) }
     }
 
     /// Every row, in no useful order.
@@ -258,7 +258,11 @@ impl Database {
             })?;
         }
         let stored = self.stored_marker()?;
-        if stored == *applied { Ok(stored) } else { Err(self.unusable("the marker read back is not the one applied")) }
+        if stored == *applied {
+            Ok(stored)
+        } else {
+            Err(self.unusable("the position marker read from the database differs from the one written"))
+        }
     }
 
     /// Makes its files durable.
@@ -349,7 +353,7 @@ impl Drop for Database {
         let patience = if IS_STUCK.load(Relaxed) { Duration::ZERO } else { CLOSE };
         if waiting.recv_timeout(patience) == Err(mpsc::RecvTimeoutError::Timeout) {
             IS_STUCK.store(true, Relaxed);
-            tracing::error!(dir = %self.dir.display(), "a database does not close, and is left as it is: the log brings it up again");
+            tracing::error!(dir = %self.dir.display(), "the state database could not be closed; it will be recovered from the Raft log");
         }
     }
 }

@@ -40,7 +40,7 @@ pub fn are_simulated() -> bool {
 /// From now on the work of this thread waits while others have some: the more so, the higher `by` is, 19 at most.
 pub fn give_way(by: i32) {
     if let Err(error) = rustix::process::setpriority_process(None, by) {
-        tracing::debug!(%error, "a thread that should give way runs with the priority of all others");
+        tracing::debug!(%error, "the priority of a background thread could not be lowered");
     }
 }
 

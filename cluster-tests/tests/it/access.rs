@@ -231,7 +231,7 @@ async fn the_program_says_who_may_what_and_why() {
     assert!(code == Some(4) && said.contains("policy walls denies db/root"), "{said}");
     let said =
         world.says(&["policy", "explain", "read", "production", "db/password", "--principal", "ana", "--address", "192.168.0.1"]);
-    assert!(said.contains("the address 192.168.0.1 is in none of its networks") && said.contains("on-call v1 #1"), "{said}");
+    assert!(said.contains("the address 192.168.0.1 is not in the rule's networks") && said.contains("on-call v1 #1"), "{said}");
     let said = world.says(&["policy", "explain", "read", "production", "db/root", "--role", "pager"]);
     assert!(said.contains("decides") && said.contains("the address of the caller is not known"), "{said}");
     assert!(world.says(&["policy", "test", "policies", "-", "anything"]).contains("policy root allows *"));
@@ -288,6 +288,6 @@ async fn a_simulation_says_what_a_policy_would_change_and_changes_nothing() {
 
     let file = world.file("readers.yaml", "rules:\n- {environment: development, path: 'web/*', capabilities: [read]}\n");
     let said = world.says(&["policy", "simulate", "readers", &file]);
-    assert!(said.contains("would be denied") && said.contains("not judged: their token lives no more"), "{said}");
+    assert!(said.contains("would be denied") && said.contains("not evaluated: their token has expired or was revoked"), "{said}");
     assert_eq!(world.exits(&["policy", "simulate", "readers", &file, "--last", "100001"]).0, Some(2));
 }

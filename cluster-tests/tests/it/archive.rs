@@ -94,7 +94,7 @@ async fn old_records_leave_the_nodes_and_the_journal_still_verifies_from_end_to_
     let changed = [&bytes[..1000], &[bytes[1000] ^ 1], &bytes[1001..]].concat();
     std::fs::write(&file, changed).unwrap();
     let said = damage(&client).await;
-    assert!(said.contains(&name) && said.contains("is not what was put there"), "{said}");
+    assert!(said.contains(&name) && said.contains("was changed or damaged:"), "{said}");
     std::fs::remove_file(&file).unwrap();
     let said = damage(&client).await;
     assert!(said.contains(&name) && said.contains("is missing there"), "{said}");

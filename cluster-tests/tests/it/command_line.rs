@@ -160,7 +160,7 @@ async fn every_kind_of_damage_to_an_exported_journal_is_found_and_named() {
     damaged("flipped", with(|records| records[41][90] ^= 1), "record 42 ");
     damaged("dropped", with(|records| drop(records.remove(41))), "record 42 is missing");
     damaged("reordered", with(|records| records.swap(41, 42)), "record 43 stands where 42 should");
-    damaged("inserted", with(|records| records.insert(41, records[3].clone())), "inserted: it calls itself 4");
+    damaged("inserted", with(|records| records.insert(41, records[3].clone())), "inserted: it claims to be record 4");
     let truncated = desk.file("truncated");
     std::fs::write(&truncated, &good[..good.len() - tail.len() - 10]).unwrap();
     assert_eq!(desk.exits(&["audit", "verify", "--bundle", truncated.to_str().unwrap()]).0, Some(8));

@@ -77,13 +77,13 @@ async fn what_is_printed_is_taken_back() {
 async fn what_becomes_of_a_value_is_said() {
     let desk = Desk::start(1).await;
     let said = desk.put("db/password", "a long enough value", &["--type", "password"]);
-    assert!(said.contains("wants it rotated by 20") && said.contains("stays readable"), "{said}");
+    assert!(said.contains("makes it due for rotation by 20") && said.contains("stays readable"), "{said}");
     let about = |path: &str| -> serde_json::Value {
         serde_json::from_str(&desk.says(&["secret", "metadata", path, "-e", "development", "-o", "json"])).unwrap()
     };
     assert!(about("db/password")["expires"].is_null() && about("db/password")["rotation_due"].is_string());
     let said = desk.put("db/short", "value", &["--ttl", "30d"]);
-    assert!(said.contains("it ends at 20") && said.contains("it cannot be read after that"), "{said}");
+    assert!(said.contains("it expires at 20") && said.contains("it cannot be read after that"), "{said}");
     assert!(about("db/short")["expires"].is_string());
     assert!(desk.says(&["ls", "db", "-e", "development"]).contains("EXPIRES"));
     assert!(desk.put("db/short", "value", &[]).contains("the value is the same as before"));
@@ -91,7 +91,7 @@ async fn what_becomes_of_a_value_is_said() {
     for (value, noted) in [
         ("value\n", "ends with a newline, which is kept"),
         ("\u{feff}value", "begins with a byte-order mark, which is kept"),
-        ("va\u{200b}lue", "a sign that nobody sees (U+200B), which is kept"),
+        ("va\u{200b}lue", "contains an invisible character (U+200B), which is kept"),
     ] {
         let said = desk.put("db/noted", value, &[]);
         assert!(said.contains(noted), "{said}");
@@ -159,7 +159,7 @@ async fn a_program_gets_its_secrets_as_variables_and_takes_this_ones_place() {
     let (code, said) = run(&["--", "no-such-program"]);
     assert!(code == Some(127) && said.contains("there is no such program"), "{said}");
     let (code, said) = run(&["--only", "NONE", "--", "true"]);
-    assert!(code == Some(2) && said.contains("there is no variable NONE"), "{said}");
+    assert!(code == Some(2) && said.contains("role variable NONE does not"), "{said}");
     let (code, said) = desk.at_home(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
     assert!(code == Some(0) && said.contains("there are no secrets below nowhere") && said.contains("started"), "{said}");
     desk.put("app/db_api/key", "the same name", &[]);

@@ -92,7 +92,7 @@ async fn files_are_imported_as_they_were_typed_however_they_were_saved() {
     for (name, contents, named) in [
         ("null.json", "{\"A\": null}", "A: null is no value"),
         ("ampersand.yaml", "PASSWORD: &hunter2\n", "needs quotes"),
-        ("twice.yaml", "KEY: a\nB: b\nKEY: c\n", "line 3, column 1: KEY stands on line 1 already"),
+        ("twice.yaml", "KEY: a\nB: b\nKEY: c\n", "line 3, column 1: KEY is already defined on line 1"),
         ("tab.yaml", "db:\n\tuser: ana\n", "a tab"),
     ] {
         let file = desk.written(name, contents);
@@ -162,7 +162,7 @@ async fn an_import_writes_only_what_is_new_and_a_dry_run_says_what() {
 
     let changed = desk.written("changed.env", "A=\nB=2\nC=3\n");
     let said = desk.does(&["import", &changed, "--prefix", "app", "--overwrite", "--dry-run"]);
-    for line in ["add version", "leave unchanged", "create", "an empty value replaces the one of app/A"] {
+    for line in ["add version", "leave unchanged", "create", "an empty value replaces the current value of app/A"] {
         assert!(said.contains(line), "{line}: {said}");
     }
     assert!(desk.does(&["import", &changed, "--prefix", "app", "--overwrite", "--atomic"]).contains("2 written, 1 unchanged"));

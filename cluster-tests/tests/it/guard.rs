@@ -350,7 +350,7 @@ async fn whoever_asks_too_much_is_told_when_to_ask_again_recorded_once_and_nobod
     let refused: Vec<_> = asked.into_iter().filter_map(Result::err).collect();
     assert!(refused.len() > 20, "{} of 200 were refused", refused.len());
     assert!(refused.iter().all(|error| error.code == Code::ResourceExhausted), "{:?}", refused[0]);
-    assert!(refused[0].message.starts_with("ana asks too much: try again in "), "{}", refused[0]);
+    assert!(refused[0].message.starts_with("ana exceeded the rate limit: try again in "), "{}", refused[0]);
     let raw = v1::GetRequest { environment: "production".into(), path: "a".into(), version: 0 };
     let asked = futures::future::join_all((0..100).map(|_| async { ana.secrets().raw().get(raw.clone()).await })).await;
     let status = asked.into_iter().find_map(Result::err);

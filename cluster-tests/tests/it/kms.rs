@@ -103,7 +103,7 @@ async fn nodes_whose_seal_a_service_keeps_unseal_by_themselves_and_wait_while_it
         assert!(Instant::now() < deadline, "the node does not say why it is sealed");
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     };
-    assert!(trouble.contains("was not reached") && trouble.contains("asked again"), "{trouble}");
+    assert!(trouble.contains("was not reached") && trouble.contains("retrying in"), "{trouble}");
     let nothing = v1::UnsealRequest { passphrase: "x".into(), ..Default::default() };
     assert!(refusal(&node, nothing).await.contains("of kind aws-kms"));
     way.set_open(true);

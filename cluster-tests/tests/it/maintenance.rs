@@ -78,7 +78,7 @@ async fn a_drained_leader_hands_over_and_takes_no_calls_until_it_is_resumed() {
     let itself = cluster.client(Some(leader)).await.with_timeout(Duration::from_millis(500));
     let refused = put(&itself, "drain/refused").await.unwrap_err();
     assert_eq!(refused.code, tonic::Code::Unavailable);
-    assert!(refused.message.contains("takes no calls"), "{refused}");
+    assert!(refused.message.contains("accepts no requests"), "{refused}");
     let status = itself.with_timeout(Duration::from_secs(5)).cluster().status(v1::StatusRequest {}).await.unwrap();
     assert!(status.draining, "a drained node still tells where it stands");
     goes_on(&workload, 20).await;

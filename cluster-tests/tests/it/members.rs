@@ -60,7 +60,7 @@ async fn a_removed_node_is_on_the_journal_is_not_listened_to_and_its_number_is_n
     let plan = NodePlan::parse(&format!("id={node_id},client=127.0.0.1:1,peer=127.0.0.1:2")).unwrap();
     let refused = client.cluster().add_learner(learner(&plan)).await.unwrap_err();
     assert_eq!(refused.code, Code::InvalidArgument);
-    assert_eq!(refused.message, format!("node {node_id} was a member and left: a number is never used again; 4 is free"));
+    assert_eq!(refused.message, format!("node {node_id} was removed from the cluster, and node ids cannot be reused; 4 is free"));
     let nowhere = v1::AddLearnerRequest { node_id: 4, client_address: "fd00::4:7100".to_owned(), ..learner(&plan) };
     let refused = client.cluster().add_learner(nowhere).await.unwrap_err();
     assert!(refused.message.contains("in brackets"), "{refused:?}");
@@ -68,7 +68,8 @@ async fn a_removed_node_is_on_the_journal_is_not_listened_to_and_its_number_is_n
     // It goes on running, and asks the others for their votes.
     until("somebody refuses it", async || {
         (0..3).filter(|node| *node != gone).any(|node| {
-            std::fs::read_to_string(cluster.log(node)).is_ok_and(|log| log.contains("refused a call of a node that was removed"))
+            std::fs::read_to_string(cluster.log(node))
+                .is_ok_and(|log| log.contains("refused a request from a node that was removed"))
         })
     })
     .await;
@@ -104,7 +105,7 @@ async fn a_voter_is_not_taken_out_while_those_left_would_be_no_majority() {
     let remove = async |node: usize| client.cluster().remove(member(node as u64 + 1)).await;
     let refused = remove(other).await.unwrap_err();
     assert_eq!(refused.code, Code::FailedPrecondition, "{refused}");
-    assert!(refused.message.contains("of the 2 voters that would be left 1 answer"), "{refused}");
+    assert!(refused.message.contains("only 1 of the 2 remaining voters are reachable, so"), "{refused}");
     let kept = client.cluster().demote(member(other as u64 + 1)).await.unwrap_err();
     assert_eq!((kept.code, kept.message), (refused.code, refused.message));
     remove(away).await.unwrap();
@@ -177,7 +178,7 @@ async fn restart(cluster: &mut ProcessCluster, node: usize) {
 #[cfg(debug_assertions)]
 fn requires_proofs(cluster: &ProcessCluster, node: usize) -> bool {
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
-    log.contains("from now on only nodes that prove that they hold the ring are spoken to")
+    log.contains("from now on, peers must prove that they hold the cluster's keyring")
 }
 
 #[cfg(debug_assertions)]
@@ -239,7 +240,7 @@ async fn a_new_node_takes_no_state_from_an_older_release_and_says_how_it_joins()
     until("it says why it does not join", async || {
         let log = std::fs::read_to_string(cluster.log(1)).unwrap_or_default();
         log.contains("node 1 is not accepted: it runs an older release")
-            && log.contains("start this one with the release that leads")
+            && log.contains("start this node with the leader's release,")
     })
     .await;
     restart(&mut cluster, 0).await;

@@ -56,7 +56,7 @@ async fn an_older_disk_under_a_running_leader_ends_that_node_for_good_and_nobody
     cluster.start(node);
     assert_eq!(cluster.wait_ended(node, READY), Some(1), "it ends by itself");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
-    assert!(log.contains("its disk is an older one") && log.contains("under a new number"), "{log}");
+    assert!(log.contains("its disk is an older one") && log.contains("under a new node id"), "{log}");
     cluster.start(node);
     assert_eq!(cluster.wait_ended(node, READY), Some(1), "nor does it start again");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();

@@ -81,7 +81,7 @@ async fn each_refusal_says_why_and_what_to_do_next() {
             (&["promote", "show", "7"], 3, &["promotion 7 does not exist", "holdfast promote list"]),
             (&["token", "revoke", "0198f2c1"], 3, &["there is no accessor"]),
             (&["cluster", "remove", "two"], 2, &["write its number"]),
-            (&["rm", "db/none"], 3, &["a folder is deleted with -r"]),
+            (&["rm", "db/none"], 3, &["delete a folder, add -r"]),
         ],
     );
     desk.refuses(&[], &[(&["get", "db/password"], 2, &["no environment is named", "holdfast env list"])]);

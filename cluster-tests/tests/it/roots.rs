@@ -54,7 +54,13 @@ async fn a_node_without_keys_takes_them_from_nobody_who_does_not_show_its_setup_
     }
     assert_eq!(standing(&nodes[0]).await.unwrap().phase, "uninitialized");
     let log = std::fs::read_to_string(cluster.log(2)).unwrap();
-    assert!(log.contains("takes them from anybody who reaches it first"), "{log}");
+    assert!(
+        log.contains(
+            "this node is not initialized and has no setup code, so anyone who reaches it first can initialize it; a new kit \
+         includes a setup code"
+        ),
+        "{log}"
+    );
 
     let made = init(&cluster, v1::InitRequest { shares: 3, threshold: 2, ..Default::default() }).await;
     assert!(codes.iter().all(|code| !code.exists()), "a code is used up with the first success");
@@ -193,7 +199,7 @@ async fn strangers_learn_neither_version_nor_paths_and_callers_with_a_token_do()
     let (version, told) = says(&root).await;
     assert!(version == env!("CARGO_PKG_VERSION") && told.contains("tls.client_key"), "{version} {told}");
     let (version, told) = says(&node).await;
-    assert!(version.is_empty() && told.contains("log says more") && !told.contains("tls."), "{version} {told}");
+    assert!(version.is_empty() && told.contains("see this node's log") && !told.contains("tls."), "{version} {told}");
     let page = over_http(&health, "/health").await;
     assert!(page.contains("\"version\":\"\"") && page.contains(&told) && !page.contains(env!("CARGO_PKG_VERSION")), "{page}");
     assert!(over_http(&health, "/health/ready").await.ends_with("ready"));

@@ -70,7 +70,14 @@ async fn shares_become_a_passphrase_and_that_a_key_file_and_only_the_newest_open
     let current = made.shares[..2].to_vec();
     let two = v1::RekeyRequest { current: current.clone(), passphrase: PASSPHRASE.into(), key_file: true, ..Default::default() };
     let refused = client.keys().rekey(two).await.unwrap_err();
-    assert!(refused.code == Code::InvalidArgument && refused.message.contains("name exactly one"), "{}", refused.message);
+    assert!(
+        refused.code == Code::InvalidArgument
+            && refused
+                .message
+                .contains("specify exactly one kind of seal: shares, a passphrase, a key file or a key management service"),
+        "{}",
+        refused.message
+    );
     let wish = v1::RekeyRequest { current, passphrase: PASSPHRASE.into(), ..Default::default() };
     rekey(&client, wish, |_| vec![PASSPHRASE.into()]).await;
     cluster.kill_all();

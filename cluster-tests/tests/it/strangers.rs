@@ -93,7 +93,7 @@ async fn a_message_of_many_parts_takes_a_valid_token_and_the_first_call_with_one
     let (cluster, client) = world(directory.path()).await;
     let transaction = v1::TransactRequest { environment: "production".into(), items: vec![v1::TransactItem::default(); 30_000] };
     let refused = with_made_up_token(&client, 0).secrets().transact(transaction.clone()).await.unwrap_err();
-    assert!(refused.code == Code::Unauthenticated && refused.message.contains("256 values at most"), "{}", refused.message);
+    assert!(refused.code == Code::Unauthenticated && refused.message.contains("KiB and 256 values"), "{}", refused.message);
     let refused = client.secrets().transact(transaction).await.unwrap_err();
     assert_ne!(refused.code, Code::Unauthenticated, "{}", refused.message);
     put(&cluster.client(None).await, "large", 1 << 20).await;
@@ -125,7 +125,7 @@ async fn half_messages_from_one_address_give_way_to_others() {
     let halves = join_all((0..1200).map(|number| half_a_message(&strangers[number % 2], 1000))).await;
     let (displaced, late): (Vec<_>, Vec<_>) = halves
         .iter()
-        .partition(|(refused, took)| refused.message().contains("gave way to others") && *took < Duration::from_secs(8));
+        .partition(|(refused, took)| refused.message().contains("was dropped: try") && *took < Duration::from_secs(8));
     assert!(displaced.len() >= 150, "{} gave way, others were told {:?}", displaced.len(), late[0]);
 }
 

@@ -100,7 +100,7 @@ async fn a_stolen_certificate_opens_nothing_without_the_ring_that_the_cluster_ho
     cluster.ready().await;
     let client = cluster.client(Some(0)).await;
     put(&client, "app/key", b"value").await;
-    let required = "from now on only nodes that prove that they hold the ring are spoken to";
+    let required = "from now on, peers must prove that they hold the cluster's keyring";
     let requires = async || std::fs::read_to_string(cluster.log(0)).is_ok_and(|log| log.contains(required));
     until("proofs are required", requires).await;
     // Node 2 is a member whose files were stolen; node 3 has files and was never invited.

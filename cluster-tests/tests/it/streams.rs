@@ -39,7 +39,7 @@ async fn streams_of_one_principal_are_bounded_and_one_that_ends_makes_room() {
     let tail = root.audit().tail(v1::TailRequest::default()).await.unwrap();
     let refused = root.secrets().watch(watch()).await.unwrap_err();
     assert_eq!(refused.code, Code::ResourceExhausted);
-    assert!(refused.message.contains("has 3 open streams") && refused.message.contains("end one"), "{}", refused.message);
+    assert!(refused.message.contains("has 3 open streams") && refused.message.contains("close one"), "{}", refused.message);
     let refused = root.audit().tail(v1::TailRequest::default()).await.unwrap_err();
     assert_eq!(refused.code, Code::ResourceExhausted, "whatever kind of stream it is");
     assert!(root.secrets().get_stream(8).await.is_err(), "reads over a stream count, too");

@@ -140,7 +140,7 @@ async fn a_node_comes_by_a_ticket_that_opens_once() {
     until("node 4 has caught up and votes", promote).await;
     assert!(desk.member(4).await.voter);
     let again = desk.holdfast(&["cluster", "invite", &new.display().to_string()]);
-    assert!(String::from_utf8_lossy(&again.stderr).contains("a node has run here"), "{again:?}");
+    assert!(String::from_utf8_lossy(&again.stderr).contains("a node has already run here"), "{again:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,7 +153,7 @@ async fn a_ticket_ends_leads_to_its_own_cluster_only_and_is_made_anew() {
     until("the first ticket has ended", lookup).await;
     let new = desk.path("node4");
     let (code, said) = desk.join(&ended, &new);
-    assert!(code == Some(5) && said.contains("time is up") && said.contains("invited again"), "{code:?} {said}");
+    assert!(code == Some(5) && said.contains("has expired") && said.contains("invited again"), "{code:?} {said}");
 
     let (ticket, said) = desk.invite(3, "10m");
     assert!(said.contains("node 4 is a learner already"), "{said}");
@@ -206,14 +206,17 @@ async fn bytes_of_ones_own_are_wrapped_handed_over_once_and_on_the_journal() {
     let wrap = |contents: &'static str| v1::WrapRequest { about: "twice".into(), contents: contents.into(), ttl_ms: 60_000 };
     same.wrapping().wrap(wrap("one")).await.unwrap();
     let again = same.wrapping().wrap(wrap("one")).await.unwrap_err();
-    assert!(again.code == Code::FailedPrecondition && again.message.contains("in the first answer only"), "{again}");
+    assert!(
+        again.code == Code::FailedPrecondition && again.message.contains(", which only the first response contained"),
+        "{again}"
+    );
     let other = same.wrapping().wrap(wrap("two")).await.unwrap_err();
     assert!(other.message.contains("was used for another request"), "{other}");
 
     std::fs::write(desk.path("large"), vec![0; 61_441]).unwrap();
     let large = desk.holdfast(&["wrap", &format!("@{}", desk.path("large").display()), "--about", "too large"]);
     let said = String::from_utf8_lossy(&large.stderr).into_owned();
-    assert!(said.contains("what is to be wrapped has 61441 bytes, at most 61440 are taken"), "{said}");
+    assert!(said.contains("the data to wrap has 61441 bytes; the limit is 61440"), "{said}");
     std::fs::write(desk.path("nobody"), "hf_nobody").unwrap();
     let nobody = desk.path("nobody").display().to_string();
     let stranger = desk.holdfast(&["--token-file", &nobody, "wrap", &format!("@{}", desk.path("bytes").display())]);

@@ -45,7 +45,7 @@ impl Bounded {
     fn other<'u>(&self, user: &'u str) -> Result<&'u str, Fault> {
         if !user.is_empty() && user == self.administrator {
             return Err(Fault::Refused(format!(
-                "{user} is whom Holdfast logs in as at {}: it cannot lock itself out",
+                "cannot lock out {user}: Holdfast itself logs in to {} as that user",
                 self.server
             )));
         }
@@ -129,7 +129,7 @@ impl Outside for Bounded {
 
 fn named(user: &str) -> Result<&str, Fault> {
     if user.is_empty() || user.chars().any(char::is_control) {
-        return Err(Fault::Refused(format!("{user:?} is no name of a user: it is empty or has control characters")));
+        return Err(Fault::Refused(format!("invalid user name {user:?}: it is empty or contains control characters")));
     }
     Ok(user)
 }
@@ -139,7 +139,10 @@ fn sound(login: &Login) -> Result<(), Fault> {
     named(&login.user)?;
     let password = login.password.expose();
     if password.is_empty() || password.contains(&0) || std::str::from_utf8(password).is_err() {
-        return Err(Fault::Refused(format!("the password for {} is empty or no text: databases take text only", login.user)));
+        return Err(Fault::Refused(format!(
+            "the password for {} is empty or binary: databases accept only text passwords",
+            login.user
+        )));
     }
     Ok(())
 }

@@ -24,7 +24,7 @@ impl NoEntry {
     pub(crate) fn of_administrator(self, user: &str, server: &impl Display) -> Fault {
         match self {
             NoEntry::Denied(said) => Fault::Refused(format!(
-                "{server} did not let {user} in, whom Holdfast logs in as ({said}): correct the secret that this connection names"
+                "{server} rejected the login of the admin user {user} ({said}): correct the admin secret of this connection"
             )),
             NoEntry::Fault(fault) => fault,
         }

@@ -158,7 +158,7 @@ fn check_length(length: usize) -> Result<(), String> {
     if LENGTHS.contains(&length) {
         return Ok(());
     }
-    Err(format!("a length of {length} characters: use {} to {}", LENGTHS.start(), LENGTHS.end()))
+    Err(format!("cannot generate a password of {length} characters: use a length of {} to {}", LENGTHS.start(), LENGTHS.end()))
 }
 
 /// All characters of the classes, each once.

@@ -107,11 +107,9 @@ fn ways(url: &str, starttls: bool, tls: &Tls) -> Result<Vec<Way>, Fault> {
     let way = |url: &str| {
         // It is kept and shown, so it is not even quoted.
         if url.contains('@') {
-            return Err(Fault::Refused(
-                "an address of a directory has no user and no password: use binddn and bindpass".to_owned(),
-            ));
+            return Err(Fault::Refused("an LDAP URL must not contain a user or password: use binddn and bindpass".to_owned()));
         }
-        let wrong = || Fault::Refused(format!("{url:?} is no address of a directory: write it like ldaps://dc1.example.org"));
+        let wrong = || Fault::Refused(format!("invalid LDAP URL {url:?}: write it like ldaps://dc1.example.org"));
         let (scheme, address) = url.split_once("://").ok_or_else(wrong)?;
         let address = address.trim_end_matches('/');
         match scheme {
@@ -148,7 +146,13 @@ impl Directory {
         if name.is_empty() || password.is_empty() {
             return Ok(None);
         }
-        let late = |_| Err(Fault::Away(format!("{} did not say in {} seconds who somebody is", self.url, LIMIT.as_secs())));
+        let late = |_| {
+            Err(Fault::Away(format!(
+                "the LDAP server {} did not complete the login within {} seconds",
+                self.url,
+                LIMIT.as_secs()
+            )))
+        };
         tokio::time::timeout(LIMIT, self.find(&ways.0, name, password)).await.unwrap_or_else(late)
     }
 
@@ -188,7 +192,7 @@ impl Directory {
     /// A session with the first server that answers: one that answers soon, or else any.
     async fn open(&self, ways: &[Way]) -> Result<Session, Fault> {
         let [reaching, answering] = self.patience.map(|wanted| if wanted.is_zero() { ANSWER } else { wanted.min(ANSWER) });
-        let mut last = Fault::Refused("the directory has no server".to_owned());
+        let mut last = Fault::Refused("no LDAP server is configured".to_owned());
         let within = |limit: Duration| ways.iter().map(move |way| (way, limit));
         let tries: Vec<_> = if ways.len() > 1 {
             within(reaching.min(DETOUR)).chain(within(reaching)).collect()
@@ -199,7 +203,7 @@ impl Directory {
             match tokio::time::timeout(reaching, Session::open(way, answering)).await {
                 Ok(Ok(session)) => return Ok(session),
                 Ok(Err(fault)) => last = fault,
-                Err(_) => last = way.wire.away(&"it cannot be reached in time"),
+                Err(_) => last = way.wire.away(&"the connection timed out"),
             }
         }
         Err(last)
@@ -218,10 +222,7 @@ impl Directory {
         if session.lets_in(user, &password).await? {
             return Ok(());
         }
-        Err(Fault::Refused(format!(
-            "{} does not let in {user}, who looks for people there: correct binddn and bindpass",
-            self.url
-        )))
+        Err(Fault::Refused(format!("the LDAP server {} rejected the bind as {user}: correct binddn and bindpass", self.url)))
     }
 
     async fn groups_of(&self, session: &mut Session, entry: &str, name: &str) -> Result<BTreeSet<String>, Fault> {
@@ -245,7 +246,7 @@ impl Directory {
         });
         let names: BTreeSet<String> = names.map(|name| common_name(&name)).collect();
         if names.len() > GROUPS_MAX {
-            return Err(Fault::Refused(format!("somebody is in more than {GROUPS_MAX} groups: narrow groupfilter")));
+            return Err(Fault::Refused(format!("the user is in more than {GROUPS_MAX} LDAP groups: narrow groupfilter")));
         }
         Ok(names)
     }
@@ -258,7 +259,7 @@ impl Directory {
         // Everybody is in one at least. Somebody without his groups would lack what they deny.
         if ids.is_empty() {
             return Err(Fault::Refused(format!(
-                "{} does not say in which groups somebody is: let whoever looks for people read tokenGroups",
+                "the LDAP server {} did not return the user's groups: allow the bind user to read tokenGroups",
                 self.url
             )));
         }
@@ -270,7 +271,7 @@ impl Directory {
     }
 
     fn filter(&self, text: &str, names: &[(&str, &str)]) -> Result<LdapFilter, Fault> {
-        filled(text, names).map_err(|why| Fault::Refused(format!("the filter {text:?} of this directory cannot be used: {why}")))
+        filled(text, names).map_err(|why| Fault::Refused(format!("invalid LDAP filter {text:?}: {why}")))
     }
 
     /// A search below an entry for this attribute. `most` is how many entries are wanted; 0: all.

@@ -81,7 +81,8 @@ impl Mysql {
     async fn make_for_a_while(&self, login: &Login, wanted: &Rights, until_unix: u64) -> Result<(), Fault> {
         let mut session = self.enter_primary().await?;
         let days = format!("SELECT GREATEST(1, CEIL((CAST({until_unix} AS SIGNED) - UNIX_TIMESTAMP()) / 86400))");
-        let days = session.rows(&days, "tell the time").await?.into_iter().flatten().next().unwrap_or_else(|| "1".to_owned());
+        let days =
+            session.rows(&days, "return the current time").await?.into_iter().flatten().next().unwrap_or_else(|| "1".to_owned());
         // The server counts in days: Holdfast removes the user long before.
         let made = Account::new(&login.user, ANYWHERE, session.usual_way()).expiring(&days);
         let existing = session.accounts(&login.user).await?.unwrap_or_default();
@@ -95,7 +96,7 @@ impl Mysql {
         let given = async {
             if let Some(statements) = wanted.statements(&login.user) {
                 for statement in statements {
-                    session.change(&statement, &format!("give {} its rights", login.user)).await?;
+                    session.change(&statement, &format!("grant {} its privileges", login.user)).await?;
                 }
                 return Ok(());
             }
@@ -104,7 +105,7 @@ impl Mysql {
         };
         let given = given.await;
         if let Err(fault) = given {
-            session.change(&format!("DROP USER IF EXISTS {name}"), "take back a user").await?;
+            session.change(&format!("DROP USER IF EXISTS {name}"), "drop a user").await?;
             return Err(fault);
         }
         Ok(())

@@ -148,7 +148,7 @@ impl FromStr for Kind {
             _ => Kind::ALL
                 .into_iter()
                 .find(|kind| kind.word() == word)
-                .ok_or_else(|| format!("{word:?} is no kind of connection: use postgres, mysql, redis or webhook")),
+                .ok_or_else(|| format!("unknown connection kind {word:?}: use postgres, mysql, redis or webhook")),
         }
     }
 }
@@ -217,7 +217,7 @@ mod tests {
         assert_eq!("mariadb".parse(), Ok(Kind::Mysql));
         assert_eq!(
             "oracle".parse::<Kind>().unwrap_err(),
-            "\"oracle\" is no kind of connection: use postgres, mysql, redis or webhook"
+            "unknown connection kind \"oracle\": use postgres, mysql, redis or webhook"
         );
     }
 }

@@ -89,7 +89,7 @@ impl Postgres {
             None => standing.following(&session, user, &rights.role).await?,
         };
         let change = standing.begin() + &standing.password(login, Some(&moment(until_unix)?)) + &grants;
-        let doing = format!("make {user} with its rights");
+        let doing = format!("create {user} with its privileges");
         session.change(&format!("{change}{}COMMIT", no_login_role(user)), &doing, &[user, role.unwrap_or(user)]).await.map_err(|fault| {
             match fault.to_string().split(LOGIN_ROLE_MARK).nth(1) {
                 Some(role) => Fault::Refused(format!(
@@ -159,7 +159,7 @@ impl Outside for Postgres {
         Box::pin(async move {
             let session = Session::open(&self.wire, login, &self.database).await;
             if let Ok(session) = &session {
-                session.rows("SELECT 1", "answer a question").await?;
+                session.rows("SELECT 1", "run a query").await?;
             }
             works(session)
         })
@@ -171,7 +171,7 @@ impl Outside for Postgres {
             let standing = Standing::of(&session, user, None).await?;
             if standing.can_log_in == Some(true) {
                 let change = format!("{}ALTER ROLE {} NOLOGIN; COMMIT", standing.begin(), name(user));
-                session.change(&change, &format!("end the logins of {user}"), &[user]).await?;
+                session.change(&change, &format!("lock the account {user}"), &[user]).await?;
             }
             let count = format!("SELECT count(*) FROM pg_stat_activity WHERE usename = {}", text(user));
             let rows = session.rows(&count, "count sessions").await?;
@@ -209,7 +209,7 @@ fn ended(statements: &[String]) -> String {
 
 fn moment(unix: u64) -> Result<String, Fault> {
     let moment = i64::try_from(unix).ok().and_then(|unix| Timestamp::from_second(unix).ok());
-    moment.map(|moment| moment.to_string()).ok_or_else(|| Fault::Refused(format!("{unix} seconds since 1970 are no date")))
+    moment.map(|moment| moment.to_string()).ok_or_else(|| Fault::Refused(format!("the Unix time {unix} is out of range")))
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ impl Redis {
         match failed {
             None => Ok(sessions),
             Some(Fault::Refused(why)) if changed > 0 => {
-                Err(Fault::Away(format!("only {changed} of {} servers have changed: {why}", self.servers.len())))
+                Err(Fault::Away(format!("only {changed} of {} Redis servers were updated: {why}", self.servers.len())))
             }
             Some(fault) => Err(fault),
         }

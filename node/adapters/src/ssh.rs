@@ -20,13 +20,13 @@ pub struct KeyPair {
 /// When the comment has more than one line.
 pub fn key_pair(comment: &str, entropy: &dyn Entropy) -> Result<KeyPair, String> {
     if comment.chars().any(char::is_control) {
-        return Err("the comment of a key has one line".to_owned());
+        return Err("the comment of an SSH key must be a single line".to_owned());
     }
     let seed = Zeroizing::new(random::<32>(entropy));
     let keys = KeypairData::from(Ed25519Keypair::from_seed(&seed));
     let written =
         PrivateKey::new(keys, comment).and_then(|key| Ok((key.to_openssh(LineEnding::LF)?, key.public_key().to_openssh()?)));
-    let (private_key, public_key) = written.map_err(|error| format!("write a key as OpenSSH does: {error}"))?;
+    let (private_key, public_key) = written.map_err(|error| format!("cannot encode the key in OpenSSH format: {error}"))?;
     Ok(KeyPair { private_key: SecretBytes::from(private_key.as_bytes().to_vec()), public_key })
 }
 

@@ -37,11 +37,11 @@ pub struct Issued {
 /// When the authority cannot be used, or would end before the certificate.
 pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix: u64) -> Result<Issued, String> {
     let (Some(first), true) = (names.first(), days > 0) else {
-        return Err("a certificate needs at least one name and one day".to_owned());
+        return Err("a certificate needs at least one name and a validity of at least one day".to_owned());
     };
     let until = now_unix + u64::from(days) * DAY_SECONDS;
     let issuer = issuer(authority, until)?;
-    let mut params = CertificateParams::new(names.to_vec()).map_err(|error| format!("the names of a certificate: {error}"))?;
+    let mut params = CertificateParams::new(names.to_vec()).map_err(|error| format!("invalid certificate names: {error}"))?;
     params.distinguished_name.push(DnType::CommonName, first);
     params.is_ca = IsCa::NoCa;
     params.use_authority_key_identifier_extension = true;
@@ -51,7 +51,7 @@ pub fn certificate(authority: &Authority, names: &[String], days: u32, now_unix:
     params.not_before = moment(now_unix.saturating_sub(BEGINS_BEFORE_SECONDS));
     params.not_after = moment(until);
     let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
-    let (certificate, key) = signed.map_err(|error| format!("sign a certificate: {error}"))?;
+    let (certificate, key) = signed.map_err(|error| format!("cannot sign the certificate: {error}"))?;
     check_issuer_name(certificate.der(), &authority.certificate_pem)?;
     Ok(Issued {
         private_key: key.serialize_pem().into(),
@@ -84,20 +84,20 @@ fn certificates_in(pem: &str) -> String {
 }
 
 fn issuer(authority: &Authority, until_unix: u64) -> Result<Issuer<'static, KeyPair>, String> {
-    let wrong = |why: &str| format!("the authority {why}");
+    let wrong = |why: &str| format!("the certificate authority {why}");
     let key = std::str::from_utf8(authority.key_pem.expose()).ok().and_then(|pem| KeyPair::from_pem(pem).ok());
     let key = key.ok_or_else(|| wrong("has no private key that can be read: give it as PEM, without a passphrase"))?;
     let (_, pem) =
         parse_x509_pem(authority.certificate_pem.as_bytes()).map_err(|_| wrong("has no certificate that can be read"))?;
     let certificate = pem.parse_x509().map_err(|_| wrong("has no certificate that can be read"))?;
     if !certificate.is_ca() {
-        return Err(wrong("may not sign: its certificate is not that of an authority"));
+        return Err(wrong("cannot sign: its certificate is not a CA certificate"));
     }
     if certificate.public_key().raw != key.subject_public_key_info() {
         return Err(wrong("has a certificate and a private key that do not belong together"));
     }
     if certificate.validity().not_after.timestamp() < i64::try_from(until_unix).unwrap_or(i64::MAX) {
-        return Err(wrong("ends before the certificate would: renew it first, or ask for fewer days"));
+        return Err(wrong("expires before the new certificate would: renew it first, or ask for fewer days"));
     }
     Issuer::from_ca_cert_pem(&authority.certificate_pem, key).map_err(|error| wrong(&format!("cannot be used: {error}")))
 }
@@ -165,7 +165,7 @@ mod tests {
         let good = authority(IsCa::Ca(BasicConstraints::Unconstrained));
         let why = |authority: &Authority, days| certificate(authority, &name, days, NOW).err().unwrap_or_default();
         assert!(why(&good, 400).contains("renew it first"));
-        assert!(why(&authority(IsCa::NoCa), 1).contains("may not sign"));
+        assert!(why(&authority(IsCa::NoCa), 1).contains("cannot sign"));
         let other = authority(IsCa::Ca(BasicConstraints::Unconstrained));
         assert!(why(&Authority { key_pem: other.key_pem, ..good }, 1).contains("do not belong together"));
         let bare = Authority { certificate_pem: String::new(), ..authority(IsCa::NoCa) };

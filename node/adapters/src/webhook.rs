@@ -52,27 +52,25 @@ struct Answered {
 
 impl Webhook {
     pub(crate) fn new(place: &Place, key: Login, webhooks: Webhooks) -> Result<Webhook, Fault> {
-        let wrong = |why: &str| Fault::Refused(format!("the address of the webhook {why}"));
-        let url =
-            Url::parse(&place.address).map_err(|_| wrong("cannot be read: write it like https://rotate.example.com/app"))?;
+        let wrong = |why: &str| Fault::Refused(format!("the webhook URL {why}"));
+        let url = Url::parse(&place.address).map_err(|_| wrong("is invalid: write it like https://rotate.example.com/app"))?;
         match (url.scheme(), &place.tls) {
             ("https", _) | ("http", Tls::Off) => {}
             ("http", _) => {
                 return Err(wrong(
-                    "begins with http, so passwords could be read on the way: use https, or say so for this connection",
+                    "uses http, which would send passwords unencrypted: use https, or disable TLS for this connection",
                 ));
             }
-            _ => return Err(wrong("begins with https")),
+            _ => return Err(wrong("uses https, but TLS is disabled for this connection")),
         }
         let agent = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
         let mut http = webhooks.http.redirect(redirect::Policy::none()).timeout(Fault::LIMIT).user_agent(agent);
         if let Tls::Verified { ca_pem: Some(pem) } = &place.tls {
-            let unreadable =
-                || Fault::Refused("the authority of this connection cannot be read: give its certificate as PEM".to_owned());
+            let unreadable = || Fault::Refused("the CA certificate of this connection cannot be read: give it as PEM".to_owned());
             let authorities = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
             http = http.tls_certs_only(authorities.ok_or_else(unreadable)?);
         }
-        let http = http.build().map_err(|error| Fault::Refused(format!("set up HTTP: {error}")))?;
+        let http = http.build().map_err(|error| Fault::Refused(format!("cannot set up the HTTP client: {error}")))?;
         Ok(Webhook { url, http, now_ms: webhooks.now_ms, key })
     }
 
@@ -95,7 +93,7 @@ impl Webhook {
         let away = |error: reqwest::Error| {
             let cause = chain(&error.without_url());
             Fault::Away(format!(
-                "{} did not answer ({cause}): check that it runs, and that its certificate is believed here",
+                "{} did not answer ({cause}): check that it is running and that its certificate is trusted",
                 self.name()
             ))
         };
@@ -125,7 +123,7 @@ impl Webhook {
         match answered {
             Some(answered) if status.is_success() => Ok(answered),
             _ if status.is_success() => {
-                Err(Fault::Refused(format!("{} answered {step} with something else than JSON", self.name())))
+                Err(Fault::Refused(format!("{} answered the step {step} with a body that is not JSON", self.name())))
             }
             _ => {
                 let said = said.map(|said| format!(": {said}")).unwrap_or_default();
@@ -159,7 +157,9 @@ impl Outside for Webhook {
     fn test<'a>(&'a self, login: &'a Login) -> Answer<'a, bool> {
         Box::pin(async move {
             let works = self.ask("test", &login.user, json!({ "password": text(login) })).await?.works;
-            works.ok_or_else(|| Fault::Refused(format!("{} has to answer test with {{\"works\": true}} or false", self.name())))
+            works.ok_or_else(|| {
+                Fault::Refused(format!("{} must answer the step test with {{\"works\": true}} or false", self.name()))
+            })
         })
     }
 

@@ -34,7 +34,7 @@ impl Wire {
     /// The way to `address`, which is `host:port`, or a host at its `usual_port`.
     pub(crate) fn new(address: &str, usual_port: u16, tls: &Tls) -> Result<Wire, Fault> {
         let (host, port) = host_and_port(address.trim(), usual_port).ok_or_else(|| {
-            Fault::Refused(format!("{address:?} is no address of a server: write it like db.example.com:{usual_port}"))
+            Fault::Refused(format!("invalid server address {address:?}: write it like db.example.com:{usual_port}"))
         })?;
         let security = match tls {
             Tls::Off => None,
@@ -61,7 +61,7 @@ impl Wire {
     pub(crate) async fn secure(&self, stream: TcpStream) -> Result<Box<dyn Duplex>, Fault> {
         let Some(security) = &self.security else { return Ok(Box::new(stream)) };
         let name = ServerName::try_from(self.host.clone())
-            .map_err(|_| Fault::Refused(format!("{} is no name that a certificate can have", self.host)))?;
+            .map_err(|_| Fault::Refused(format!("{} is not a valid TLS server name", self.host)))?;
         let connector = TlsConnector::from(security.config.clone());
         let stream =
             connector.connect(name, stream).await.map_err(|error| self.insecure(&error).unwrap_or_else(|| self.away(&error)))?;
@@ -80,7 +80,8 @@ impl Wire {
 
     pub(crate) fn without_tls(&self) -> Fault {
         Fault::Refused(format!(
-            "{self} does not speak TLS: switch it on there, or say for this connection that passwords may be read on the way"
+            "{self} does not support TLS: enable it on the server, or disable TLS for this connection, which sends passwords \
+             unencrypted"
         ))
     }
 
@@ -89,8 +90,7 @@ impl Wire {
         let why = match of_rustls(error)? {
             rustls::Error::InvalidCertificate(invalid) => match invalid {
                 CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-                    "is signed by nobody who is believed here: give this connection the certificate of the server's authority"
-                        .to_owned()
+                    "is signed by an untrusted CA: give this connection the server's CA certificate".to_owned()
                 }
                 CertificateError::Expired | CertificateError::ExpiredContext { .. } => "has expired: renew it".to_owned(),
                 CertificateError::NotValidForNameContext { presented, .. } if presented.is_empty() => format!(
@@ -99,16 +99,16 @@ impl Wire {
                     self.host
                 ),
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                    format!("is not for {}: use a name that is in it", self.host)
+                    format!("is not valid for {}: connect by a name that the certificate lists", self.host)
                 }
                 other if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-                    "is that of an authority: give the server one of its own, signed by that authority".to_owned()
+                    "is a CA certificate: give the server its own certificate, signed by that CA".to_owned()
                 }
-                other => format!("cannot be believed ({other:?})"),
+                other => format!("cannot be verified ({other:?})"),
             },
             rustls::Error::InvalidMessage(_) => return Some(self.without_tls()),
             rustls::Error::AlertReceived(alert) => {
-                return Some(Fault::Refused(format!("{self} ends the TLS handshake ({alert:?})")));
+                return Some(Fault::Refused(format!("{self} aborted the TLS handshake ({alert:?})")));
             }
             _ => return None,
         };
@@ -133,15 +133,18 @@ impl Security {
         let (usable, _) = roots.add_parsable_certificates(authorities.iter().cloned());
         if usable == 0 {
             let why = match ca_pem {
-                Some(_) => "the authority of this connection cannot be read: give its certificate as PEM",
-                None => "this machine believes no authority: install ca-certificates, or give this connection one",
+                Some(_) => "the CA certificate of this connection cannot be read: give it as PEM",
+                None => {
+                    "this machine has no trusted CA certificates: install ca-certificates, or give this connection a CA \
+                     certificate"
+                }
             };
             return Err(Fault::Refused(why.to_owned()));
         }
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(|error| Fault::Refused(format!("set up TLS: {error}")))?;
+            .map_err(|error| Fault::Refused(format!("cannot set up TLS: {error}")))?;
         Ok(Security { authorities, config: Arc::new(config.with_root_certificates(roots).with_no_client_auth()) })
     }
 }

@@ -163,7 +163,7 @@ impl Certificates {
             next.tick().await;
             let own = Arc::clone(&self);
             if let Err(error) = raft::offload(move || own.look()).await {
-                tracing::error!(%error, "the certificates were not looked at");
+                tracing::error!(%error, "the TLS certificates could not be checked for changes");
             }
         }
     }
@@ -270,7 +270,7 @@ fn certificates(key: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, B
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let read = read.map_err(|error| failed(format!("setting {key}: read a certificate"))(pem::flaw(&error)))?;
     if read.is_empty() {
-        let why = "there is no certificate in the file: as PEM, one begins with -----BEGIN CERTIFICATE-----";
+        let why = "there is no certificate in the file: a PEM certificate begins with -----BEGIN CERTIFICATE-----";
         return Err(failed(format!("setting {key}"))(why));
     }
     Ok(read)

@@ -25,7 +25,7 @@ impl Concern {
     pub async fn raise(self, engine: &Engine, who: &str) -> bool {
         let subject = self.subject.clone();
         let raised = engine.submit_own(who, self.command(), PATIENCE).await;
-        raised.inspect_err(|lost| tracing::warn!(%lost, subject, "no alert is raised yet; trying on")).is_ok()
+        raised.inspect_err(|lost| tracing::warn!(%lost, subject, "could not raise an alert; retrying")).is_ok()
     }
 
     /// The command that raises the alert.

@@ -51,7 +51,7 @@ impl Gate {
     /// What a caller is told who has to go on to another node.
     pub fn elsewhere(&self) -> Refused {
         let node = self.node;
-        Refused::Elsewhere(format!("node {node} takes no calls, it is being drained or stopped: ask another node"))
+        Refused::Elsewhere(format!("node {node} is draining or stopping and accepts no requests: use another node"))
     }
 }
 
@@ -74,7 +74,7 @@ mod tests {
         closing.await.unwrap();
         let refused = gate.clone().call(Request::new(())).unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unavailable);
-        assert!(refused.message().contains("node 2") && refused.message().contains("ask another node"), "{refused}");
+        assert!(refused.message().contains("node 2") && refused.message().contains("use another node"), "{refused}");
         gate.open();
         assert!(gate.clone().call(Request::new(())).is_ok());
     }

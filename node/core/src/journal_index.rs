@@ -52,18 +52,22 @@ pub struct Totals {
 #[derive(Debug, thiserror::Error)]
 pub enum Unanswered {
     /// This node has yet to fetch older records from other members.
-    #[error("this node's journal starts at record {0} and has yet to fetch what was before: ask another node, or again later")]
+    #[error(
+        "this node's journal starts at record {0}, and older records are still being fetched: use another node, or try again \
+         later"
+    )]
     Missing(u64),
     /// They were counted only where they lie on a node.
     #[error(
-        "the records before {0} lie in the backup store and are not counted: ask for a later time, or search them (holdfast audit query)"
+        "the records before {0} are archived in the backup store and are not counted: choose a later time, or search them \
+         (holdfast audit query)"
     )]
     Archived(u64),
     #[error(transparent)]
     Journal(#[from] JournalError),
-    #[error("a record names what cannot be: {0}")]
+    #[error("an audit record contains an invalid value: {0}")]
     Name(#[from] BadName),
-    #[error("the question was given up: {0}")]
+    #[error("the query was cancelled: {0}")]
     GivenUp(#[from] tokio::task::JoinError),
 }
 
@@ -212,7 +216,7 @@ pub async fn last_uses(engine: &Engine, whose: Vec<Whose>, since: Stamp) -> Vec<
     match found.await.map_err(Unanswered::from).and_then(|found| Ok(found?)) {
         Ok(found) => found.into_iter().map(|last| last.map(Stamp)).collect(),
         Err(error) => {
-            tracing::warn!(%error, "nobody is told when tokens were used last");
+            tracing::warn!(%error, "the last use of tokens could not be looked up");
             vec![None; asked]
         }
     }

@@ -71,10 +71,10 @@ pub enum KitError {
     #[error("{0}")]
     Plan(String),
     /// A certificate cannot be made.
-    #[error("make a certificate: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
     /// An identity cannot be made.
-    #[error("make an identity: {0}")]
+    #[error("cannot create a node identity: {0}")]
     Identity(#[from] storage::IdentityError),
 }
 
@@ -89,12 +89,12 @@ impl NodePlan {
             let (name, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not name=value"))?;
             let (name, value) = (name.trim(), value.trim());
             if !["id", "zone", "client", "peer"].contains(&name) {
-                return Err(format!("{name} is unknown; a node has id, zone, client and peer"));
+                return Err(format!("unknown node attribute {name}: use id, zone, client and peer"));
             }
             parts.insert(name, value.to_owned());
         }
         let mut take = |name: &str| parts.remove(name).ok_or_else(|| format!("{name} is missing"));
-        let id = take("id")?.parse().map_err(|_| "id is a whole number from 1".to_owned())?;
+        let id = take("id")?.parse().map_err(|_| "id must be a whole number, 1 or more".to_owned())?;
         Ok(NodePlan { id, client: take("client")?, peer: take("peer")?, zone: take("zone").unwrap_or_default() })
     }
 
@@ -241,7 +241,7 @@ fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
     ids.sort_unstable();
     ids.dedup();
     if nodes.is_empty() || ids.len() != nodes.len() || ids.contains(&0) {
-        return Err(KitError::Plan("name at least one node; ids start at 1 and stand once each".into()));
+        return Err(KitError::Plan("name at least one node; ids start at 1 and must be unique".into()));
     }
     let addresses = nodes.iter().flat_map(|node| [&node.client, &node.peer].map(|address| (node.id, address)));
     for (id, address) in addresses {
@@ -252,8 +252,8 @@ fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
             return Err(KitError::Plan(format!("node {id}: {why}")));
         }
         if place.is_some_and(|place| place.ip().is_unspecified()) {
-            let mend = "say where others reach it; a node with a name instead of an address listens on all of its machine's";
-            return Err(KitError::Plan(format!("node {id}: nobody reaches it at {address}: {mend}")));
+            let mend = "give the address that other machines connect to; a node given by host name listens on all interfaces";
+            return Err(KitError::Plan(format!("node {id}: {address} is not an address that others can connect to: {mend}")));
         }
     }
     // Clients may reach all nodes by one name: that of a balancer.
@@ -261,7 +261,7 @@ fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
     for NodePlan { id, peer, .. } in nodes.iter().filter(|node| !node.peer.ends_with(":0")) {
         if let Some(other) = taken.insert(peer, *id) {
             let mend = "each node needs a peer address of its own";
-            return Err(KitError::Plan(format!("node {id}: its peer address {peer} is one of node {other} already: {mend}")));
+            return Err(KitError::Plan(format!("node {id}: its peer address {peer} is already used by node {other}: {mend}")));
         }
     }
     Ok(())
@@ -419,7 +419,10 @@ mod tests {
         }
         assert!(at("holdfast_node_1:7100").is_ok());
         for everywhere in ["0.0.0.0:7100", "[::]:7100"] {
-            assert!(at(everywhere).unwrap_err().to_string().contains("nobody reaches it at"), "{everywhere}");
+            assert!(
+                at(everywhere).unwrap_err().to_string().contains("is not an address that others can connect to"),
+                "{everywhere}"
+            );
         }
     }
 

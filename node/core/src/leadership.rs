@@ -31,7 +31,7 @@ async fn hand_over_to_one_of(members: Vec<MemberState>, replica: &Replica) -> Re
     if !replica.leads() {
         return Err(MembershipError::NotLeader { leader: replica.leader().map(|leader| leader.id) });
     }
-    let nobody = || MembershipError::Refused("nobody else votes and answers".to_owned());
+    let nobody = || MembershipError::Refused("no other voter is reachable".to_owned());
     let to = placement::successor(&members, &replica.status()).ok_or_else(nobody)?;
     match tokio::time::timeout(HAND_OVER, replica.transfer_leader(to)).await {
         Ok(done) => done.map(|()| to),
@@ -64,7 +64,7 @@ pub async fn step_aside_with_a_wrong_clock(replica: Replica, clock: Arc<AgreedCl
         };
         if since.is_none() {
             let words = wrong_in_words(ahead_s);
-            tracing::error!("{words}: set it (NTP); until then this node goes by theirs, and lets others lead");
+            tracing::error!("{words}: set it (NTP); until then this node uses their time and avoids being the leader");
         }
         let is_due = since.get_or_insert_with(Instant::now).elapsed() >= CLOCK_WRONG_MAX && Instant::now() >= next;
         if is_due && replica.leads() {
@@ -76,7 +76,7 @@ pub async fn step_aside_with_a_wrong_clock(replica: Replica, clock: Arc<AgreedCl
             }
             match handed {
                 Ok(to) => tracing::info!(to, "handed leadership over: this node's clock is wrong"),
-                Err(error) => tracing::debug!(%error, "nobody else can lead, and this node's clock is wrong"),
+                Err(error) => tracing::debug!(%error, "this node's clock is wrong, but no other node can take over as leader"),
             }
         }
     }

@@ -38,7 +38,7 @@ pub async fn watch_own(replica: Replica, disk: Arc<dyn Disk>, data: PathBuf) -> 
     let (place, text) = (data.join(MARKER), format!("{words}\n"));
     let written = raft::offload(move || storage::disk::replace(&*disk, &place, text.as_bytes())).await;
     if let Err(error) = written.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
-        tracing::error!(%error, "the marker of a lost log was not written: do not start this node again");
+        tracing::error!(%error, "the lost-log marker file could not be written: do not start this node again");
     }
     tokio::time::sleep(LAST_WORDS).await;
     Err(words)

@@ -66,18 +66,18 @@ pub fn check_address(text: &str) -> Result<(), String> {
     let place = text.parse::<SocketAddr>().ok();
     let host = text.rsplit_once(':').map_or("", |(host, _)| host);
     let why = if text.contains('/') {
-        "it is no URL"
+        "it must not be a URL"
     } else if host.contains(':') && place.is_none() {
-        "an IPv6 address stands in brackets, before its port"
+        "an IPv6 address must be in brackets, followed by the port"
     } else if !is_address(text) {
         "it has no host or no port"
     } else if place.is_some_and(|place| place.ip().is_unspecified()) {
-        "it means every address of a machine"
+        "it is a wildcard address"
     } else {
         return Ok(());
     };
     Err(format!(
-        "{text:?} leads to no node: {why}; write host:port, such as 10.0.0.1:7200, node1.example.com:7200 or [fd00::1]:7200"
+        "invalid node address {text:?}: {why}; write host:port, such as 10.0.0.1:7200, node1.example.com:7200 or [fd00::1]:7200"
     ))
 }
 
@@ -142,7 +142,7 @@ mod tests {
             ("10.0.0.1", "no port"),
             ("10.0.0.1:0", "no port"),
             (":7200", "no host"),
-            ("[::]:7200", "every address"),
+            ("[::]:7200", "wildcard address"),
         ];
         for (wrong, why) in wrong {
             let refused = check_address(wrong).unwrap_err();

@@ -58,7 +58,7 @@ pub struct Opened {
 pub fn open_local(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Result<Local, BootError> {
     let cluster = unsealed.file.cluster();
     let lock = DataDirLock::acquire(&config.node.data).map_err(failed("lock the data directory"))?;
-    lost_log::check(&config.node.data).map_err(failed("this node's data is an older state of itself"))?;
+    lost_log::check(&config.node.data).map_err(failed("this node's data directory is an outdated copy"))?;
     let owner = Owner { cluster, node: config.node.id };
     identify(config, ambient, &unsealed, owner)?;
     let identity = Identity::open(&*ambient.disk, &config.node.data, unsealed.ring.identity(), Some(&cluster));
@@ -126,9 +126,9 @@ fn index_journal(config: &Config, local: &Local, journal: &Journal) -> Result<In
 /// What a node promised to others stands in its log. Without it, it would promise something else under the same number.
 fn log_is_gone(place: &Path, node: u64) -> BootError {
     let cause = format!(
-        "{} holds nothing, though this node has records and snapshots: its log is lost, and it must not come back under its number; keep \
-         its directory, remove node {node} from the cluster (holdfast cluster remove {node}) and add one with an empty directory and a new \
-         number (holdfastd kit --add, holdfast cluster add-learner)",
+        "{} is empty, although this node has records and snapshots: its log is lost, so it must not rejoin under the same node \
+         id; keep its directory, remove node {node} from the cluster (holdfast cluster remove {node}) and add a node with an \
+         empty directory and a new id (holdfastd kit --add, holdfast cluster add-learner)",
         place.display()
     );
     BootError { doing: "open the write-ahead log".into(), cause }
@@ -181,7 +181,7 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
             tracing::warn!(
                 journal = head.next_seq,
                 snapshot = state.revision().0,
-                "the journal ends before the snapshot: it goes on behind it"
+                "the journal ends before the snapshot: continuing it from the snapshot"
             );
         }
         journal.reset(state.revision().0 + 1, chain).map_err(failed("start the journal"))?;

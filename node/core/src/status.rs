@@ -27,6 +27,12 @@ pub const RETRY_AFTER: &str = "retry-after-ms";
 /// The metadata key that says which kind of refusal it is, in one word for programs.
 const REASON: &str = "holdfast-reason";
 
+/// The metadata key that tells the other APIs of this node which case of a reason it is, so that none of them reads the message.
+const CASE: &str = "holdfast-case";
+/// A policy that the request names does not exist.
+pub const MISSING_POLICY: &str = "missing-policy";
+/// An unseal share was submitted before.
+pub const REPEATED_SHARE: &str = "repeated-share";
 /// Clients that reach this node by a balancer's address make another connection when an answer says this.
 const ELSEWHERE: &str = "holdfast-elsewhere";
 
@@ -39,10 +45,16 @@ impl From<Refused> for Status {
             Refused::Lost(Lost::Unknown(_)) => say(metadata, OUTCOME, "unknown"),
             Refused::Elsewhere(_) => say(metadata, ELSEWHERE, "true"),
             Refused::Later(_) => say(metadata, RETRY, "later"),
+            Refused::RepeatedShare(_) => say(metadata, CASE, REPEATED_SHARE),
             Refused::Lost(Lost::Unavailable(_)) | Refused::Plain(..) => {}
         }
         status
     }
+}
+
+/// Whether `status` is this case, such as [`MISSING_POLICY`].
+pub fn is_case(status: &Status, case: &str) -> bool {
+    status.metadata().get(CASE).is_some_and(|found| found.as_bytes() == case.as_bytes())
 }
 
 fn say(metadata: &mut MetadataMap, key: &'static str, word: &'static str) {
@@ -53,6 +65,9 @@ fn say_why(metadata: &mut MetadataMap, rejection: &Rejection) {
     say(metadata, REASON, refused::kind(rejection).1);
     if let Some(hint) = told::hint(rejection).and_then(|hint| hint.parse().ok()) {
         metadata.insert(HINT, hint);
+    }
+    if matches!(rejection, Rejection::NotFound { what, .. } if what == "policy") {
+        say(metadata, CASE, MISSING_POLICY);
     }
     if let Rejection::Throttled { retry_ms, .. } = rejection {
         metadata.insert(RETRY_AFTER, (*retry_ms).into());
@@ -68,6 +83,15 @@ mod tests {
         for code in Code::ALL {
             assert_eq!(format!("{:?}", tonic::Code::from_i32(*code as i32)), format!("{code:?}"));
         }
+    }
+
+    #[test]
+    fn cases_are_recognized_without_reading_the_message() {
+        let missing = |what| Status::from(Refused::from(Rejection::not_found(what, "a")));
+        assert!(is_case(&missing("policy"), MISSING_POLICY) && !is_case(&missing("secret"), MISSING_POLICY));
+        let repeated = Status::from(Refused::RepeatedShare("again".into()));
+        assert!(is_case(&repeated, REPEATED_SHARE) && repeated.code() == tonic::Code::InvalidArgument);
+        assert!(!is_case(&Refused::invalid_argument("again").into(), REPEATED_SHARE));
     }
 
     #[test]

@@ -45,9 +45,9 @@ impl From<Folder> for String {
 /// What people type who come from patterns or from file systems.
 fn advice(name: &str) -> Option<&'static str> {
     match name {
-        "" => Some("leave it out to mean the whole environment"),
-        name if name.ends_with('*') => Some("leave the * out: a folder means everything below it"),
-        name if name.starts_with('/') => Some("paths start without /"),
+        "" => Some("omit the folder to select the whole environment"),
+        name if name.ends_with('*') => Some("leave the * out: a folder includes everything below it"),
+        name if name.starts_with('/') => Some("a path must not start with /"),
         _ => None,
     }
 }

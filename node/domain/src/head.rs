@@ -130,7 +130,9 @@ pub(crate) fn check_size((events, answer): (Vec<Event>, Answer)) -> Result<(Vec<
         return Ok((events, answer));
     }
     let most = limits::DECISION_BYTES_MAX;
-    Err(Rejection::Limit(format!("what is asked for takes {bytes} bytes of the log, at most {most} fit: ask for less at once")))
+    Err(Rejection::Limit(format!(
+        "the request needs {bytes} bytes in the log, but the limit is {most}: split it into smaller requests"
+    )))
 }
 
 /// The token that was made by logging in just now.

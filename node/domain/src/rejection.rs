@@ -6,6 +6,11 @@
 use crate::ids::{BadName, Revision, SecretPath, Stamp};
 use serde::{Deserialize, Serialize};
 
+/// The `why` of a [`Rejection::Denied`] where no rule matches. Callers are then told which rule to ask for.
+pub const NO_RULE: &str = "no rule allows it";
+/// The `found` or `expected` of a [`Rejection::Conflict`] where there is no version.
+pub const ABSENT: &str = "absent";
+
 /// Why a request was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Rejection {
@@ -153,7 +158,7 @@ impl Rejection {
     /// The newest version is not the one that was expected; 0 is none.
     #[must_use]
     pub fn conflict(path: &SecretPath, found: u64, expected: u64) -> Rejection {
-        let name = |version| if version == 0 { "absent".to_owned() } else { format!("v{version}") };
+        let name = |version| if version == 0 { ABSENT.to_owned() } else { format!("v{version}") };
         Rejection::Conflict { path: path.to_string(), found: name(found), expected: name(expected) }
     }
 

@@ -333,7 +333,7 @@ impl Secret {
         let hint = match found.state {
             VersionState::Live => return Ok(found),
             VersionState::Deleted => ": undelete it, or name another version",
-            VersionState::Destroyed => ": its value is gone for good",
+            VersionState::Destroyed => ": its value is permanently deleted",
         };
         let state = found.state.word().into();
         Err(Rejection::NotReadable { path: self.path.to_string(), version: number, state, hint: hint.into() })

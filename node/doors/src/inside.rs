@@ -101,7 +101,7 @@ impl Asker {
     /// When it cannot be a token.
     pub(crate) fn with_token(&self, token: &str) -> Result<Asker, Status> {
         let header = HeaderValue::try_from(format!("Bearer {token}"));
-        let mut header = header.map_err(|_| Status::unauthenticated("the token has characters that no token has"))?;
+        let mut header = header.map_err(|_| Status::unauthenticated("the token contains invalid characters"))?;
         header.set_sensitive(true);
         Ok(Asker { token: Some(header), shown: None, ..self.clone() })
     }

@@ -41,7 +41,7 @@ pub enum KmsError {
     },
     /// The ciphertext is not this key's, not this cluster's, or not whole.
     #[error(
-        "{key} does not decrypt the seal key of this file: it belongs to another key or another cluster, or the file was changed"
+        "{key} cannot decrypt the seal key in this file: it belongs to another key or another cluster, or the file was changed"
     )]
     Mismatch {
         /// The service's key.
@@ -64,7 +64,7 @@ pub enum KmsError {
         after: Duration,
     },
     /// The service is there and asks for patience.
-    #[error("the key management service is busy ({0}): it is asked again later")]
+    #[error("the key management service is busy ({0}): the request will be retried")]
     Busy(String),
     /// Something else.
     #[error("the key management service refused: {0}")]

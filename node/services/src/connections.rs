@@ -172,7 +172,7 @@ impl Doorway {
         };
         if entered.is_none() {
             metrics::counter!("holdfast_connections_refused_total").increment(1);
-            tracing::debug!(%from, "a connection was refused: there is no room for more of its kind");
+            tracing::debug!(%from, "a connection was refused: the connection limit for its kind is reached");
         }
         entered
     }
@@ -245,7 +245,7 @@ impl Arrivals {
                 Some(arrived) = self.arriving.join_next() => match arrived {
                     Ok(Some(connection)) => return connection,
                     Ok(None) => {}
-                    Err(error) => tracing::error!(%error, "a client's handshake was not carried out"),
+                    Err(error) => tracing::error!(%error, "a client's TLS handshake could not be run"),
                 },
                 accepted = accept(&self.listener, self.resume) => match accepted {
                     Ok((stream, from)) => self.let_in(stream, from).await,

@@ -28,7 +28,8 @@ pub fn room(wanted: u32) -> Room {
     if room.connections < wanted as usize {
         tracing::warn!(
             files,
-            "limits.connections_max is {wanted}, and {} connections are let in at a time: this process may not open more files (ulimit -n, LimitNOFILE)",
+            "limits.connections_max is {wanted}, but only {} connections are let in at a time: raise the open-file limit \
+             (ulimit -n, LimitNOFILE)",
             room.connections
         );
     }

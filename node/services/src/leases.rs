@@ -112,7 +112,7 @@ impl Ender {
         let upkeep = match removed {
             Ok(()) => LeasesUpkeep::End { environment, lease: name },
             Err(why) => {
-                tracing::warn!(%environment, lease = %name, why, "the user of a lease that ends is still there; it is tried again");
+                tracing::warn!(%environment, lease = %name, why, "the user of a lease that ends is still there: removing it from the database will be retried");
                 LeasesUpkeep::Fail { environment, lease: name, failures: lease.failures, why }
             }
         };
@@ -140,12 +140,12 @@ impl Ender {
         match self.engine.submit_here("leases", upkeep(said), PATIENCE).await {
             Ok((decided, _)) => {
                 if let Err(rejection) = &decided.answer {
-                    tracing::debug!(%rejection, "a step of a lease came too late; it is looked at again");
+                    tracing::debug!(%rejection, "a step of a lease was outdated; the lease will be checked again");
                 }
                 true
             }
             Err(lost) => {
-                tracing::debug!(%lost, "a step of a lease was not recorded; it is looked at again");
+                tracing::debug!(%lost, "a step of a lease could not be recorded; it will be retried");
                 false
             }
         }

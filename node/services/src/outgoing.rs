@@ -47,7 +47,7 @@ impl Outgoing {
     pub fn client(&self, adapt: impl FnOnce(ClientBuilder) -> ClientBuilder) -> Result<Client, String> {
         adapt(self.builder()?)
             .build()
-            .map_err(|error| format!("make a client for servers outside the cluster: {}", chain(&error)))
+            .map_err(|error| format!("cannot create the client for outgoing requests: {}", chain(&error)))
     }
 
     /// What such a client is built from.
@@ -60,7 +60,7 @@ impl Outgoing {
         if let Some(proxy) = proxy {
             let direct = NoProxy::from_string(&format!("{HERE},{}", no_proxy.as_deref().unwrap_or_default()));
             // The error may quote the address, and that a password.
-            let proxy = Proxy::all(proxy).map_err(|_| "setting outgoing.proxy: it is no address of a proxy".to_owned())?;
+            let proxy = Proxy::all(proxy).map_err(|_| "setting outgoing.proxy: invalid proxy URL".to_owned())?;
             builder = builder.proxy(proxy.no_proxy(direct));
         }
         if let Some(path) = ca {

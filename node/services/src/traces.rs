@@ -116,7 +116,7 @@ impl Traces {
                 Ok(()) => is_away = false,
                 Err(why) => {
                     if !is_away {
-                        tracing::warn!(why, "the collector takes no traces: they are left out until it does");
+                        tracing::warn!(why, "the trace collector is not accepting traces: they are dropped until it does");
                     }
                     is_away = true;
                     tokio::time::sleep(PAUSE).await;
@@ -133,7 +133,7 @@ async fn post(outgoing: &Outgoing, collector: &str, body: Vec<u8>) -> Result<(),
     let client = client.map_err(|error| error.to_string())??;
     let sending = client.post(collector).header("content-type", "application/json").body(body).send();
     let answer = sending.await.map_err(|error| chain(&error))?;
-    if answer.status().is_success() { Ok(()) } else { Err(format!("it answers {}", answer.status())) }
+    if answer.status().is_success() { Ok(()) } else { Err(format!("the server answered {}", answer.status())) }
 }
 
 /// The trace, the span and whether it is kept, as W3C's Trace Context has them: `00-TRACE-SPAN-FLAGS`.

@@ -26,7 +26,8 @@ pub(super) fn found_if_new(
     stop: &CancellationToken,
 ) -> Result<(), BootError> {
     let data = config.node.data.clone();
-    let bootstrap = Bootstrap::read(&data, &local.owner.cluster, &local.identity_key).map_err(failed("read the bootstrap"))?;
+    let bootstrap =
+        Bootstrap::read(&data, &local.owner.cluster, &local.identity_key).map_err(failed("read the bootstrap file"))?;
     let Some(bootstrap) = bootstrap else { return Ok(()) };
     let (replica, door, disk, stop) = (replica.clone(), door.clone(), ambient.disk.clone(), stop.clone());
     tasks.spawn(async move {
@@ -34,7 +35,7 @@ pub(super) fn found_if_new(
             () = stop.cancelled() => Ok(()),
             founded = found(&replica, &door, bootstrap) => {
                 founded?;
-                Bootstrap::use_up(&*disk, &data).map_err(|error| format!("use up the bootstrap: {error}"))
+                Bootstrap::use_up(&*disk, &data).map_err(|error| format!("cannot remove the used bootstrap file: {error}"))
             }
         }
     });
@@ -45,17 +46,17 @@ async fn found(replica: &Replica, door: &ServiceContext, bootstrap: Bootstrap) -
     match replica.initialize(bootstrap.members).await {
         // A node that stopped halfway goes on from here.
         Ok(()) | Err(raft::MembershipError::AlreadyFounded) => {}
-        Err(error) => return Err(format!("found the cluster: {error}")),
+        Err(error) => return Err(format!("cannot initialize the cluster: {error}")),
     }
     loop {
         let command = Command::Found(Box::new(bootstrap.founding.clone()));
         match door.submit_own("kit", command, FOUNDING).await {
             // A refusal says that it was founded before: by this node, before it stopped halfway.
             Ok((decided, _)) => {
-                tracing::info!(index = decided.index, founded = decided.answer.is_ok(), "the cluster is founded");
+                tracing::info!(index = decided.index, founded = decided.answer.is_ok(), "the cluster is initialized");
                 return Ok(());
             }
-            Err(lost) => tracing::info!(%lost, "waiting for a quorum to found the cluster"),
+            Err(lost) => tracing::info!(%lost, "waiting for a quorum to initialize the cluster"),
         }
     }
 }

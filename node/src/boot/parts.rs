@@ -170,6 +170,6 @@ pub(super) fn serve_others(
 ) {
     others.spawn(async move {
         let served = serve_peer(listener, trust, routes, threads::handle().cloned(), stop.cancelled_owned()).await;
-        served.map_err(|error| format!("serve other nodes: {error}"))
+        served.map_err(|error| format!("cannot serve the peer port: {error}"))
     });
 }

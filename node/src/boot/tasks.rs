@@ -33,7 +33,7 @@ pub(super) fn watch(others: &mut JoinSet<Result<(), String>>, materializer: &Mat
     for mut failure in failures.into_iter().flatten() {
         others.spawn(async move {
             let failed = failure.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
-            Err(failed.unwrap_or_else(|_| "the materializer ended".to_owned()))
+            Err(failed.unwrap_or_else(|_| "the state database writer stopped".to_owned()))
         });
     }
 }

@@ -49,7 +49,7 @@ async fn reach(id: u64, address: &str) -> Finding {
     match reached.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())) {
         Ok(_) => Finding::good("member", format!("node {id} is reached at {address}")),
         Err(error) => {
-            let mend = "start it, or open the way to its listen.peer; if all nodes have moved: holdfastd moved";
+            let mend = "start it, or allow traffic to its listen.peer port; if all nodes have new addresses, run holdfastd moved";
             Finding::warning("member", format!("node {id} is not reached at {address}: {error}"), mend)
         }
     }
@@ -62,7 +62,7 @@ fn clock(id: u64, there_s: u64, here_s: u64) -> Finding {
     }
     let way = if here_s > there_s { "ahead of" } else { "behind" };
     let mend = "`timedatectl` shows the time and whether NTP runs, here and there";
-    Finding::warning("clock", format!("this machine's is {off} s {way} that of node {id}"), mend)
+    Finding::warning("clock", format!("this machine's clock is {off} s {way} that of node {id}"), mend)
 }
 
 /// The time that a member's answer carries, in seconds since 1970.
@@ -78,7 +78,7 @@ async fn time_at(config: &Config, address: &str) -> Result<u64, String> {
     let channel = channel.map_err(|error| node_services::outgoing::chain(&error))?;
     let answer = HealthClient::new(channel).check(HealthCheckRequest::default()).await;
     let answered = answer.map_or_else(|status| status.metadata().clone(), |answer| answer.metadata().clone());
-    let date = answered.get("date").and_then(|date| date.to_str().ok()).ok_or("its answer has no date")?;
+    let date = answered.get("date").and_then(|date| date.to_str().ok()).ok_or("its response has no Date header")?;
     let date = rfc2822::parse(date).map_err(|error| error.to_string())?;
     u64::try_from(date.timestamp().as_second()).map_err(|error| error.to_string())
 }

@@ -56,7 +56,7 @@ pub(super) fn may_write(directory: &Path, config: &Config) -> Result<(), String>
         Some(User::Other(owner)) => {
             let found = directory.metadata().map_err(|error| error.to_string())?;
             let is_open = found.uid() == owner || found.mode() & 0o022 != 0;
-            if is_open { Ok(()) } else { Err("it belongs to somebody else".to_owned()) }
+            if is_open { Ok(()) } else { Err("it belongs to another user".to_owned()) }
         }
         _ => tempfile::tempfile_in(directory).map(drop).map_err(|error| error.to_string()),
     }

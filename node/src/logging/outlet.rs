@@ -36,7 +36,7 @@ impl Outlet {
     /// Leads to standard error. How many lines were left out is logged once there is room again.
     #[must_use]
     pub(super) fn to_stderr() -> Outlet {
-        let tell = |lost| tracing::warn!(lost, "lines were left out here: whoever reads this log did not keep up");
+        let tell = |lost| tracing::warn!(lost, "log lines were dropped here because the log's reader did not keep up");
         Outlet::to_file(io::stderr().as_fd(), tell)
     }
 

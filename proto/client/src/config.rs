@@ -67,7 +67,7 @@ impl ClientConfig {
     fn endpoint(&self, address: &str) -> Result<(Endpoint, Option<Way>), ConfigError> {
         let bad = |reason: String| ConfigError::Endpoint { endpoint: address.to_owned(), reason };
         let uri: Uri = address.parse().map_err(|_| bad("write https://HOST:PORT".into()))?;
-        let host = uri.host().ok_or_else(|| bad("it names no host".into()))?;
+        let host = uri.host().ok_or_else(|| bad("it has no host".into()))?;
         let way = match uri.scheme_str() {
             Some("https") => {
                 let ca = self.ca_pem.as_ref().ok_or_else(|| ConfigError::NoCa(address.to_owned()))?;
@@ -76,7 +76,7 @@ impl ClientConfig {
                 Some(Way::new(ca, own, name, self.connect_limit()).map_err(bad)?)
             }
             Some("http") if self.token.is_none() || is_loopback(host) => None,
-            Some("http") => return Err(bad("a token would travel unprotected: use https".into())),
+            Some("http") => return Err(bad("the token would be sent unencrypted: use https".into())),
             _ => return Err(bad("it must start with https://".into())),
         };
         // The connection brings its own TLS: below it this is plain HTTP to the same place, and the calls name the true one.
@@ -183,9 +183,9 @@ pub enum ConfigError {
         reason: String,
     },
     /// `https` without a certificate to trust.
-    #[error("no CA certificate is given to check {0} with")]
+    #[error("no CA certificate is given to verify {0}")]
     NoCa(String),
     /// The text is not a token.
-    #[error("the token is empty, or holds what no token has, such as blanks or quotes around it")]
+    #[error("the token is empty or contains invalid characters, such as spaces or surrounding quotes")]
     Token,
 }

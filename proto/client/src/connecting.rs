@@ -54,7 +54,7 @@ impl Way {
         };
         let mut roots = RootCertStore::empty();
         // Bundles of many authorities hold old ones that no library reads.
-        roots.add_parsable_certificates(certificates(ca_pem).map_err(|flaw| format!("the CA file does not read: {flaw}"))?);
+        roots.add_parsable_certificates(certificates(ca_pem).map_err(|flaw| format!("the CA file cannot be read: {flaw}"))?);
         if roots.is_empty() {
             return Err("the CA file holds no certificate that can be used".to_owned());
         }
@@ -64,18 +64,18 @@ impl Way {
         let mut config = match identity {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let chain = certificates(certificate).map_err(|flaw| format!("the client certificate does not read: {flaw}"))?;
+                let chain = certificates(certificate).map_err(|flaw| format!("the client certificate cannot be read: {flaw}"))?;
                 let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|error| format!("the client's key does not read: {}", pem::flaw(&error)))?;
+                    .map_err(|error| format!("the client key cannot be read: {}", pem::flaw(&error)))?;
                 config.with_client_auth_cert(chain, key).map_err(|error| match error {
-                    rustls::Error::InconsistentKeys(_) => "the client's key is that of another certificate",
+                    rustls::Error::InconsistentKeys(_) => "the client key does not match the client certificate",
                     _ => "the client certificate or its key is damaged, or of a kind that is not known",
                 })?
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
         let bare = name.trim_start_matches('[').trim_end_matches(']');
-        let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is no name of a machine"))?;
+        let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
         Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit })
     }
 
@@ -148,7 +148,7 @@ impl Contact {
     pub(crate) fn given_up(&self) -> Status {
         if self.is_made() {
             // The connection was made at the last moment: the call may have been sent.
-            return Status::unknown("the node took the connection late, and another one was asked");
+            return Status::unknown("the node was slow to accept the connection, so another node was used");
         }
         Status::from_error(Box::new(tonic::ConnectError(Box::new(too_late()))))
     }

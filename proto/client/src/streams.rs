@@ -211,7 +211,7 @@ fn outcome(result: Option<v1::GetManyResult>) -> Answered {
     match result.and_then(|result| result.result) {
         Some(get_many_result::Result::Found(found)) => Ok(found),
         Some(get_many_result::Result::Refused(refusal)) => Err(Status::new(Code::from(refusal.code), refusal.message)),
-        None => Err(Status::internal("the node answered a read with nothing")),
+        None => Err(Status::internal("the node returned an empty response to a read")),
     }
 }
 

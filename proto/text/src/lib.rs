@@ -67,7 +67,7 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, Flaw> {
         Encoding::Utf32 { low_first } => utf32(body, low_first)?,
     };
     match text.find('\0') {
-        Some(offset) => Err(at(&text, offset, "this is not text: there is a zero byte")),
+        Some(offset) => Err(at(&text, offset, "this is not text: it contains a zero byte")),
         None => Ok(text),
     }
 }
@@ -108,8 +108,8 @@ fn utf8(bytes: &[u8]) -> Result<Zeroizing<String>, Flaw> {
     let legacy = match bytes {
         // A sequence longer than 127 bytes: what all certificates, keys and their packages are.
         [0x30, 0x81..=0x83, ..] => {
-            "this is a certificate or a key as bytes: `openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes` \
-             writes it as text (PEM)"
+            "this is a binary (DER or PKCS#12) certificate or key: convert it to PEM with `openssl x509 -inform der`, `openssl \
+             pkey -inform der` or `openssl pkcs12 -nodes`"
         }
         _ => "this is not UTF-8, but binary or an older encoding such as Windows-1252: save it as UTF-8",
     };

@@ -7,12 +7,12 @@ use rustls_pki_types::pem::Error;
 pub fn flaw(error: &Error) -> &'static str {
     match error {
         Error::MissingSectionEnd { .. } | Error::IllegalSectionStart { .. } => {
-            "its line breaks were lost, or a line is missing: -----BEGIN …----- and -----END …----- stand on lines of their own"
+            "its line breaks were lost, or a line is missing: -----BEGIN …----- and -----END …----- must be on lines of their own"
         }
-        Error::Base64Decode(_) => "what stands between its first and its last line is damaged",
+        Error::Base64Decode(_) => "the base64 data between its BEGIN and END lines is damaged",
         Error::NoItemsFound => {
-            "there is none in the file, or only one behind a password: `openssl pkey -in FILE` writes a key without its password"
+            "the file contains none, or only a password-protected one: `openssl pkey -in FILE` writes a key without its password"
         }
-        _ => "it is no PEM",
+        _ => "it is not valid PEM",
     }
 }

@@ -35,8 +35,8 @@ pub fn unseen(text: &str) -> Option<char> {
 #[must_use]
 pub fn called(sign: char) -> String {
     let name = match sign {
-        ' ' | '\t' => ", a blank at an end",
-        '\r' => ", from a line end of Windows",
+        ' ' | '\t' => ", a leading or trailing space",
+        '\r' => ", from a Windows line ending",
         '\u{a0}' => ", a no-break space",
         _ => "",
     };
@@ -55,8 +55,7 @@ pub fn is_typographic_quote(sign: char) -> bool {
 pub fn strange(here: &str) -> Option<&'static str> {
     let first = here.chars().next().filter(|first| !first.is_ascii())?;
     if is_typographic_quote(first) {
-        return Some("a typographic quote stands here: write ' or \" instead");
+        return Some("found a typographic quote: write ' or \" instead");
     }
-    unseen(&here[..first.len_utf8()])
-        .map(|_| "a sign that nobody sees stands here, such as a no-break space: write this line anew")
+    unseen(&here[..first.len_utf8()]).map(|_| "found an invisible character, such as a no-break space: retype this line")
 }

@@ -6,10 +6,10 @@ const BACKSLASH: &str = "this backslash means nothing in double quotes: single q
 
 /// Words of the library, and what is to be done about that line.
 const WORDS: [(&str, &str); 6] = [
-    ("string values must be quoted", "a text stands in quotes, and only blanks around `=`"),
-    ("key with no value", "this is no setting: write NAME = VALUE"),
-    ("duplicate key", "this name stands twice in its table"),
-    ("unexpected leading zero", "a number does not begin with 0, and a text stands in quotes"),
+    ("string values must be quoted", "strings must be in quotes, with only spaces around `=`"),
+    ("key with no value", "this line is not a setting: write NAME = VALUE"),
+    ("duplicate key", "this name appears twice in its table"),
+    ("unexpected leading zero", "a number must not begin with 0, and a string must be in quotes"),
     ("missing escaped value", BACKSLASH),
     ("too few unicode value digits", BACKSLASH),
 ];
@@ -18,7 +18,8 @@ const WORDS: [(&str, &str); 6] = [
 #[must_use]
 pub fn not_toml(said: &str, here: &str) -> &'static str {
     let known = WORDS.iter().find(|(theirs, _)| said.starts_with(theirs)).map(|(_, ours)| *ours);
-    strange(here)
-        .or(known)
-        .unwrap_or("a text stands in quotes, a list in [ ], and a number, true or false as it is; what opens is closed")
+    strange(here).or(known).unwrap_or(
+        "invalid TOML: put strings in quotes and lists in [ ], write numbers, true and false without quotes, and close \
+             every quote and bracket",
+    )
 }

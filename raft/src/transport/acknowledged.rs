@@ -37,8 +37,8 @@ impl fmt::Display for LostLog {
         }
         write!(
             formatter,
-            ", and it had acknowledged entry {acknowledged} as durable: its disk is an older one, or has lost what was written; put the \
-             right disk back, or remove the node and bring it back under a new number: a number is never used again"
+            ", although it had acknowledged entry {acknowledged} as durable: its disk is an older one, or has lost writes; put \
+             the correct disk back, or remove the node and add it again under a new node id"
         )
     }
 }

@@ -153,7 +153,7 @@ impl Inbox {
         })
         .await?;
         if position != meta {
-            let both = format!("snapshot was announced at {meta} and says of itself that it is at {position}");
+            let both = format!("snapshot was announced at {meta}, but its header says {position}");
             return Err(io::Error::new(io::ErrorKind::InvalidData, both));
         }
         let raft = self.raft.clone();

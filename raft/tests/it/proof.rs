@@ -154,7 +154,7 @@ async fn a_certificate_without_the_ring_is_worth_nothing() {
     for stranger in [other, ring()] {
         let refused = port.ask(Some(holder(stranger, false))).await.unwrap_err();
         assert!(is_not_accepted(&refused), "{refused:?}");
-        assert!(reason(&refused).contains("node 1 does not accept what this node shows it"), "{}", reason(&refused));
+        assert!(reason(&refused).contains("node 1 rejected this node's proof of membership: see"), "{}", reason(&refused));
     }
     assert_eq!(port.world.replica(1).status().term, 0);
     port.close().await;
@@ -202,7 +202,11 @@ async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
     let serving = tokio::spawn(serve_peer(listener, server, Routes::default(), None, std::future::pending()));
     let channels = PeerChannels::new(trust(&authority, 2, Some(holder(ring(), true))), Arc::new(TcpDial::default()));
     let refused = heard(&mut RaftClient::new(channels.connect(1, &address))).await.unwrap_err();
-    assert!(is_not_accepted(&refused) && reason(&refused).contains("what it shows is no proof"), "{}", reason(&refused));
+    assert!(
+        is_not_accepted(&refused) && reason(&refused).contains("its proof of membership is malformed"),
+        "{}",
+        reason(&refused)
+    );
     serving.abort();
 }
 

@@ -68,7 +68,7 @@ async fn the_certificate_of_node_2_cannot_speak_as_node_3() {
         streamed(&mut link, append).await,
     ];
     for refusal in refusals {
-        assert!(refusal.contains("node 2 cannot speak as node 3"), "{refusal}");
+        assert!(refusal.contains("node 2 cannot send messages as node 3"), "{refusal}");
     }
     assert_eq!(world.replica(1).status().term, 0);
     world.finish().await;

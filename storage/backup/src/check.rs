@@ -27,7 +27,7 @@ pub enum EntryFault {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     /// It is whole, and another one than its entry says.
-    #[error("{file} is not what its entry says: {what} differs")]
+    #[error("{file} does not match its manifest: {what} differs")]
     Differs {
         /// The file.
         file: String,
@@ -85,7 +85,7 @@ pub fn check_entry(
         return Err(differs("its name"));
     }
     if expected != *entry {
-        return Err(differs("what it says of the state"));
+        return Err(differs("its state summary"));
     }
     if let Some(expected) = signer.filter(|expected| *expected != checked.signer) {
         return Err(EntryFault::Signer { file: entry.file.clone(), found: checked.signer, expected });

@@ -79,13 +79,13 @@ impl EntryKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EntryError {
     /// It does not read.
-    #[error("the entry does not read: {0}")]
+    #[error("the snapshot manifest cannot be parsed: {0}")]
     Malformed(String),
     /// A release that does not exist yet for this one.
-    #[error("the entry was written by a newer holdfast (format {0}, this one reads up to {FORMAT})")]
+    #[error("the snapshot manifest was written by a newer holdfast (format {0}, this one reads up to {FORMAT})")]
     Newer(u32),
     /// It was changed since it was signed.
-    #[error("the signature of the entry is wrong")]
+    #[error("the signature of the snapshot manifest is wrong")]
     Signature,
 }
 
@@ -166,11 +166,11 @@ impl Entry {
         }
         let entry: Entry = serde_json::from_value(any).map_err(|error| malformed(&error.to_string()))?;
         let signature = hex::decode(signature).ok().and_then(|bytes| <[u8; SIGNATURE_BYTES]>::try_from(bytes).ok());
-        let signer = PublicKey::parse(&entry.signer).ok_or_else(|| malformed("its signer is no key"))?;
+        let signer = PublicKey::parse(&entry.signer).ok_or_else(|| malformed("its signer is not a valid key"))?;
         match signature {
             Some(signature) if signer.verify(&[SIGNED_CONTEXT, json.as_bytes()].concat(), &signature) => Ok(entry),
             Some(_) => Err(EntryError::Signature),
-            None => Err(malformed("its signature does not read")),
+            None => Err(malformed("its signature cannot be parsed")),
         }
     }
 

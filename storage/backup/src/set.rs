@@ -41,7 +41,7 @@ pub enum PlanError {
     #[error("there is no full snapshot among {0} entries: is this the right place, and is its volume mounted?")]
     NoFull(usize),
     /// Before the oldest.
-    #[error("the oldest full snapshot is at record {revision} ({}): nothing before it can be brought back", time(*.stamp_us))]
+    #[error("the oldest full snapshot is at record {revision} ({}): nothing before it can be restored", time(*.stamp_us))]
     TooEarly {
         /// Where it stands.
         revision: u64,
@@ -49,7 +49,7 @@ pub enum PlanError {
         stamp_us: u64,
     },
     /// After the newest.
-    #[error("the snapshots reach to record {revision} ({}) only{}", time(*.stamp_us), .gap.map(|at| format!("; increments after record {at} join nothing: one before them is missing")).unwrap_or_default())]
+    #[error("the snapshots reach to record {revision} ({}) only{}", time(*.stamp_us), .gap.map(|at| format!("; incremental snapshots after record {at} cannot be used, because an earlier one is missing")).unwrap_or_default())]
     TooLate {
         /// Where the reachable ones end.
         revision: u64,
@@ -59,7 +59,7 @@ pub enum PlanError {
         gap: Option<u64>,
     },
     /// Several clusters or timelines in one place.
-    #[error("the set holds snapshots of several clusters, and none of this one")]
+    #[error("the backup store holds snapshots of several clusters, and none of this one")]
     Mixed,
 }
 
@@ -233,7 +233,11 @@ mod tests {
         let early = set.plan(Wanted::Revision(9)).unwrap_err().to_string();
         assert!(early.starts_with("the oldest full snapshot is at record 10 (1970-01-01T00:00:00.0"), "{early}");
         let late = set.plan(Wanted::Revision(35)).unwrap_err().to_string();
-        assert!(late.contains("reach to record 20") && late.contains("increments after record 30 join nothing"), "{late}");
+        assert!(
+            late.contains("reach to record 20")
+                && late.contains("incremental snapshots after record 30 cannot be used, because an earlier"),
+            "{late}"
+        );
         assert_eq!(set.orphans().len(), 1);
         assert_eq!(BackupSet::default().plan(Wanted::Newest), Err(PlanError::NoFull(0)));
         let other = Entry { cluster: "other".into(), ..full(11) };

@@ -12,5 +12,5 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>, B: TryFrom<Vec<u8>>>(deseri
     let text = String::deserialize(deserializer)?;
     let bytes = hex::decode(&text).map_err(|_| de::Error::custom("expected hexadecimal digits, two for each byte"))?;
     let digits = text.len();
-    B::try_from(bytes).map_err(|_| de::Error::custom(format!("{digits} hexadecimal digits, expected another number of them")))
+    B::try_from(bytes).map_err(|_| de::Error::custom(format!("wrong number of hexadecimal digits: {digits}")))
 }

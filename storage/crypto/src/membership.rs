@@ -27,12 +27,12 @@ const ENTRY_BYTES: usize = VERSION_BYTES + 32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotProven {
     /// No proof at all.
-    #[error("what it shows is no proof")]
+    #[error("its proof of membership is malformed")]
     Malformed,
     /// One of both held the ring once, or holds another.
     #[error(
-        "it holds no version of the root key that this node holds, whose newest is {0}: one of both has a seal file that is too old, or \
-         another cluster's; put the cluster's newest there"
+        "it shares no version of the root key with this node, whose newest is {0}: one of the two has an outdated seal file, or \
+         another cluster's; copy the cluster's newest seal file there"
     )]
     NothingInCommon(u32),
     /// It says that it holds a version, and does not.

@@ -16,7 +16,7 @@ pub struct PasswordCosts {
 
 /// Costs that Argon2 cannot take.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("costs of a password ({} KiB, {} passes, {} lanes): {cause}", .costs.memory_kib, .costs.passes, .costs.lanes)]
+#[error("invalid password hashing costs ({} KiB, {} passes, {} lanes): {cause}", .costs.memory_kib, .costs.passes, .costs.lanes)]
 pub struct BadCosts {
     /// Which.
     pub costs: PasswordCosts,
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn costs_that_cannot_be_are_named() {
         let bad = PasswordCosts { memory_kib: 1, passes: 0, lanes: 0 };
-        assert!(bad.check().unwrap_err().to_string().starts_with("costs of a password (1 KiB, 0 passes, 0 lanes)"));
+        assert!(bad.check().unwrap_err().to_string().starts_with("invalid password hashing costs (1 KiB, 0 passes, 0 lanes)"));
         assert_eq!(PasswordCosts { memory_kib: 64 << 10, passes: 3, lanes: 4 }.check(), Ok(()));
     }
 }

@@ -28,16 +28,16 @@ const CHECK_CONTEXT: &str = "holdfast/v1/ring check value";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RingError {
     /// Another key has this version.
-    #[error("version {0} of the root key is held already, with another key")]
+    #[error("the keyring already holds a different key as version {0} of the root key")]
     Taken(u32),
     /// Versions count from 1.
     #[error("version 0 of the root key does not exist: versions count from 1")]
     Zero,
     /// No such version.
-    #[error("version {0} of the root key is not held")]
+    #[error("version {0} of the root key is not in the keyring")]
     Unknown(u32),
     /// Too many old versions.
-    #[error("the ring holds {ROOTS_MAX} versions of the root key already: drop those that nothing is wrapped by any more")]
+    #[error("the keyring holds {ROOTS_MAX} versions of the root key already: drop those that are no longer in use")]
     Full,
 }
 

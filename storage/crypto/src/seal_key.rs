@@ -50,11 +50,11 @@ impl SealKey {
         }
         match hex::decode(digits).map(Zeroizing::new) {
             Ok(bytes) => {
-                let key = Key::from_slice(&bytes).ok_or_else(|| SealFileError::KeyFile("another length".to_owned()))?;
+                let key = Key::from_slice(&bytes).ok_or_else(|| SealFileError::KeyFile("the wrong length".to_owned()))?;
                 Ok(SealKey { key, with: SealedWith::KeyFile })
             }
             Err(HexError::Digit(position)) => {
-                Err(SealFileError::KeyFile(format!("a character at position {} that is no hexadecimal digit", position + 1)))
+                Err(SealFileError::KeyFile(format!("a character at position {} that is not a hexadecimal digit", position + 1)))
             }
             Err(HexError::Odd) => Err(SealFileError::KeyFile("an odd number of digits".to_owned())),
         }

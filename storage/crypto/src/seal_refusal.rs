@@ -34,7 +34,8 @@ pub enum SealFileError {
     Parse(String),
     /// The form of the first release.
     #[error(
-        "the seal file has format {0}, which holdfast 0.1 wrote; this release reads format {FORMAT} only: lay out a new kit, and move the secrets by export and import"
+        "the seal file has format {0}, which holdfast 0.1 wrote; this release reads format {FORMAT} only: create a new kit, and \
+         move the secrets by export and import"
     )]
     Older(u64),
     /// A release that does not exist yet for this one.
@@ -49,7 +50,7 @@ pub enum SealFileError {
         given: SealKind,
     },
     /// The seal key is not the one that sealed the ring.
-    #[error("wrong seal key: what was given is not what this seal file was made with ({0})")]
+    #[error("wrong seal key: it does not match this seal file ({0})")]
     WrongKey(SealKind),
     /// The seal key is right, the contents are not.
     #[error("the seal file is damaged or was changed: restore it from another node or from a backup")]

@@ -125,10 +125,10 @@ pub enum OpenError {
     )]
     UnknownAlgorithm(u8),
     /// The commitment does not fit the key.
-    #[error("wrong key: the blob was sealed with another key or for another purpose")]
+    #[error("wrong key: the data was encrypted with another key or for another purpose")]
     WrongKey,
     /// The key is right, but the ciphertext or its binding is not.
-    #[error("damaged or moved: the key is right, but the contents or the place they are bound to have changed")]
+    #[error("damaged or moved: the key is correct, but the encrypted data or its location has changed")]
     DamagedOrMoved,
 }
 

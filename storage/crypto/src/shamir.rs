@@ -255,7 +255,7 @@ mod tests {
         assert_eq!(shares.combine().unwrap_err(), ShareError::WrongKey);
         let other_shape = copy(&ShareSet { threshold: 2, ..set.clone() }, &parts[0]);
         let refusal = Shares::new(&set).add(&other_shape.text()).unwrap_err().to_string();
-        assert!(refusal.contains("share 1 says 2 of 5, its set 3 of 5"), "{refusal}");
+        assert!(refusal.contains("share 1 claims a threshold of 2 of 5, but its set has 3 of 5"), "{refusal}");
     }
 
     #[test]

@@ -70,11 +70,11 @@ impl Share {
         let characters = characters_of(text)?;
         let mut bytes = Zeroizing::new([0; SHARE_BYTES]);
         CROCKFORD.decode_mut(&characters[..], &mut bytes[..]).map_err(|partial| ShareError::Mistyped {
-            what: format!("character {} behind the prefix is not one that a share has", partial.error.position + 1),
+            what: format!("character {} after the prefix is not valid in a share", partial.error.position + 1),
         })?;
         let (body, checksum) = bytes.split_at(BODY_BYTES);
         if checksum != checksum_of(body) {
-            return Err(ShareError::Mistyped { what: "its checksum does not fit".to_owned() });
+            return Err(ShareError::Mistyped { what: "its checksum does not match".to_owned() });
         }
         let (set_id, rest) = body.split_at(8);
         let (shape, part) = rest.split_at(3);
@@ -83,7 +83,9 @@ impl Share {
         let share = Share { set_id, index: shape[0], threshold: shape[1], shares: shape[2], part };
         let is_possible = (1..=share.shares).contains(&share.index) && (1..=share.shares).contains(&share.threshold);
         if !is_possible {
-            return Err(ShareError::Mistyped { what: "its numbers cannot be, although its checksum fits".to_owned() });
+            return Err(ShareError::Mistyped {
+                what: "its index or threshold is invalid, although its checksum matches".to_owned(),
+            });
         }
         Ok(share)
     }
@@ -160,15 +162,13 @@ fn characters_of(text: &str) -> Result<Zeroizing<[u8; SHARE_CHARACTERS]>, ShareE
     for character in rest.chars().filter(|character| *character != '-' && !character.is_whitespace()) {
         if let Some(place) = characters.get_mut(found) {
             *place = u8::try_from(character).ok().filter(u8::is_ascii_alphanumeric).ok_or_else(|| ShareError::Mistyped {
-                what: format!("character {} behind the prefix is neither a letter nor a digit", found + 1),
+                what: format!("character {} after the prefix is neither a letter nor a digit", found + 1),
             })?;
         }
         found += 1;
     }
     if found != SHARE_CHARACTERS {
-        return Err(ShareError::Mistyped {
-            what: format!("it has {found} characters behind the prefix, not {SHARE_CHARACTERS}"),
-        });
+        return Err(ShareError::Mistyped { what: format!("it has {found} characters after the prefix, not {SHARE_CHARACTERS}") });
     }
     Ok(characters)
 }
@@ -253,7 +253,7 @@ mod tests {
         }
         assert!(refusal("hfs2-abc").contains("newer"));
         let long = refusal(&format!("hfs1-{}", "a".repeat(10_000)));
-        assert_eq!(long, "the share was mistyped: it has 10000 characters behind the prefix, not 80");
+        assert_eq!(long, "the share was mistyped: it has 10000 characters after the prefix, not 80");
         assert_eq!(format!("{:?}", share()), "Share(2 of 5, set 0102030405060708)");
     }
 }

@@ -72,7 +72,10 @@ impl Block {
         if link == self.chain_after {
             Ok(records)
         } else {
-            Err(ChainError { seq: self.first_seq, why: "its block's leaves do not lead to the block's link".to_owned() })
+            Err(ChainError {
+                seq: self.first_seq,
+                why: "the records of its block do not match the block's chain hash".to_owned(),
+            })
         }
     }
 
@@ -91,7 +94,7 @@ impl Block {
     pub(crate) fn decode(first_seq: u64, count: u32, body: &[u8]) -> Result<Block, ChainError> {
         let damaged = |why: &str| ChainError { seq: first_seq, why: why.to_owned() };
         if first_seq > NUMBER_MAX {
-            return Err(damaged("no journal has so many records"));
+            return Err(damaged("its record number is out of range"));
         }
         let (len, _) = lz4_flex::block::uncompressed_size(body).map_err(|_| damaged("its block is empty"))?;
         if len > BLOCK_BYTES_MAX || len > body.len().saturating_mul(EXPANSION_MAX) {
@@ -100,7 +103,7 @@ impl Block {
         let plain = lz4_flex::block::decompress_size_prepended(body).map_err(|_| damaged("its block does not decompress"))?;
         let mut rest = Bytes::from(plain);
         if rest.len() < LINKS_BYTES {
-            return Err(damaged("its block has no links"));
+            return Err(damaged("its block has no chain hashes"));
         }
         let links = rest.split_to(LINKS_BYTES);
         let mut leaves = Vec::with_capacity((count as usize).min(rest.len() / 4));
@@ -108,12 +111,12 @@ impl Block {
             let leaf_len = u32::from_be_bytes(*prefix) as usize;
             rest.advance(4);
             if leaf_len > rest.len() {
-                return Err(damaged("a leaf of its block is cut short"));
+                return Err(damaged("a record of its block is truncated"));
             }
             leaves.push(rest.split_to(leaf_len));
         }
         if !rest.is_empty() || leaves.len() != count as usize {
-            return Err(damaged("its block holds another number of leaves than its header says"));
+            return Err(damaged("its block has a different number of records than its header says"));
         }
         let link = |at: usize| links[at..at + 32].try_into().expect("two links were cut off");
         Ok(Block { first_seq, leaves, chain_before: link(0), chain_after: link(32) })

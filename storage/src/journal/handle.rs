@@ -88,13 +88,13 @@ impl Inner {
         let fresh = next_seq == 0;
         let refuse = |why| Err(JournalError::NotNext { first_seq: block.first_seq, next_seq, why });
         if !fresh && block.first_seq != next_seq {
-            return refuse("records are numbered without a gap");
+            return refuse("record numbers must be consecutive");
         }
         if !fresh && block.chain_before != chain {
-            return refuse("it continues another chain");
+            return refuse("it belongs to a different hash chain");
         }
         if !block::fits(&block) || block.first_seq == 0 {
-            return refuse("a block starts at 1 or later and has less than half a gibibyte");
+            return refuse("a block must start at record 1 or later and be smaller than 512 MiB");
         }
         if block.leaves.is_empty() {
             return Ok(());
@@ -215,7 +215,7 @@ impl Inner {
         // The newest segment carries the link of the record before it, and may hold no record that vouches for it.
         let head = self.head();
         if let Some(path) = newest.filter(|_| head.next_seq == verified.next_seq && head.chain != verified.chain) {
-            let why = "the link after it is not what the next segment starts from".to_owned();
+            let why = "its final chain hash does not match the start of the next segment".to_owned();
             return Err(corrupt(&path, ChainError { seq: head.next_seq - 1, why }));
         }
         Ok(verified)
@@ -242,7 +242,7 @@ impl Inner {
 fn awaited(answer: &std::sync::mpsc::Receiver<io::Result<()>>) -> Result<(), JournalError> {
     match answer.recv() {
         Ok(result) => result.map_err(|error| JournalError::Failed(error.to_string())),
-        Err(_) => Err(JournalError::Failed("the journal's writer is gone".to_owned())),
+        Err(_) => Err(JournalError::Failed("the journal writer has stopped".to_owned())),
     }
 }
 

@@ -50,7 +50,9 @@ impl Start {
     }
 
     pub(crate) fn decode(segment: &Segment) -> Result<Start, SegmentError> {
-        Start::of(&segment.carried).ok_or_else(|| SegmentError::corrupt(&segment.path, 0, "what it carries over does not decode"))
+        Start::of(&segment.carried).ok_or_else(|| {
+            SegmentError::corrupt(&segment.path, 0, "the data carried over from the previous segment cannot be decoded")
+        })
     }
 
     pub(crate) fn of(carried: &[u8]) -> Option<Start> {
@@ -206,7 +208,7 @@ impl Blocks {
             return Ok(());
         }
         if first != self.next_seq {
-            let why = format!("record {first} stands where {} comes next", self.next_seq);
+            let why = format!("found record {first} where record {} was expected", self.next_seq);
             return Err(SegmentError::corrupt(&segment.path, offset, why));
         }
         self.found.push(BlockAt { first_seq: first, count, offset });

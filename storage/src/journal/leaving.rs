@@ -45,7 +45,7 @@ pub struct CopiedSegment {
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
     /// Another file, or a changed one.
-    #[error("its digest is another one")]
+    #[error("its digest does not match")]
     Digest,
     /// The digest is right, and it was no copy already.
     #[error("it was damaged when it was made: {0}")]
@@ -54,7 +54,7 @@ pub enum CopyError {
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The disk refused.
-    #[error("read the copy: {0}")]
+    #[error("cannot read the copy: {0}")]
     Io(#[from] std::io::Error),
 }
 
@@ -148,13 +148,12 @@ impl OpenCopy {
         if blake3::hash(&bytes) != *digest {
             return Err(CopyError::Digest);
         }
-        let (identity, segment) =
-            end_of(&bytes).ok_or_else(|| CopyError::Damaged("it has no end that says whose it is".into()))?;
+        let (identity, segment) = end_of(&bytes).ok_or_else(|| CopyError::Damaged("its trailer is missing".into()))?;
         let identity = Identity::read(path, identity, identity_key, None)?;
         drop(bytes);
         let codec = FrameCodec::new(identity.journal_key(), identity.owner(), Stream::Journal);
         let opened = recovery::opened(&*disk, &codec, segment, path)?;
-        let opened = opened.ok_or_else(|| CopyError::Damaged("its first frame does not read".into()))?;
+        let opened = opened.ok_or_else(|| CopyError::Damaged("its first frame cannot be read".into()))?;
         let start = Start::decode(&opened)?;
         let mut trail = Trail::starting_at(start);
         recovery::read_as_far_as_it_goes(&*disk, &opened, &mut |at, frame| trail.follow(&codec, at, frame))?;

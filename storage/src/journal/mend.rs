@@ -103,12 +103,12 @@ impl Journal {
             (state.head, state.index.segments.first().cloned(), state.resets)
         };
         let refuse = |why| Err(JournalError::NotNext { first_seq: block.first_seq, next_seq: head.first_seq, why });
-        let Some(first) = first else { return refuse("nothing is kept yet that it could be put before") };
+        let Some(first) = first else { return refuse("the journal is empty, so there is nothing to prepend it to") };
         if block.leaves.is_empty() || block.first_seq == 0 || block.next_seq() != head.first_seq {
             return refuse("it does not end where the journal starts");
         }
         if block.chain_after != first.start.chain || block.records().is_err() {
-            return refuse("it does not lead to the link that the journal starts with");
+            return refuse("its final chain hash does not match the start of the journal");
         }
         let bodies = bodies(block, usize::MAX);
         let number = first.first_frame.number.checked_sub(1 + bodies.len() as u64);
@@ -120,7 +120,7 @@ impl Journal {
         let mut state = shared.state.lock();
         // A reset may have come in between: then the file is left over, before a gap, and is set aside at the next start.
         if state.resets != resets || state.index.segments.first().is_none_or(|now| now.id != first.id) {
-            return refuse("the journal was started anew meanwhile");
+            return refuse("the journal was reset in the meantime");
         }
         state.index.put_first(written);
         state.head.first_seq = block.first_seq;
@@ -181,7 +181,7 @@ impl Journal {
         };
         let block = Block::following(old.start.next_seq, old.start.chain, leaves);
         if block.next_seq() != next.start.next_seq || block.chain_after != next.start.chain {
-            let why = "it does not lead to the link of the next segment";
+            let why = "its final chain hash does not match the next segment";
             return Err(JournalError::NotNext { first_seq: block.first_seq, next_seq: next.start.next_seq, why });
         }
         // Frames are numbered without a gap: as many as there were, empty ones at the end.
@@ -220,7 +220,7 @@ impl Trail {
         let block = Block::decode(first, count, &body).map_err(|error| damaged(&error.why))?;
         block.records().map_err(|error| damaged(&error.why))?;
         if block.chain_before != self.chain {
-            return Err(damaged("its block does not continue the chain"));
+            return Err(damaged("its block does not continue the hash chain"));
         }
         self.chain = block.chain_after;
         self.blocks.add(at, frame)
@@ -313,7 +313,7 @@ impl Shared {
         if (trail.blocks.next_seq, trail.chain) == (next.start.next_seq, next.start.chain) {
             return Ok(Checked { bytes: read + trail.bytes, next_seq: trail.blocks.next_seq });
         }
-        Err(SegmentError::corrupt(&segment.path, 0, "its records do not lead to the next segment").into())
+        Err(SegmentError::corrupt(&segment.path, 0, "its records do not connect to the next segment").into())
     }
 
     /// What is written of the segment that is being written; what comes after is in memory still.
@@ -330,7 +330,7 @@ impl Shared {
             let block = read_block(disk, &self.codec, &Located { segment: segment.id, path: segment.path.clone(), block: *at })?;
             block.records().map_err(|error| corrupt(&segment.path, error))?;
             if block.chain_before != chain || block.next_seq() > head.next_seq {
-                return Err(SegmentError::corrupt(&segment.path, at.offset, "its block does not continue the chain").into());
+                return Err(SegmentError::corrupt(&segment.path, at.offset, "its block does not continue the hash chain").into());
             }
             chain = block.chain_after;
             read += leaf_bytes(&block.leaves) as u64;
@@ -340,7 +340,7 @@ impl Shared {
 
     /// The first frame is looked at only when the journal is opened: until then nobody would know.
     fn check_start(&self, disk: &dyn Disk, segment: &JournalSegment) -> Result<u64, JournalError> {
-        let damaged = || SegmentError::corrupt(&segment.path, 0, "its first frame does not read");
+        let damaged = || SegmentError::corrupt(&segment.path, 0, "its first frame cannot be read");
         let file = disk.open(&segment.path).map_err(SegmentError::io("opening", &segment.path))?;
         let bytes = recovery::read_frame(&*file, &segment.path, 0)?.ok_or_else(damaged)?;
         let frame = Frame::in_front_of(&bytes, segment.id, 0).ok_or_else(damaged)?;

@@ -151,7 +151,11 @@ impl Shared {
                     None => self.load(&segment, &next)?,
                 },
                 Lookup::Nothing => {
-                    return Err(JournalError::Corrupt { seq, path: self.dir.clone(), why: "no block holds it".to_owned() });
+                    return Err(JournalError::Corrupt {
+                        seq,
+                        path: self.dir.clone(),
+                        why: "no journal block contains the record".to_owned(),
+                    });
                 }
             }
         }
@@ -188,7 +192,7 @@ impl Shared {
         let link_after = |seq| records.iter().find(|record| record.seq == seq).map_or(block.chain_before, |record| record.chain);
         match before.last() {
             Some(last) if last.chain != link_after(last.seq) => {
-                let why = "its block does not continue the chain".to_owned();
+                let why = "its block does not continue the hash chain".to_owned();
                 Err(JournalError::Corrupt { seq: block.first_seq, path: path.to_owned(), why })
             }
             _ => Ok(()),
@@ -217,7 +221,7 @@ pub(crate) fn read_block(disk: &dyn Disk, codec: &FrameCodec, located: &Located)
 /// The block in the bytes of its frame.
 fn block_of(bytes: &[u8], codec: &FrameCodec, located: &Located) -> Result<Block, JournalError> {
     let Located { segment, path, block: BlockAt { first_seq, count, offset } } = located;
-    let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} does not read"));
+    let damaged = || SegmentError::corrupt(path, *offset, format!("the block with record {first_seq} cannot be read"));
     let frame = Frame::in_front_of(bytes, *segment, *offset).ok_or_else(damaged)?;
     if (frame.header.first, frame.header.count) != (*first_seq, *count) {
         return Err(damaged().into());

@@ -153,7 +153,10 @@ impl Writer {
     fn append(&mut self, block: &Arc<Block>, op: u64) -> io::Result<()> {
         // Whoever made the block computed its links; a wrong one must not become durable.
         if let Err(error) = block.records() {
-            return Err(io::Error::other(format!("block {} was appended with wrong links: {}", block.first_seq, error.why)));
+            return Err(io::Error::other(format!(
+                "block {} was appended with wrong chain hashes: {}",
+                block.first_seq, error.why
+            )));
         }
         let body = block.encode();
         if !self.appender.fits(body.len()) {

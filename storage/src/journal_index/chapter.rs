@@ -185,7 +185,7 @@ impl Chapter {
         let row = database.get(&head_key(expected.number)).map_err(|error| error.to_string())?;
         let (head, contents) = read_head(&row.ok_or("its first row is missing")?)?;
         if head != *expected {
-            return Err("its first row is another's".to_owned());
+            return Err("its first row belongs to another part of the index".to_owned());
         }
         Ok(Chapter::known(database, head, Arc::new(contents)))
     }

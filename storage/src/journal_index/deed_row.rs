@@ -27,7 +27,7 @@ impl DeedRow {
     pub(super) fn checked(self) -> Result<DeedRow, String> {
         let places: usize = self.deeds.iter().map(|(_, _, places)| *places as usize).sum();
         let is_whole = places == self.steps.len() && self.texts.iter().count() == 3 * self.deeds.len();
-        if is_whole { Ok(self) } else { Err("the parts of a row of deeds do not belong together".to_owned()) }
+        if is_whole { Ok(self) } else { Err("a row of the journal index is inconsistent".to_owned()) }
     }
 
     /// Visits each deed that `fits`. The row has to be [checked](DeedRow::checked).

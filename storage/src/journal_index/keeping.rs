@@ -117,7 +117,7 @@ impl JournalIndex {
     fn close(&self) {
         let database = self.shelf.lock().database.take();
         if let Some(Err(error)) = database.map(|database| database.make_durable()) {
-            tracing::warn!(%error, "the index of the journal was not made durable; what is lost is built again");
+            tracing::warn!(%error, "the journal index could not be synced to disk; lost entries will be rebuilt");
         }
     }
 
@@ -162,7 +162,7 @@ impl JournalIndex {
             .adopt(&database, number, resets)
             .and_then(|is_there| if is_there { Ok(()) } else { self.gather_some(building, &database, number, resets) });
         if let Err(Hindrance::Journal(error)) = built {
-            tracing::warn!(%error, chapter = number, "part of the journal is not indexed yet: it does not read");
+            tracing::warn!(%error, chapter = number, "part of the journal cannot be read and is not indexed yet");
             building.unread.insert(number, building.looks + REST);
             return Ok(true);
         }
@@ -280,7 +280,7 @@ impl JournalIndex {
             Database::open(&directory, &key, owner, NAME, options)
         };
         let database = open().or_else(|error| {
-            tracing::warn!(%error, "the index of the journal does not open and is built anew");
+            tracing::warn!(%error, "the journal index cannot be opened and is being rebuilt");
             remove(&directory)?;
             open()
         })?;
@@ -291,13 +291,13 @@ impl JournalIndex {
 
     /// What fails now may work later. A database that is lost is begun anew.
     fn rest(&self, building: &mut Building, hindrance: &Hindrance) {
-        tracing::warn!(%hindrance, "the index of the journal does not grow: what it lacks is read from the journal");
+        tracing::warn!(%hindrance, "the journal index cannot be updated: queries read newer records from the journal itself");
         building.resting = building.looks + REST;
         if let Hindrance::Database(MaterializedError::Unusable { path, .. } | MaterializedError::Damaged { path, .. }) = hindrance
         {
             self.shelf.lock().lose();
             if let Err(error) = remove(path) {
-                tracing::warn!(%error, "a damaged index of the journal was not removed");
+                tracing::warn!(%error, "a damaged journal index could not be removed");
             }
         }
     }
@@ -317,7 +317,7 @@ impl JournalIndex {
         let digest = self.laid(&gathered)?.head.digest;
         let why = match stored.digest() {
             Ok(stored) if stored == digest => return Ok(true),
-            Ok(_) => "it is not what the journal says".to_owned(),
+            Ok(_) => "the index does not match the journal".to_owned(),
             Err(why) => why,
         };
         self.distrust(number, &why);

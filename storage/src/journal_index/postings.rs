@@ -39,7 +39,8 @@ impl Postings {
     pub(super) fn list(&self, wanted: u32) -> Result<Vec<u16>, String> {
         let Ok(at) = self.terms.binary_search_by_key(&wanted, |(term, _)| *term) else { return Ok(Vec::new()) };
         let start: usize = self.terms[..at].iter().map(|(_, length)| *length as usize).sum();
-        let list = self.steps.get(start..start + self.terms[at].1 as usize).ok_or("a list of a term is cut short")?;
+        let list =
+            self.steps.get(start..start + self.terms[at].1 as usize).ok_or("a posting list of the journal index is truncated")?;
         Ok(sums(list).collect())
     }
 }

@@ -138,7 +138,10 @@ impl Search {
             for (seq, leaf) in records {
                 let Some(fits) = self.judge(&leaf, hits.by) else {
                     // The chapter is read once more, from here on, without the index.
-                    self.index.distrust(hits.part.start / self.index.chapter_records, "a record is not what it says");
+                    self.index.distrust(
+                        hits.part.start / self.index.chapter_records,
+                        "a journal record does not match its index entry",
+                    );
                     self.ahead.clear();
                     return Ok(found);
                 };

@@ -123,8 +123,10 @@ fn no_thread(directory: &Path, source: io::Error) -> MaterializedError {
 }
 
 fn given_up(failed: Option<MaterializedError>, directory: &Path) -> MaterializedError {
-    failed
-        .unwrap_or_else(|| MaterializedError::Unusable { path: directory.to_owned(), why: "filling it was given up".to_owned() })
+    failed.unwrap_or_else(|| MaterializedError::Unusable {
+        path: directory.to_owned(),
+        why: "building the database was cancelled".to_owned(),
+    })
 }
 
 #[cfg(test)]

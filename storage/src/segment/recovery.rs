@@ -79,7 +79,7 @@ pub(crate) fn survey(disk: &dyn Disk, dir: &Path, codec: &FrameCodec) -> Result<
         match read_start(codec, id, &path, &*file)? {
             Some((start, carried)) => segments.push(Segment { id, path, start, carried }),
             None if segments.is_empty() => unused.push(Unused { id, path }),
-            None => return Err(SegmentError::corrupt(&path, 0, "its first frame does not read, and later segments are in use")),
+            None => return Err(SegmentError::corrupt(&path, 0, "its first frame cannot be read, and later segments are in use")),
         }
     }
     segments.reverse();
@@ -94,7 +94,7 @@ fn read_start(codec: &FrameCodec, id: u64, path: &Path, file: &dyn DiskFile) -> 
     let start = SegmentStart::decode(path, &body)?;
     let len = file.len().map_err(SegmentError::io("reading the length of", path))?;
     if len < start.capacity {
-        return Err(SegmentError::corrupt(path, len, format!("it was made {} bytes long", start.capacity)));
+        return Err(SegmentError::corrupt(path, len, format!("it was created with a length of {} bytes", start.capacity)));
     }
     Ok(Some((frame.header, start.carried.to_vec())))
 }
@@ -144,9 +144,11 @@ pub(crate) fn seek(file: &dyn DiskFile, path: &Path, from: u64, seq: u64) -> Opt
 pub(crate) fn open_frame(codec: &FrameCodec, id: u64, path: &Path, frame: &Frame<'_>) -> Result<Vec<u8>, SegmentError> {
     codec.open(id, frame).map_err(|error| match error {
         OpenError::WrongKey => SegmentError::WrongKey { path: path.to_owned() },
-        other => {
-            SegmentError::corrupt(path, frame.header.offset, format!("its checksum is right, but its seal is not ({other})"))
-        }
+        other => SegmentError::corrupt(
+            path,
+            frame.header.offset,
+            format!("its checksum is correct, but it cannot be decrypted ({other})"),
+        ),
     })
 }
 
@@ -160,7 +162,7 @@ pub(crate) fn read_closed(disk: &dyn Disk, segment: &Segment, end: u64, visit: V
     if stop.number == end {
         return Ok(());
     }
-    let why = format!("frames {} to {end} do not read, and the next segment was started after them", stop.number);
+    let why = format!("frames {} to {end} cannot be read, and the next segment was started after them", stop.number);
     Err(SegmentError::corrupt(&segment.path, stop.offset, why))
 }
 
@@ -186,7 +188,7 @@ pub(crate) fn check_closed(
     (next_id, next_path): (u64, &Path),
 ) -> Result<u64, SegmentError> {
     let open = |path: &Path| disk.open(path).map_err(SegmentError::io("opening", path));
-    let unread = |path: &Path| SegmentError::corrupt(path, 0, "its first frame does not read");
+    let unread = |path: &Path| SegmentError::corrupt(path, 0, "its first frame cannot be read");
     let (start, carried) = read_start(codec, id, path, &*open(path)?)?.ok_or_else(|| unread(path))?;
     let (next, _) = read_start(codec, next_id, next_path, &*open(next_path)?)?.ok_or_else(|| unread(next_path))?;
     let segment = Segment { id, path: path.to_owned(), start, carried };
@@ -232,7 +234,11 @@ impl Survey {
         }
         if self.segments.is_empty() && self.unused.first().is_some_and(|first| first.id != super::FIRST_SEGMENT) {
             let first = &self.unused[0].path;
-            return Err(SegmentError::corrupt(first, 0, "no frame in the directory reads, and it is not the first segment"));
+            return Err(SegmentError::corrupt(
+                first,
+                0,
+                "no frame in the directory can be read, and it is not the first segment",
+            ));
         }
         for (path, file, bytes, doubtful, end) in torn {
             write_again(path, &*file, &bytes, doubtful, end)?;
@@ -308,7 +314,8 @@ fn refuse_damage(
         if watermark > stop && !planted::is_back("damage-cut-off") {
             let (at, at_offset) = stop_at.clone().unwrap_or_else(|| (path.to_owned(), 0));
             let why = format!(
-                "frame {stop} does not read, but frame {number} at offset {offset} of {} says that all before {watermark} were durable",
+                "frame {stop} cannot be read, but frame {number} at offset {offset} of {} says that all before {watermark} were \
+                 durable",
                 path.display()
             );
             return Err(SegmentError::corrupt(&at, at_offset, why));

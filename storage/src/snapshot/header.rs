@@ -90,7 +90,7 @@ impl SnapshotHeader {
     }
 
     fn decode(path: &Path, bytes: &[u8]) -> Result<SnapshotHeader, SnapshotError> {
-        let damaged = || SnapshotError::damaged(path, 0, "its header does not read");
+        let damaged = || SnapshotError::damaged(path, 0, "its header cannot be read");
         let (checked, crc) = bytes.split_last_chunk().ok_or_else(damaged)?;
         if crc32fast::hash(checked) != u32::from_be_bytes(*crc) {
             return Err(SnapshotError::damaged(path, 0, "its header's checksum is wrong"));

@@ -95,7 +95,7 @@ impl Parts {
                 self.offset += part_bytes;
                 return Ok(signature);
             }
-            _ => return Err(self.damaged("a part stands where it cannot")),
+            _ => return Err(self.damaged("a section is in the wrong position")),
         }
         self.hasher.update(&part);
         self.offset += part_bytes;
@@ -114,7 +114,7 @@ impl Parts {
         let [kind, len @ ..] = head;
         let len = u32::from_be_bytes(len) as usize;
         if !matches!(kind, RECORDS | END | SIGNATURE) || len > SEALED_BYTES_MAX {
-            return Err(self.damaged("what stands there is no part of a snapshot"));
+            return Err(self.damaged("it contains an unknown section"));
         }
         let mut part = vec![0; len + PART_OVERHEAD_BYTES];
         read_exact(&*self.file, &self.path, &mut part, self.offset)?;
@@ -127,8 +127,8 @@ impl Parts {
 
     fn signature(&self, part: &[u8]) -> Result<Part, SnapshotError> {
         let body = &part[PART_HEAD_BYTES..part.len() - 4];
-        let (public, signature) = body.split_first_chunk().ok_or_else(|| self.damaged("its signature does not read"))?;
-        let signature = signature.try_into().map_err(|_| self.damaged("its signature does not read"))?;
+        let (public, signature) = body.split_first_chunk().ok_or_else(|| self.damaged("its signature cannot be parsed"))?;
+        let signature = signature.try_into().map_err(|_| self.damaged("its signature cannot be parsed"))?;
         let digest = *self.hasher.finalize().as_bytes();
         let signer = PublicKey(*public);
         if !signer.verify(&signed(&digest), signature) {
@@ -136,7 +136,7 @@ impl Parts {
         }
         let len = self.file.len().map_err(SnapshotError::io("reading", &self.path))?;
         if len != self.offset + part.len() as u64 {
-            return Err(self.damaged("something follows its end"));
+            return Err(self.damaged("there is extra data after its end"));
         }
         Ok(Part::Signature { digest, signer })
     }

@@ -127,7 +127,7 @@ impl Chunks<'_> {
                 let digest = digest.finalize();
                 let expected = [&self.records.to_be_bytes()[..], &number.to_be_bytes(), digest.as_bytes()].concat();
                 if end != expected {
-                    return Err(self.parts.damaged("its end does not fit what was read"));
+                    return Err(self.parts.damaged("its trailer does not match its contents"));
                 }
                 let Part::Signature { digest, signer } = self.parts.next()? else {
                     return Err(self.parts.damaged("its signature is missing"));
@@ -135,7 +135,7 @@ impl Chunks<'_> {
                 self.summary = Some(SnapshotSummary { records: self.records, bytes: self.parts.offset, digest, signer });
                 Ok(None)
             }
-            Part::Signature { .. } => Err(self.parts.damaged("its end is missing")),
+            Part::Signature { .. } => Err(self.parts.damaged("its trailer is missing")),
         }
     }
 

@@ -100,7 +100,7 @@ impl SnapshotWriter {
     }
 
     fn lost(&self, failed: Option<SnapshotError>) -> SnapshotError {
-        failed.unwrap_or_else(|| SnapshotError::io("writing", &self.path)(io::Error::other("it was given up")))
+        failed.unwrap_or_else(|| SnapshotError::io("writing", &self.path)(io::Error::other("writing the snapshot was cancelled")))
     }
 }
 

@@ -87,7 +87,7 @@ struct Replay<'a> {
 impl Replay<'_> {
     /// Only the oldest segment's carried state matters: the later ones repeat what the records before them said.
     fn start(&mut self, oldest: &Segment) -> Result<(), WalError> {
-        let damaged = || WalError::corrupt(&oldest.path, 0, "what it carries over does not decode");
+        let damaged = || WalError::corrupt(&oldest.path, 0, "the data carried over from the previous segment cannot be decoded");
         for record in Record::decode_all(Bytes::copy_from_slice(&oldest.carried)).ok_or_else(damaged)? {
             self.carried.apply(&record);
         }
@@ -104,7 +104,7 @@ impl Replay<'_> {
             if let Record::Entry(index, _) = &record
                 && let Some(next) = self.view.next_index().filter(|next| next != index)
             {
-                return Err(damaged(format!("entry {index} stands where {next} comes next")));
+                return Err(damaged(format!("found entry {index} where entry {next} was expected")));
             }
             self.carried.apply(&record);
             self.apply(record, position);

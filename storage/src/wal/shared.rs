@@ -153,7 +153,7 @@ impl Shared {
     fn read_run(&self, run: Run, segment: &LiveSegment, wanted: Range<u64>, read: &mut Vec<(u64, Bytes)>) -> io::Result<()> {
         let (id, offset) = (run.position.segment, run.position.offset);
         let path = segment_path(&self.dir, id);
-        let damaged = || io::Error::other(format!("{} does not read back at offset {offset}", path.display()));
+        let damaged = || io::Error::other(format!("{} cannot be read back at offset {offset}", path.display()));
         let bytes = recovery::read_frame(&*segment.file, &path, offset).map_err(io::Error::other)?.ok_or_else(damaged)?;
         let frame = Frame::in_front_of(&bytes, id, offset).ok_or_else(damaged)?;
         let body = recovery::open_frame(&self.codec, id, &path, &frame).map_err(io::Error::other)?;
@@ -234,7 +234,7 @@ fn check(view: &View, work: &Work) -> io::Result<()> {
             let mut next = view.next_index();
             for (index, payload) in entries {
                 if let Some(next) = next.filter(|next| next != index) {
-                    return invalid(format!("entry {index} was appended where {next} comes next"));
+                    return invalid(format!("entry {index} was appended where entry {next} was expected"));
                 }
                 if payload.len() > ENTRY_BYTES_MAX {
                     return invalid(format!("entry {index} has {} bytes, at most {ENTRY_BYTES_MAX} are allowed", payload.len()));

@@ -129,7 +129,7 @@ fn a_block_that_does_not_follow_is_refused() {
     assert!(matches!(journal.append(gap), Err(JournalError::NotNext { .. })));
     let other_chain = Block::following(head.next_seq, [9; 32], vec![leaf(1)]);
     let refusal = journal.append(other_chain).unwrap_err().to_string();
-    assert!(refusal.contains("it continues another chain"), "{refusal}");
+    assert!(refusal.contains("it belongs to a different hash chain"), "{refusal}");
     assert!(journal.read(head.next_seq, 1, 1).unwrap().is_empty());
     assert_eq!(journal.head(), head);
 }
@@ -151,7 +151,7 @@ fn a_block_with_wrong_links_never_becomes_durable() {
     block.chain_after[0] ^= 1;
     journal.append(block).unwrap();
     let refusal = journal.sync_blocking().unwrap_err().to_string();
-    assert!(refusal.contains("block 1 was appended with wrong links"), "{refusal}");
+    assert!(refusal.contains("block 1 was appended with wrong chain hashes"), "{refusal}");
     assert!(journal.append(Block::following(2, [0; 32], vec![leaf(2)])).is_err());
     drop(journal);
     assert!(open(&disk).1.is_empty());

@@ -245,5 +245,5 @@ fn an_entry_damaged_while_the_log_is_open_is_not_returned() {
         bytes[starts[1] + 60] ^= 1;
     });
     let error = wal.read(first, first + 1, usize::MAX).unwrap_err().to_string();
-    assert!(error.contains("0000000000000001.seg does not read back"), "{error}");
+    assert!(error.contains("0000000000000001.seg cannot be read back"), "{error}");
 }

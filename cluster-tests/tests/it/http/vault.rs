@@ -83,7 +83,7 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
     let own = json!({ "id": "a-text-of-my-own", "policies": ["early"], "ttl": "1h" });
     let made = root.gets("POST", "auth/token/create", own, &[]).await;
     assert_eq!(made["auth"]["client_token"], "a-text-of-my-own");
-    assert!(made["warnings"].to_string().contains("whoever guesses this text has the token"), "{made}");
+    assert!(made["warnings"].to_string().contains("a custom token ID can be guessed"), "{made}");
     let waiting = Client { cluster: &cluster, token: "a-text-of-my-own".into() };
     let there = json!({ "type": "kv", "options": { "version": "2" } });
     let told = waiting.gets("POST", "sys/mounts/secret", there, &[]).await.to_string();

@@ -221,7 +221,7 @@ async fn a_signed_token_logs_in_when_everything_about_it_is_right() {
     for (name, value) in wrong {
         let refused = b.login().jwt(login("inline", signer.sign(&claims(&[(name, value)])))).await.unwrap_err();
         assert_eq!(refused.code, Code::Unauthenticated, "{name}");
-        assert_eq!(refused.message, "the token of the issuer does not count here", "{name}");
+        assert_eq!(refused.message, "the identity provider's token was not accepted", "{name}");
     }
     // Somebody else's key under our key's name; no signature at all; our public key as a shared secret.
     let impostor = Signer { id: "one", ..Signer::new("one") };

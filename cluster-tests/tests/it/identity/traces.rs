@@ -19,7 +19,7 @@ async fn what_cannot_be_handed_over_is_not_made() {
         ..Default::default()
     };
     let refused = b.tokens().create(token.clone()).await.unwrap_err();
-    assert!(refused.message.contains("a wrapping waits 1 to 604800000 ms"), "{}", refused.message);
+    assert!(refused.message.contains("the TTL of a wrapping token must be 1 to 604800000 ms"), "{}", refused.message);
     assert_eq!(tokens().await, before, "a token that nobody was told lives on");
     let issue = v1::IssueSecretIdRequest { name: "ci".into(), wrap_ttl_ms: month_ms, ..Default::default() };
     assert_eq!(code(b.machines().issue_secret_id(issue.clone()).await), Code::InvalidArgument);

@@ -34,14 +34,14 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     std::fs::write(&canaries, format!("{ENVIRONMENT}:canary {}\n", "00".repeat(32))).unwrap();
     let (code, said) = drill(&canaries);
     assert_eq!(code, Some(8), "{said}");
-    assert!(said.contains("its value is another one"), "{said}");
+    assert!(said.contains("its value does not match the canary"), "{said}");
     let alerts = desk.says("holdfast", &["alert", "list", "-o", "json"]);
     assert!(alerts.contains("failed: read its report"), "{alerts}");
 
     desk.says("holdfast", &["alert", "test", "--text", "after both drills"]);
     loop {
         let said = receiver.next().await.body;
-        assert!(!said.contains("the cluster came back"), "a drill alerts nobody: {said}");
+        assert!(!said.contains("the cluster was restored"), "a drill alerts nobody: {said}");
         if said.contains("after both drills") {
             break;
         }

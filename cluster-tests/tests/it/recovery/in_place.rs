@@ -121,7 +121,7 @@ async fn what_was_moved_out_of_reach_comes_back_to_nobody_who_may_not_read_it_th
     let restore = ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/one", "--at-revision", &at, "--yes"];
     let (code, said) = desk.exits("holdfast", &[&["--token-file", token.to_str().unwrap()], &restore[..]].concat());
     assert_eq!(code, Some(4), "{said}");
-    assert!(said.contains("was moved") && !said.contains("vault"), "{said}");
+    assert!(said.contains("were moved") && !said.contains("vault"), "{said}");
     // Root may read it at its new path, so root can restore it, and the journal has a record of that read.
     desk.says("holdfast", &restore);
     assert_eq!(read(&root, "app/one").await, "hunter2");
@@ -134,7 +134,7 @@ async fn what_was_moved_out_of_reach_comes_back_to_nobody_who_may_not_read_it_th
     put(&root, "vault/one", "newer").await;
     desk.says("holdfast", &["secret", "delete", "vault/one", "-e", ENVIRONMENT]);
     let (code, said) = desk.exits("holdfast", &[&["--token-file", token.to_str().unwrap()], &restore[..]].concat());
-    assert!(code == Some(4) && said.contains("was moved"), "{code:?} {said}");
+    assert!(code == Some(4) && said.contains("were moved"), "{code:?} {said}");
     desk.says("holdfast", &restore);
     assert_eq!(read(&root, "app/one").await, "hunter2");
 }

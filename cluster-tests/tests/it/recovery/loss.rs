@@ -76,9 +76,9 @@ async fn a_recovery_that_was_cut_short_is_begun_again_and_loses_nothing() {
     std::fs::write(data.join("came-apart.json"), r#"{"why":"the state at record 9 is not what it was","index":9,"times":1}"#)
         .unwrap();
     let held = report(desk.says("holdfastd", &["inspect", "--config", &config]));
-    assert_eq!(held["came_apart"], "the state at record 9 is not what it was");
+    assert_eq!(held["came_apart"], "the state at record 9 differs from that of most");
     let (code, said) = desk.exits("holdfastd", &recover);
-    assert!(code == Some(1) && said.contains("go on with another survivor") && said.contains("record 9"), "{said}");
+    assert!(code == Some(1) && said.contains("recover from another surviving node") && said.contains("record 9"), "{said}");
     std::fs::remove_file(data.join("came-apart.json")).unwrap();
 
     // Killed before anything moved.
@@ -148,7 +148,7 @@ async fn the_command_line_says_which_survivor_is_furthest_and_only_that_one_goes
     let own = desk.cluster.client(Some(ahead)).await;
     assert_eq!(&read(&own, "more/4").await, &written["more/4"]);
     let alerts = desk.says("holdfast", &["alert", "list", "-o", "json"]);
-    assert!(alerts.contains("node 4 went on alone"), "{alerts}");
+    assert!(alerts.contains("node 4 was recovered alone"), "{alerts}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -166,7 +166,7 @@ async fn nothing_is_recovered_while_other_members_run() {
     let config = desk.cluster.home(down).join("holdfast.toml").display().to_string();
     let (code, said) = desk.exits("holdfastd", &["recover", "--config", &config, "--i-accept-loss"]);
     let running: Vec<usize> = (1..=3).filter(|id| *id != down + 1).collect();
-    assert!(code == Some(1) && said.contains(&format!("nodes {running:?} run: if they are a majority")), "{said}");
+    assert!(code == Some(1) && said.contains(&format!("nodes {running:?} are running: if they form a majority")), "{said}");
     let owners: Vec<u32> = files(&data).iter().map(|file| file.metadata().unwrap().uid()).collect();
     assert!(owners.iter().all(|found| *found == owner), "the node's user could not start it: {owners:?}");
     // Nothing was changed: it comes back as it was.

@@ -96,7 +96,7 @@ async fn what_was_destroyed_while_a_snapshot_was_written_stays_destroyed() {
     assert_eq!(read(&client, "app/4").await, "app value 4");
     let first = v1::GetRequest { environment: ENVIRONMENT.into(), path: "app/0".into(), version: 1 };
     let refused = client.secrets().get(first).await.unwrap_err();
-    assert!(refused.message.contains("its value is gone for good"), "{refused:?}");
+    assert!(refused.message.contains(": its value is permanently deleted"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,7 +75,7 @@ async fn a_node_whose_state_comes_apart_stops_and_comes_back_with_that_of_the_ot
     assert!(refused > 0, "the node answered all the time");
     assert!(cluster.ended().is_empty(), "it came back by itself, in the same process");
     let said = std::fs::read_to_string(cluster.log(liar)).unwrap();
-    assert!(said.contains("this copy has come apart"), "{said}");
+    assert!(said.contains("this node's copy has diverged"), "{said}");
     assert!(!mark(&cluster, liar).exists());
     cluster.ready().await;
     all_nodes_agree(&clients(&cluster).await).await;
@@ -128,7 +128,7 @@ async fn a_node_that_comes_apart_again_and_again_stays_out() {
     cluster.start(liar);
     assert_ne!(cluster.wait_ended(liar, PATIENCE), Some(0), "and does not come back by being started");
     let said = std::fs::read_to_string(cluster.log(liar)).unwrap();
-    assert!(said.contains("came apart again"), "{said}");
+    assert!(said.contains("diverged again"), "{said}");
     assert!(times(&client, "failed", liar).await > 0);
     let alerts = client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
     let subject = format!("node-{} state not repaired", liar + 1);

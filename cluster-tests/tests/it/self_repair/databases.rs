@@ -75,7 +75,7 @@ async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_p
     cluster.start(victim);
     cluster.ready().await;
     put_all(&client, 0..VALUES).await;
-    let (log, again) = (cluster.log(victim), "this node starts again, to mend its copy of the state");
+    let (log, again) = (cluster.log(victim), "this node is restarting to repair its copy of the state");
     until("the node starts again", || async { std::fs::read_to_string(&log).unwrap().contains(again) }).await;
     cluster.ready().await;
     every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;

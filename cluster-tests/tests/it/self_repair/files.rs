@@ -138,7 +138,7 @@ async fn a_node_with_a_damaged_or_lost_log_stays_out_and_the_others_go_on() {
     assert_ne!(cluster.wait_ended(victim, PATIENCE), Some(0));
     let said = std::fs::read_to_string(cluster.log(victim)).unwrap();
     assert!(said.contains("is damaged at offset"), "{said}");
-    assert!(said.contains("its log is lost, and it must not come back under its number"), "{said}");
+    assert!(said.contains("its log is lost, so it must not rejoin under the same node id"), "{said}");
     every_value_is_right(&client, 0..50).await;
     // What was damaged is as it was: with its log back, the node is one of them again.
     for (file, bytes) in log.iter().zip(whole) {

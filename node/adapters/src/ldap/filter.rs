@@ -23,7 +23,7 @@ pub(super) fn check(text: &str, known: &[&str]) -> Result<(), String> {
 pub(super) fn filled(text: &str, names: Names<'_>) -> Result<LdapFilter, String> {
     let mut reader = Reader { rest: text.trim(), names };
     let found = reader.filter(DEPTH_MAX)?;
-    if reader.rest.is_empty() { Ok(found) } else { Err(format!("{:?} follows after its end", reader.rest)) }
+    if reader.rest.is_empty() { Ok(found) } else { Err(format!("unexpected {:?} after the end of the filter", reader.rest)) }
 }
 
 /// A text with what its names stand for.
@@ -33,7 +33,7 @@ fn put_in(text: &str, names: Names<'_>) -> Result<String, String> {
         let (name, after) = after.split_once("}}").ok_or("{{ is not closed by }}")?;
         let found = name.trim().strip_prefix('.').and_then(|name| names.iter().find(|(known, _)| *known == name));
         let known = || names.iter().map(|(name, _)| format!("{{{{.{name}}}}}")).collect::<Vec<_>>().join(" and ");
-        let (_, meant) = found.ok_or_else(|| format!("{{{{{name}}}}} stands for nothing here: use {}", known()))?;
+        let (_, meant) = found.ok_or_else(|| format!("unknown template variable {{{{{name}}}}}: use {}", known()))?;
         whole.push_str(before);
         whole.push_str(meant);
         rest = after;
@@ -48,7 +48,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn filter(&mut self, depth: usize) -> Result<LdapFilter, String> {
-        let depth = depth.checked_sub(1).ok_or("it has too many filters within filters")?;
+        let depth = depth.checked_sub(1).ok_or("the filter is nested too deeply")?;
         self.take('(')?;
         let found = match self.rest.chars().next() {
             Some('&') => LdapFilter::And(self.list(depth)?),
@@ -91,7 +91,7 @@ impl Reader<'_> {
         let is_attribute = left.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.;:".contains(&byte));
         if left.is_empty() || !is_attribute {
             // Not with what somebody calls himself in it: people type passwords there.
-            return Err(format!("{written:?} is no attribute"));
+            return Err(format!("{written:?} is not a valid attribute name"));
         }
         let text = |value: &str| put_in(&unescaped(value)?, self.names);
         Ok(match sign {
@@ -130,7 +130,7 @@ fn unescaped(value: &str) -> Result<String, String> {
         bytes.push(hexadecimal(digits).ok_or("\\ is not followed by two hexadecimal digits")?);
         bytes.extend_from_slice(rest);
     }
-    String::from_utf8(bytes).map_err(|_| format!("{value:?} is no text"))
+    String::from_utf8(bytes).map_err(|_| format!("{value:?} is not valid UTF-8"))
 }
 
 #[cfg(test)]

@@ -145,7 +145,8 @@ impl Directory {
         let found = session.search(self.search(&self.people, filter, PRINCIPAL, 2)).await?;
         let [entry] = found.as_slice() else {
             return Err(Fault::Refused(format!(
-                "{} took a password, and has no {PRINCIPAL} for that name below userdn: let nodes look for people by binddn and bindpass",
+                "{} accepted the password, but no entry below userdn has that {PRINCIPAL}: set binddn and bindpass so that \
+                 Holdfast can search for users",
                 self.url
             )));
         };

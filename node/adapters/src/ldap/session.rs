@@ -90,14 +90,14 @@ impl Session {
             | LdapResultCode::AuthMethodNotSupported
             | LdapResultCode::StrongerAuthRequired
             | LdapResultCode::ConfidentialityRequired
-            | LdapResultCode::Referral => Err(self.refused("take passwords", &answer)),
+            | LdapResultCode::Referral => Err(self.refused("accept password binds", &answer)),
             _ => Ok(false),
         }
     }
 
     pub(super) async fn become_nobody(&mut self) -> Result<(), Fault> {
         let answer = self.bind("", "").await?;
-        if answer.code == LdapResultCode::Success { Ok(()) } else { Err(self.refused("let people be looked for", &answer)) }
+        if answer.code == LdapResultCode::Success { Ok(()) } else { Err(self.refused("allow searching for users", &answer)) }
     }
 
     async fn bind(&mut self, entry: &str, password: &str) -> Result<LdapResult, Fault> {
@@ -129,7 +129,7 @@ impl Session {
                 if found.len() > FOUND_MAX {
                     let server = &self.server;
                     return Err(Fault::Refused(format!(
-                        "{server} finds more than {FOUND_MAX} entries for one person: narrow the filter"
+                        "{server} returned more than {FOUND_MAX} entries for one user: narrow the filter"
                     )));
                 }
             };
@@ -138,7 +138,7 @@ impl Session {
                 LdapResultCode::NoSuchObject if search.is_one => return Ok(Vec::new()),
                 // One entry alone may be the first of several that fit.
                 LdapResultCode::SizeLimitExceeded if search.most > 0 && found.len() > 1 => return Ok(found),
-                _ => return Err(self.refused("find somebody", &result)),
+                _ => return Err(self.refused("complete the user search", &result)),
             }
             cookie = controls.into_iter().find_map(next_page).unwrap_or_default();
             if cookie.is_empty() {
@@ -183,7 +183,7 @@ impl<S: Duplex> Session<S> {
             match self.codec.decode(&mut self.unread) {
                 Ok(Some(message)) if message.msgid == id => return Ok(message),
                 // By this the server says that it ends the connection.
-                Ok(Some(message)) if message.msgid == 0 => return Err(self.away(&"it ends the connection")),
+                Ok(Some(message)) if message.msgid == 0 => return Err(self.away(&"the server closed the connection")),
                 Ok(Some(_)) => continue,
                 Ok(None) => {}
                 Err(_) => return Err(self.strange()),
@@ -202,7 +202,7 @@ impl<S: Duplex> Session<S> {
     }
 
     fn strange(&self) -> Fault {
-        Fault::Refused(format!("{} does not answer as a directory does, or says more than can be read", self.server))
+        Fault::Refused(format!("{} sent a response that is not valid LDAP or is too large", self.server))
     }
 
     fn refused(&self, what: &str, answer: &LdapResult) -> Fault {
@@ -216,7 +216,7 @@ impl Session<TcpStream> {
         let asked = LdapOp::ExtendedRequest(LdapExtendedRequest { name: BEGIN_TLS.to_owned(), value: None });
         match self.ask(asked).await?.op {
             LdapOp::ExtendedResponse(answer) if answer.res.code != LdapResultCode::Success => {
-                Err(self.refused("begin TLS, and passwords are not sent in clear", &answer.res))
+                Err(self.refused("support StartTLS, and passwords are never sent unencrypted", &answer.res))
             }
             // Somebody on the way could have sent what comes too early, to be taken for what the server says under TLS.
             LdapOp::ExtendedResponse(_) if self.unread.is_empty() => Ok(self.stream),

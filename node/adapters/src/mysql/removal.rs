@@ -49,7 +49,7 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
     }
     if !left.is_empty() {
         return Err(Fault::Refused(format!(
-            "{user} cannot log in any more, but stays, because these would stop working without it: {}. Make them again as another user",
+            "{user} is locked but was not dropped, because these objects depend on it: {}. Recreate them as another user",
             Vec::from_iter(left).join(", ")
         )));
     }
@@ -60,7 +60,8 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), Fault> {
 async fn defined_by(session: &mut Session, definer: &str) -> Result<Vec<String>, Fault> {
     let mut found = Vec::new();
     for (kind, question) in MADE {
-        let made = session.rows(&format!("{question} WHERE definer = {}", text(definer)), "show what its users made").await?;
+        let made =
+            session.rows(&format!("{question} WHERE definer = {}", text(definer)), "list the objects that its users own").await?;
         found.extend(made.into_iter().flatten().map(|name| format!("{kind} {name}")));
     }
     Ok(found)

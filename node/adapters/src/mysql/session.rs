@@ -122,7 +122,7 @@ impl Session {
 
     /// The rights of an account, as it is written in statements.
     pub(super) async fn grants(&mut self, account: &str) -> Result<Grants, Fault> {
-        let lines = self.rows(&format!("SHOW GRANTS FOR {account}"), "show the rights of its users").await?;
+        let lines = self.rows(&format!("SHOW GRANTS FOR {account}"), "list the privileges of its users").await?;
         Ok(Grants::read(lines.iter().flatten().map(String::as_str)))
     }
 
@@ -160,14 +160,14 @@ impl Session {
         if !accounts.is_empty() {
             let names = accounts.iter().map(Account::name).collect::<Vec<_>>().join(", ");
             let lock = format!("{}ALTER USER {names} ACCOUNT LOCK", self.in_time());
-            self.change(&lock, &format!("end the logins of {user}")).await?;
+            self.change(&lock, &format!("lock the account {user}")).await?;
         }
         Ok(accounts)
     }
 
     pub(super) fn may_not_look(&self) -> Fault {
         let own = self.own();
-        Fault::Refused(format!("{own} may not look at users: run `GRANT SELECT ON mysql.* TO {own}`"))
+        Fault::Refused(format!("{own} may not list users: run `GRANT SELECT ON mysql.* TO {own}`"))
     }
 
     /// The administrator as people write it: backticks are for statements.
@@ -188,7 +188,9 @@ impl Session {
     pub(super) async fn fault(&mut self, doing: &str, error: &Error) -> Fault {
         let server = self.server.clone();
         let Error::Server(refused) = error else {
-            return Fault::Away(format!("{server} went away when asked to {doing} ({error}): it may have happened"));
+            return Fault::Away(format!(
+                "the connection to {server} was lost while trying to {doing} ({error}): the change may have been applied"
+            ));
         };
         let mut why =
             if NOT_UNDERSTOOD.contains(&refused.code) { "it does not know this statement" } else { &refused.message }.to_owned();
@@ -199,12 +201,12 @@ impl Session {
             why = said.into_iter().fold(why, |why, said| format!("{why}; {said}"));
         }
         if PASSING.contains(&refused.code) {
-            return Fault::Away(format!("{server} could not {doing} now ({why}): it is tried again"));
+            return Fault::Away(format!("{server} could not {doing} now ({why}): it will be retried"));
         }
         let own = self.own();
         let help = match NOT_ALLOWED.contains(&refused.code) {
             true if why.contains("CREATE USER") => format!(": run `GRANT CREATE USER ON *.* TO {own}`"),
-            true => format!(": put the rights into a role, and run `GRANT <role> TO {own} WITH ADMIN OPTION`"),
+            true => format!(": put the privileges into a role, and run `GRANT <role> TO {own} WITH ADMIN OPTION`"),
             false if refused.code == NAME_TOO_LONG => format!(". {SHORTER_NAME}"),
             false => String::new(),
         };
@@ -228,24 +230,28 @@ fn no_entry(wire: &Wire, user: &str, database: &str, error: &Error) -> NoEntry {
     let refused = |why: &str, help: &str| NoEntry::Fault(Fault::Refused(format!("{wire} refused {user} ({why}): {help}")));
     match error {
         Error::Server(said) if DENIED.contains(&said.code) => {
-            let tls = if wire.authorities().is_none() { "; accounts that need TLS are refused in the same words" } else { "" };
+            let tls =
+                if wire.authorities().is_none() { "; the server gives the same error for accounts that require TLS" } else { "" };
             NoEntry::Denied(format!("{}{tls}", said.message))
         }
         Error::Server(said) if PASSING.contains(&said.code) => wire.away(&said.message).into(),
         Error::Server(said) => match said.code {
-            1044 => {
-                refused(&said.message, &format!("give it a right in {database}, or name another database in this connection"))
-            }
+            1044 => refused(
+                &said.message,
+                &format!("grant the user a privilege on {database}, or set another database for this connection"),
+            ),
             1049 => refused(&said.message, "name a database that exists in this connection"),
-            1129 => refused(&said.message, "too many connections from this node broke off; run `FLUSH HOSTS` there"),
-            1130 => refused(&said.message, "make an account for it that may come from this node"),
-            3159 => refused(&said.message, "the server wants TLS, which is off for this connection"),
-            _ => refused(&said.message, "see what its log says"),
+            1129 => {
+                refused(&said.message, "the server blocked this node after too many aborted connections; run `FLUSH HOSTS` there")
+            }
+            1130 => refused(&said.message, "create an account that may connect from this node's address"),
+            3159 => refused(&said.message, "the server requires TLS, which is disabled for this connection"),
+            _ => refused(&said.message, "check the server's log"),
         },
         Error::Driver(DriverError::NoClientSslFlagFromServer) => wire.without_tls().into(),
-        Error::Driver(DriverError::UnknownAuthPlugin { name }) => refused(name, "let it log in by a password"),
+        Error::Driver(DriverError::UnknownAuthPlugin { name }) => refused(name, "enable password authentication for the user"),
         Error::Driver(DriverError::CleartextPluginDisabled) => {
-            refused("mysql_clear_password", "let it log in by a password of the server's own")
+            refused("mysql_clear_password", "use the server's built-in password authentication for the user")
         }
         other => wire.insecure(other).unwrap_or_else(|| wire.away(other)).into(),
     }

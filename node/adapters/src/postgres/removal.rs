@@ -13,10 +13,10 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     let quoted = name(user);
     // Logins end first: they stay ended when a later step fails.
     let lock = if can_log_in { format!("{}ALTER ROLE {quoted} NOLOGIN;", freeing(user)) } else { String::new() };
-    session.change(&format!("{BEGIN}{lock}COMMIT"), &format!("end the logins of {user}"), &[user]).await?;
+    session.change(&format!("{BEGIN}{lock}COMMIT"), &format!("lock the account {user}"), &[user]).await?;
     // Who has the user's rights may end its sessions and hand on what it owns.
     let take = format!("{BEGIN}{}GRANT {quoted} TO CURRENT_USER; COMMIT", freeing(user));
-    session.change(&take, &format!("hand over what {user} owns"), &[user]).await?;
+    session.change(&take, &format!("reassign the objects that {user} owns"), &[user]).await?;
     session.end_sessions(user).await?;
 
     let hand_on = handing_on(&session, user).await?;
@@ -25,14 +25,14 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
     for database in databases(&session, user).await? {
         let cleared = async {
             let there = server.enter(&database).await?;
-            there.change(&clear, &format!("hand on what {user} owns in {database}"), &[user]).await
+            there.change(&clear, &format!("reassign the objects that {user} owns in {database}"), &[user]).await
         };
         match cleared.await {
             Err(Fault::Refused(why)) => left.push(why),
             done => done?,
         }
     }
-    session.change(&clear, &format!("hand on what {user} owns"), &[user]).await?;
+    session.change(&clear, &format!("reassign the objects that {user} owns"), &[user]).await?;
     let dropped = session.change(&format!("{BEGIN}DROP ROLE {quoted}; COMMIT"), &format!("remove {user}"), &[user]).await;
     dropped.map_err(|fault| match fault {
         Fault::Refused(why) => {
@@ -40,7 +40,7 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), Fault> {
             let left = left.join("; ");
             let help = format!("run `DROP OWNED BY {quoted}` there as the owner");
             Fault::Refused(format!(
-                "{user} cannot log in any more, but stays, because something still belongs to it: {left}: {help}"
+                "{user} cannot log in any more, but was not dropped because it still owns objects: {left}: {help}"
             ))
         }
         away => away,
@@ -54,7 +54,7 @@ async fn databases(session: &Session, user: &str) -> Result<Vec<String>, Fault> 
          WHERE s.refclassid = 'pg_authid'::regclass AND r.rolname = {} AND d.datname <> current_database() ORDER BY 1",
         text(user)
     );
-    let rows = session.rows(&question, "show what its users own").await?;
+    let rows = session.rows(&question, "list the objects that its users own").await?;
     Ok(rows.iter().filter_map(|row| row.get(0).map(str::to_owned)).collect())
 }
 
@@ -68,14 +68,15 @@ async fn handing_on(session: &Session, user: &str) -> Result<String, Fault> {
          FROM pg_roles u WHERE u.rolname = {}",
         text(user)
     );
-    let rows = session.rows(&question, "show what its users own").await?;
+    let rows = session.rows(&question, "list the objects that its users own").await?;
     let said = |index: usize| rows.first().and_then(|row| row.get(index));
     let quoted = name(user);
     match (said(0), said(1)) {
         (Some(heir), _) => Ok(format!("REASSIGN OWNED BY {quoted} TO {};", name(heir))),
         (None, Some("t")) => Err(Fault::Refused(format!(
-            "{user} cannot log in any more, but stays, because something still belongs to it, which would work with the rights of {} as its owner: \
-             run `REASSIGN OWNED BY {quoted} TO …; DROP OWNED BY {quoted}` in each database, with a role that may no more than {user}",
+            "{user} cannot log in any more, but was not dropped because it still owns objects, which would run with the \
+             privileges of {} if reassigned: run `REASSIGN OWNED BY {quoted} TO …; DROP OWNED BY {quoted}` in each database, \
+             naming a role with no more privileges than {user}",
             session.user()
         ))),
         _ => Ok(String::new()),

@@ -5,7 +5,7 @@ use super::{name, text};
 use crate::Fault;
 
 /// Why no user is changed on a standby.
-pub(super) const STANDBY: &str = "this server is a standby, which takes no changes: name the primary in this connection";
+pub(super) const STANDBY: &str = "this server is a read-only standby: point this connection at the primary";
 
 pub(super) async fn is_standby(session: &Session) -> Result<bool, Fault> {
     let rows = session.rows("SELECT pg_is_in_recovery()", "show whether it is a standby").await?;
@@ -16,7 +16,7 @@ pub(super) async fn is_standby(session: &Session) -> Result<bool, Fault> {
 pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<String>>, Fault> {
     let own =
         "SELECT rolsuper, rolcreaterole, pg_has_role('pg_signal_backend', 'USAGE') FROM pg_roles WHERE rolname = current_user";
-    let rows = session.rows(own, "show the rights of the administrator").await?;
+    let rows = session.rows(own, "list the privileges of the admin user").await?;
     let has = |index: usize| rows.first().and_then(|row| row.get(index)) == Some("t");
     let (is_superuser, makes_users, ends_sessions) = (has(0), has(1), has(2));
     let (administrator, mut missing) = (session.user(), Vec::new());
@@ -24,7 +24,10 @@ pub(super) async fn missing_privileges(session: &Session) -> Result<Option<Vec<S
         missing.push(format!("{administrator} may not change users: run `{}`", session.making_right()));
     }
     if !ends_sessions {
-        missing.push(format!("{administrator} may not end sessions, as an emergency asks for: run `{}`", session.ending_right()));
+        missing.push(format!(
+            "{administrator} may not terminate sessions, which an emergency rotation requires: run `{}`",
+            session.ending_right()
+        ));
     }
     Ok((!is_superuser).then_some(missing))
 }
@@ -47,7 +50,7 @@ pub(super) async fn missing(session: &Session, users: &[&str]) -> Result<Vec<Str
         let user = &found.name;
         if found.is_superuser {
             missing.push(format!(
-                "{user} is a superuser, whom only a superuser changes: run `ALTER ROLE {} NOSUPERUSER`",
+                "{user} is a superuser, which only a superuser can change: run `ALTER ROLE {} NOSUPERUSER`",
                 name(user)
             ));
         } else if found.replicates && !session.has_owned_users() {

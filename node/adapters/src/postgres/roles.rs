@@ -64,7 +64,7 @@ impl Standing {
         };
         match like {
             Some(like) if said(2).is_none() => Err(Fault::Refused(format!(
-                "there is no {like} whose rights {user} could have: run `CREATE ROLE {}`",
+                "role {like} does not exist, so its privileges cannot be granted to {user}: run `CREATE ROLE {}`",
                 name(like)
             ))),
             _ => Ok(standing),

@@ -141,10 +141,12 @@ impl Session {
     fn fault(&self, doing: &str, right: &str, error: &tokio_postgres::Error) -> Fault {
         let server = &self.server;
         let Some(said) = error.as_db_error() else {
-            return Fault::Away(format!("{server} went away when asked to {doing} ({error}): it may have happened"));
+            return Fault::Away(format!(
+                "the connection to {server} was lost while trying to {doing} ({error}): the change may have been applied"
+            ));
         };
         if is_passing(said) {
-            return Fault::Away(format!("{server} could not {doing} now ({}): it is tried again", said.message()));
+            return Fault::Away(format!("{server} could not {doing} now ({}): it will be retried", said.message()));
         }
         let detail = said.detail().map(|detail| format!("; {detail}")).unwrap_or_default();
         let is_right = said.code() == &SqlState::INSUFFICIENT_PRIVILEGE && !right.is_empty();
@@ -178,7 +180,7 @@ fn no_entry(wire: &Wire, user: &str, database: &str, error: &tokio_postgres::Err
     } else if code == &SqlState::INVALID_CATALOG_NAME {
         refused("name a database that exists in this connection".to_owned())
     } else {
-        refused("see what its log says".to_owned())
+        refused("check the server's log".to_owned())
     }
 }
 

@@ -87,7 +87,7 @@ async fn part(stream: &mut (impl AsyncBufRead + Unpin + Send), depth: u8) -> io:
 }
 
 fn strange() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "it does not answer as Redis does")
+    io::Error::new(io::ErrorKind::InvalidData, "the response is not valid Redis protocol")
 }
 
 #[cfg(test)]

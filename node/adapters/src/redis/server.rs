@@ -33,7 +33,7 @@ impl Session {
         match session.ask(&[b"AUTH", login.user.as_bytes(), login.password.expose()]).await? {
             Reply::Text(_) => Ok(session),
             Reply::Error(said) if said.starts_with("WRONGPASS") => Err(NoEntry::Denied(said)),
-            other => Err(session.fault("let users in", &other).into()),
+            other => Err(session.fault("authenticate users", &other).into()),
         }
     }
 
@@ -64,17 +64,21 @@ impl Session {
             if self.exists(&login.user).await? {
                 return Ok(None);
             }
-            return Err(Fault::Refused(format!("there is no user {} at {}: make it there first", login.user, self.server)));
+            return Err(Fault::Refused(format!("user {} does not exist at {}: create it first", login.user, self.server)));
         };
         let rules = self.rules(like).await?;
-        let missing =
-            || Fault::Refused(format!("there is no user {like} at {} whose rights {} could have", self.server, login.user));
+        let missing = || {
+            Fault::Refused(format!(
+                "user {like} does not exist at {}, so its permissions cannot be copied to {}",
+                self.server, login.user
+            ))
+        };
         rules.map(Some).ok_or_else(missing)
     }
 
     pub(super) async fn shut_out(&mut self, user: &str) -> Result<u32, Fault> {
         if self.exists(user).await? {
-            self.change(&["ACL", "SETUSER", user, "off"], &format!("end the logins of {user}")).await?;
+            self.change(&["ACL", "SETUSER", user, "off"], &format!("lock the account {user}")).await?;
         }
         let Reply::Text(clients) = self.must(&["CLIENT", "LIST"], "show its sessions").await? else { return Ok(0) };
         let own = format!("user={user}");
@@ -104,7 +108,8 @@ impl Session {
         for (index, user) in users.iter().enumerate() {
             let described = self.must(&["ACL", "GETUSER", user], "show its users").await?;
             if described == Reply::Nothing && index == 0 {
-                missing.push(format!("there is no user {user} at {}: run `ACL SETUSER {user}` with its rights", self.server));
+                missing
+                    .push(format!("there is no user {user} at {}: run `ACL SETUSER {user}` with its permissions", self.server));
             }
             if let Reply::List(fields) = &described
                 && fields.get(1).is_some_and(|flags| flags.texts().contains(&"nopass"))
@@ -168,7 +173,7 @@ impl Session {
     async fn save(&mut self) -> Result<&'static [&'static [u8]], Fault> {
         self.save_if_kept().await?.ok_or_else(|| {
             Fault::Refused(format!(
-                "{} forgets its users at a restart, and old passwords would be back: start it with the setting `aclfile`",
+                "{} does not persist its users, so a restart would bring old passwords back: start it with the setting `aclfile`",
                 self.server
             ))
         })
@@ -215,17 +220,18 @@ impl Session {
         asked.await.map_err(|error| {
             let server = &self.server;
             Fault::Away(format!(
-                "{server} went away ({error}): check that it runs, and whether it wants TLS; what was asked may have happened"
+                "the connection to {server} was lost ({error}): check that it is running and whether it requires TLS; the \
+                 change may have been applied"
             ))
         })
     }
 
     fn fault(&self, doing: &str, reply: &Reply) -> Fault {
         let server = &self.server;
-        let Reply::Error(said) = reply else { return Fault::Refused(format!("{server} does not answer as Redis 6 does")) };
+        let Reply::Error(said) = reply else { return Fault::Refused(format!("{server} does not respond like Redis 6 or newer")) };
         let said = without_arguments(said);
         if PASSING.iter().any(|passing| said.starts_with(passing)) {
-            return Fault::Away(format!("{server} could not {doing} now ({said}): it is tried again"));
+            return Fault::Away(format!("{server} could not {doing} now ({said}): it will be retried"));
         }
         let help = if said.starts_with("NOPERM") { format!(": run `ACL SETUSER {} {RIGHTS}`", self.user) } else { String::new() };
         Fault::Refused(format!("{server} refused to {doing} ({said}){help}"))

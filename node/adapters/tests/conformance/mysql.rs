@@ -63,7 +63,7 @@ async fn what_would_stop_working_without_its_maker_is_named() {
     assert!(shell.owner("SHOW CREATE USER guest@'%'").contains("PASSWORD EXPIRE INTERVAL"));
     shell.owner("CREATE DEFINER = guest@'%' VIEW shop.seen AS SELECT id FROM shop.orders; GRANT SELECT ON shop.* TO holdfast");
     let why = refused(outside.remove("guest").await);
-    assert!(why.contains("view shop.seen") && why.contains("cannot log in any more"), "{why}");
+    assert!(why.contains("view shop.seen") && why.contains("is locked but was not dropped"), "{why}");
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false));
     shell.owner("DROP VIEW shop.seen");
     outside.remove("guest").await.unwrap();

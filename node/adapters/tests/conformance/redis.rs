@@ -188,7 +188,7 @@ async fn conforms(settings: &[&str]) {
     assert!(kept.contains("user app_next off ") && !kept.contains("of-the-second"), "{kept}");
     let plain = connect(Place { tls: Tls::Off, ..self::place(&[server.server.port]) }, login("holdfast", PASSWORD), webhooks());
     let lost = plain.test(&login("app", "any-password")).await;
-    assert!(matches!(&lost, Err(node_adapters::Fault::Away(why)) if why.contains("whether it wants TLS")), "{lost:?}");
+    assert!(matches!(&lost, Err(node_adapters::Fault::Away(why)) if why.contains("whether it requires TLS")), "{lost:?}");
     let why = refused(server.outside().set(&login("two words", "some-password"), Some("app")).await);
     assert!(why.contains("spaces"), "{why}");
     end_state_holds(&*server.outside(), &server.shell()).await;

@@ -105,7 +105,7 @@ async fn a_server_without_tls_gets_no_password() {
     let why = refused(
         at(Kind::Postgres, port, Tls::Verified { ca_pem: Some(AUTHORITY.pem()) }).test(&login("app", "of-the-app")).await,
     );
-    assert!(why.contains("does not speak TLS"), "{why}");
+    assert!(why.contains("does not support TLS"), "{why}");
 }
 
 /// A fake, because the plugin came with MariaDB 11.6. The driver panics when it is asked for this login.

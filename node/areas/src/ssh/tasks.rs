@@ -31,7 +31,9 @@ fn of_environment<'a>(engine: &'a Engine, view: &'a View, home: &'a Environment)
     older.filter_map(move |(name, authority)| {
         let sealed = &authority.key.sealed;
         let anew = engine.sealing.rewrap(&home.about, &sealed.seal, sealed.payload.as_ref()?);
-        let anew = anew.inspect_err(|why| tracing::warn!(authority = %name, %why, "the key of an SSH authority does not open"));
+        let anew = anew.inspect_err(
+            |why| tracing::warn!(authority = %name, %why, "the key of an SSH certificate authority cannot be decrypted"),
+        );
         let (environment, name) = (home.about.name.clone(), name.clone());
         Some(SshUpkeep::Keep { environment, name, sealed: Box::new(anew.ok()??) })
     })

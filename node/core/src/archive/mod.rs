@@ -48,15 +48,15 @@ pub struct Archive {
 /// Why old records cannot be read. None of these means that there were none.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreached {
-    #[error("records {} to {} lie in the backup store, and {} is missing there", .0.first.0, .0.last.0, .0.file())]
+    #[error("audit records {} to {} were archived to the backup store, but {} is missing there", .0.first.0, .0.last.0, .0.file())]
     Missing(ArchivedSegment),
-    #[error("records {} to {} lie in the backup store, and {} is not what was put there: {why}", .segment.first.0, .segment.last.0, .segment.file())]
+    #[error("audit records {} to {} were archived to the backup store, but {} was changed or damaged: {why}", .segment.first.0, .segment.last.0, .segment.file())]
     Changed { segment: ArchivedSegment, why: String },
-    #[error("records {} to {} lie in the backup store, which does not give them now: {why}", .segment.first.0, .segment.last.0)]
+    #[error("audit records {} to {} were archived to the backup store, which is unavailable: {why}", .segment.first.0, .segment.last.0)]
     Away { segment: ArchivedSegment, why: String },
     #[error("record {0} is neither on this node's disk nor in the backup store")]
     Nowhere(u64),
-    #[error("{READERS_MAX} others are reading from the backup store by this node: ask another node, or again later")]
+    #[error("this node is already serving {READERS_MAX} reads from the backup store: try another node, or try again later")]
     Busy,
 }
 
@@ -138,7 +138,7 @@ impl Archive {
             changed => Unreached::Changed { segment, why: changed.to_string() },
         })?;
         if (copy.first_seq(), copy.next_seq(), copy.chain()) != (segment.first.0, segment.last.0 + 1, segment.chain) {
-            return Err(Unreached::Changed { segment, why: "it holds other records".to_owned() });
+            return Err(Unreached::Changed { segment, why: "it contains different records than expected".to_owned() });
         }
         Ok(Opened { segment, copy, _scratch: scratch })
     }

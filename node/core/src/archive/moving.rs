@@ -47,7 +47,7 @@ pub async fn keep_moving(archive: Arc<Archive>, replica: Replica) {
             Ok(true) => (None, PAUSE),
             Ok(false) => (None, LOOK),
             Err(why) => {
-                tracing::warn!(why, "old records stay on this node's disk for now");
+                tracing::warn!(why, "old records stay on this node's disk: they could not be archived yet");
                 (Some(why), wait)
             }
         };
@@ -130,7 +130,7 @@ impl Mover {
             first = segment.first.0,
             last = segment.last.0,
             file = segment.file(),
-            "old records lie in the backup store"
+            "old audit records were archived to the backup store"
         );
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Mover {
         let is_gone = offloaded(move || {
             let is_gone = journal.let_go_before(next)?;
             if let Err(error) = index.forget_before(journal.first_seq()) {
-                tracing::warn!(%error, "the index of the journal still holds rows that nobody needs");
+                tracing::warn!(%error, "archived records could not be removed from the journal index");
             }
             Ok(is_gone)
         });
@@ -167,7 +167,10 @@ impl Mover {
         if offloaded(move || journal.link_before(next)).await? == segment.chain {
             return Ok(());
         }
-        Err(format!("record {} of this node's journal has another link than the one in the backup store", segment.last.0))
+        Err(format!(
+            "record {} of this node's journal has a different chain hash than its copy in the backup store",
+            segment.last.0
+        ))
     }
 }
 

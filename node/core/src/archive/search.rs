@@ -46,7 +46,7 @@ impl PastSearch {
         let mut found = Vec::new();
         for record in records.iter().filter(|record| self.rest.contains(&record.seq)) {
             let Ok(leaf) = Leaf::decode(&record.leaf) else {
-                let (segment, why) = (self.archive.segment(next)?, format!("record {} does not read", record.seq));
+                let (segment, why) = (self.archive.segment(next)?, format!("audit record {} cannot be decoded", record.seq));
                 return Err(Unreached::Changed { segment, why });
             };
             if self.stamps_us.contains(&leaf.stamp_us) && self.wanted.fits(&leaf) {

@@ -57,9 +57,13 @@ impl After {
 
     pub(super) fn check(&self, view: &View) -> Result<(), NoIncrement> {
         let why = if self.epoch != view.state.epoch() {
-            format!("the newest snapshot of the set is of epoch {}, the cluster is at {}", self.epoch, view.state.epoch())
+            format!(
+                "the newest snapshot in the backup store is from epoch {}, but the cluster is at epoch {}",
+                self.epoch,
+                view.state.epoch()
+            )
         } else if self.revision > view.state.revision().0 {
-            "the newest snapshot of the set is ahead of this cluster: it is of another timeline".to_owned()
+            "the newest snapshot in the backup store is ahead of this cluster: it belongs to another timeline".to_owned()
         } else {
             return Ok(());
         };
@@ -82,7 +86,7 @@ pub(super) fn write(
             LogPayloadsError::Io(_) => NoIncrement::Failed(failed(error)),
         })?;
         if entries.is_empty() {
-            return Err(NoIncrement::NeedsFull("the log ends before the state".to_owned()));
+            return Err(NoIncrement::NeedsFull("the Raft log ends before the current state".to_owned()));
         }
         for (entry, payload) in entries {
             index = entry;
@@ -98,7 +102,9 @@ pub(super) fn write(
         }
     }
     if (revision, chain) != (at.revision, at.chain) {
-        return Err(NoIncrement::NeedsFull("the log does not lead from the newest snapshot of the set to the state".to_owned()));
+        return Err(NoIncrement::NeedsFull(
+            "the Raft log does not cover the changes since the newest snapshot in the backup store".to_owned(),
+        ));
     }
     Ok(index)
 }

@@ -78,7 +78,7 @@ impl Backups {
             let made = tokio::task::spawn_blocking(move || own.increment(&after)).await.map_err(failed)?;
             match made {
                 Ok(made) => return Ok(made),
-                Err(NoIncrement::NeedsFull(why)) => note = format!("a full snapshot instead of an increment: {why}"),
+                Err(NoIncrement::NeedsFull(why)) => note = format!("saving a full snapshot instead of an incremental one: {why}"),
                 Err(NoIncrement::Failed(error)) => return Err(error),
             }
         }
@@ -105,7 +105,7 @@ impl Backups {
                 Err(error) => last = Some(error),
             }
         }
-        Err(failed(last.map_or_else(String::new, |error| format!("hold the newest snapshot: {error}"))))
+        Err(failed(last.map_or_else(String::new, |error| format!("cannot open the newest snapshot: {error}"))))
     }
 
     fn increment(&self, after: &After) -> Result<Made, NoIncrement> {
@@ -181,7 +181,7 @@ fn check_room(free: u64, bytes: u64) -> io::Result<()> {
     if free >= bytes.saturating_add(FREE_BYTES_MIN) {
         return Ok(());
     }
-    let why = format!("it has {} MiB, and only {} MiB are free for a copy", bytes >> 20, free >> 20);
+    let why = format!("the snapshot has {} MiB, but only {} MiB are free for a copy", bytes >> 20, free >> 20);
     Err(io::Error::new(io::ErrorKind::StorageFull, why))
 }
 
@@ -215,7 +215,7 @@ mod tests {
     fn no_copy_takes_the_room_that_the_log_needs() {
         assert!(check_room(2 << 30, 1 << 30).is_ok());
         let refused = check_room(1 << 30, 1 << 30).unwrap_err();
-        assert_eq!(refused.to_string(), "it has 1024 MiB, and only 1024 MiB are free for a copy");
+        assert_eq!(refused.to_string(), "the snapshot has 1024 MiB, but only 1024 MiB are free for a copy");
     }
 
     #[test]

@@ -17,19 +17,19 @@ pub use saving::{Saving, TO_CALLER, saved};
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// It could not be made.
-    #[error("make a snapshot: {0}")]
+    #[error("cannot create a snapshot: {0}")]
     Make(String),
     /// It could not be put where it should lie.
     #[error(transparent)]
     Store(#[from] storage_backup::StoreError),
     /// Its place does not answer, such as a directory whose file server is away.
-    #[error("{0} does not answer: is the server that holds it away? `findmnt` names it")]
+    #[error("{0} does not respond: check that its file server is up (`findmnt` shows which one)")]
     Silent(String),
     /// The journal does not say so.
-    #[error("the snapshot is saved, and the journal does not know of it: {0}")]
+    #[error("the snapshot was saved, but could not be recorded in the journal: {0}")]
     Journal(String),
     /// Nobody said where.
-    #[error("setting backup.to names no place for snapshots: set it, or save to a directory (holdfast snapshot save --to DIR)")]
+    #[error("no backup location is configured: set backup.to, or save to a directory (holdfast snapshot save --to DIR)")]
     NoPlace,
 }
 

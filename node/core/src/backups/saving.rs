@@ -54,7 +54,7 @@ impl Saving {
         let after = newest.clone().filter(|_| incremental);
         let mut made = self.backups.clone().make(after.clone()).await?;
         if incremental && after.is_none() {
-            made.note = "a full snapshot instead of an increment: there is none yet that it could join".to_owned();
+            made.note = "saving a full snapshot instead of an incremental one: there is no full snapshot to build on".to_owned();
         }
         if let (EntryKind::Full, Some(newest)) = (made.entry.kind, newest) {
             self.bridge(&store, newest, &mut made).await?;
@@ -82,7 +82,7 @@ impl Saving {
             Ok(bridge) => self.keep(store, &bridge).await.map(drop),
             Err(why) => {
                 let revision = full.entry.revision;
-                tracing::warn!(%why, from, to = revision, "no increment leads to the full snapshot");
+                tracing::warn!(%why, from, to = revision, "no incremental snapshot covers the records before the full snapshot");
                 let gap = format!("no point between records {from} and {revision} can be restored: {why}");
                 full.note = [std::mem::take(&mut full.note), gap]
                     .into_iter()

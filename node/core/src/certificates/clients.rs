@@ -76,14 +76,16 @@ impl Clients {
             }
             if !named.any(|authority| is_signed_by(&list, authority)) {
                 return Err(wrong(format!(
-                    "the list of {} is damaged, or signed by another key than it has in tls.client_ca",
+                    "the revocation list of {} is damaged, or is not signed by that CA's key in tls.client_ca",
                     list.issuer()
                 )));
             }
             of_authorities += 1;
         }
         if !lists.is_empty() && of_authorities == 0 {
-            return Err(wrong("no list in the file is of an authority in tls.client_ca: no client could log in".to_owned()));
+            return Err(wrong(
+                "no revocation list in the file is from a CA in tls.client_ca, so no client could log in".to_owned(),
+            ));
         }
         Ok(())
     }

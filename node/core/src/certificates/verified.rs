@@ -29,11 +29,14 @@ pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootErr
         None => {}
         Some(why) => {
             let doing = failed("setting tls.peer_certificate: verify it against tls.ca");
-            return Err(doing(format!("{why}: one of the two files is damaged, or another authority made it")));
+            return Err(doing(format!("{why}: one of the two files is damaged, or another CA issued the certificate")));
         }
     }
     if let Some(purpose) = lacking_purpose(&peer.cert_pem) {
-        tracing::warn!(purpose, "tls.peer_certificate is not made for all that it is shown for: other nodes refuse it");
+        tracing::warn!(
+            purpose,
+            "tls.peer_certificate is not valid for both server and client authentication, so other nodes refuse it"
+        );
     }
     let shown = certificates("tls.client_certificate", client)?;
     match refusal(&verifier, &shown) {

@@ -6,19 +6,19 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupConfig {
-    /// Place of the snapshots: a directory, `file:///path` or `s3://bucket/prefix`. Every node must reach it. Credentials come from the
-    /// environment (`HOLDFAST_S3_ACCESS_KEY_ID` …). Without this setting no snapshot is saved on a schedule.
+    /// Backup location for snapshots: a directory, `file:///path` or `s3://bucket/prefix`. Every node must reach it. Credentials come from
+    /// the environment (`HOLDFAST_S3_ACCESS_KEY_ID` …). Without this setting no scheduled snapshots are saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// Time between two full snapshots, in milliseconds.
     pub full_every_ms: u64,
-    /// Time between two increments, in milliseconds. 0: full snapshots only.
+    /// Time between two incremental snapshots, in milliseconds. 0 means full snapshots only.
     pub incremental_every_ms: u64,
-    /// Full snapshots to keep, with their increments. Older ones are deleted after each full one. 0: all are kept.
+    /// Number of full snapshots to keep, with their incremental ones. Older ones are deleted after each full snapshot. 0 keeps all.
     pub keep: u32,
-    /// Minimum age of a snapshot that is deleted, in milliseconds.
+    /// Snapshots younger than this are never deleted, in milliseconds.
     pub keep_ms: u64,
-    /// Time after the last reported drill at which health warns, in milliseconds. 0: it does not warn.
+    /// Health warns when the last reported restore drill is older than this, in milliseconds. 0 disables the warning.
     pub drill_every_ms: u64,
 }
 
@@ -49,7 +49,7 @@ impl BackupConfig {
 
     pub(super) fn check(&self) -> Result<(), super::ConfigError> {
         if self.full_every_ms == 0 {
-            let cause = "use at least 1; leave backup.to out where nothing is to be saved".to_owned();
+            let cause = "use at least 1; to disable backups, leave backup.to unset".to_owned();
             return Err(super::ConfigError::Value { key: "backup.full_every_ms", cause });
         }
         Ok(())

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How long records of the journal stay on the nodes.
+/// How long records of the journal (audit log) stay on the nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct JournalConfig {
-    /// Age at which records move from the nodes to the place of `backup.to`, in milliseconds. 90 days are 7776000000. 0, or without
-    /// `backup.to`: all records stay on the nodes.
+    /// Age at which audit records are moved from the nodes to `backup.to`, in milliseconds (90 days are 7776000000). With 0, or without
+    /// `backup.to`, all records stay on the nodes.
     pub keep_ms: u64,
 }
 

@@ -117,7 +117,7 @@ impl Config {
     fn check(&self) -> Result<(), ConfigError> {
         let wrong = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
         if self.node.id == 0 {
-            return wrong("node.id", "ids start at 1");
+            return wrong("node.id", "node ids start at 1");
         }
         let health = self.listen.health.iter().map(|address| ("listen.health", address));
         for (key, address) in
@@ -153,7 +153,7 @@ impl Config {
             return wrong("storage.segment_bytes", "use 256 KiB to 1 GiB");
         }
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
-            return wrong("tls.client_crl", "set tls.client_ca too, whose certificates it revokes");
+            return wrong("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
         }
         self.outgoing.check()?;
         self.telemetry.check()?;
@@ -212,7 +212,7 @@ key_file = "seal.key"
         assert_eq!(config.log.level, "debug");
         let vault = |text: &str| load(GOOD, &[("HOLDFAST_VAULT_UNAUTHENTICATED_SHARES", text)], &[]);
         assert!(vault("true").unwrap().vault.unauthenticated_shares);
-        assert!(vault("yes").unwrap_err().contains("vault.unauthenticated_shares is true or false"));
+        assert!(vault("yes").unwrap_err().contains("vault.unauthenticated_shares must be true or false"));
     }
 
     #[test]
@@ -238,8 +238,10 @@ key_file = "seal.key"
         assert_eq!((config.backup.keep_ms, config.limits.burst), (604_800_000, 1_000));
         assert_eq!(config.listen.health.as_deref(), Some("127.0.0.1:7300"));
         assert!(config.vault.unauthenticated_shares);
-        assert!(load(GOOD, &[("HOLDFAST_LIMITS_BURST", "1.5")], &[]).unwrap_err().ends_with("limits.burst is a whole number"));
-        assert!(load(GOOD, &[], &["backup.keep_ms=7d"]).unwrap_err().ends_with("is a whole number of milliseconds"));
+        assert!(
+            load(GOOD, &[("HOLDFAST_LIMITS_BURST", "1.5")], &[]).unwrap_err().ends_with("limits.burst must be a whole number")
+        );
+        assert!(load(GOOD, &[], &["backup.keep_ms=7d"]).unwrap_err().ends_with("must be a whole number of milliseconds"));
     }
 
     #[test]
@@ -264,7 +266,7 @@ key_file = "seal.key"
         assert!(load(GOOD, &[], &["listen.peer=127.0.0.1:7101"]).unwrap_err().contains("another port"));
         assert!(load(GOOD, &[], &["tls.client_crl=a.crl"]).unwrap_err().contains("tls.client_ca"));
         let format = load(GOOD, &[("HOLDFAST_LOG_FORMAT", "xml")], &[]).unwrap_err();
-        assert!(format.contains("log.format: xml is unknown here: what may stand here is text, json"), "{format}");
+        assert!(format.contains("log.format: xml is unknown here: expected text, json"), "{format}");
         let proxy = load(GOOD, &[], &["outgoing.proxy=ana:hunter2@proxy"]).unwrap_err();
         assert!(proxy.contains("outgoing.proxy") && !proxy.contains("hunter2"), "{proxy}");
     }

@@ -14,7 +14,7 @@ pub fn check_level(level: &str) -> Result<(), String> {
         None => word.contains("::") || is_level(word),
     };
     match level.split(',').map(str::trim).find(|word| !is_known(word)) {
-        Some(word) => Err(format!("{word:?} is no level: use {}", LEVELS.join(", "))),
+        Some(word) => Err(format!("unknown log level {word:?}: use {}", LEVELS.join(", "))),
         None => Ok(()),
     }
 }

@@ -4,19 +4,19 @@ use super::ConfigError;
 use serde::{Deserialize, Serialize};
 use storage_crypto::password::PasswordCosts;
 
-/// What logging in costs. The costs of a password are kept with its hash: a change counts for passwords that are set from then on.
+/// Password hashing costs. They are stored with each hash, so a change applies only to passwords that are set later.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LoginConfig {
-    /// Memory for the check of one password, in KiB (Argon2id). At most 1 GiB.
+    /// Memory used to hash one password, in KiB (Argon2id). At most 1 GiB.
     pub password_memory_kib: u32,
-    /// Passes over that memory, at most 16.
+    /// Number of Argon2id passes, at most 16.
     pub password_passes: u32,
-    /// Lanes of that memory, at most 16.
+    /// Number of Argon2id lanes (parallelism), at most 16.
     pub password_lanes: u32,
-    /// Passwords that are checked at the same time, 1 to 64. Some more wait; the rest is refused.
+    /// Number of passwords that are checked concurrently, 1 to 64. A few more logins are queued; the rest are refused.
     pub passwords_at_once: usize,
-    /// Takes passwords, secret ids and tokens that are short or easy to guess: for development, and for scripts that were written for Vault.
+    /// Accept short or easily guessed passwords, secret ids and tokens. For development, and for scripts that were written for Vault.
     pub weak_passwords: bool,
 }
 

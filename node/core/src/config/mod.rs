@@ -32,63 +32,64 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Number, zone and data directory of this node.
+    /// The id, zone and data directory of this node.
     pub node: NodeConfig,
     /// Addresses on which this node listens.
     pub listen: ListenConfig,
-    /// Addresses by which clients and other nodes reach this node, where they are not those of `listen`.
+    /// Addresses at which clients and other nodes reach this node, if they differ from those in `listen`.
     #[serde(default)]
     pub advertise: AdvertiseConfig,
     /// Certificates and their keys, as PEM files.
     pub tls: TlsConfig,
     /// The seal, which protects the root key on disk.
     pub seal: SealConfig,
-    /// Log lines of this node, on standard error.
+    /// This node's log output, written to standard error.
     #[serde(default)]
     pub log: LogConfig,
-    /// Times and sizes of replication. Use the same on all nodes.
+    /// Raft timeouts and sizes. Use the same values on all nodes.
     #[serde(default)]
     pub replication: ReplicationConfig,
     /// Use of memory and disk.
     #[serde(default)]
     pub storage: StorageConfig,
-    /// Work in the background after a key was rotated.
+    /// Background re-encryption after a key rotation.
     #[serde(default)]
     pub keys: KeysConfig,
-    /// How much callers may ask of this node. Each node counts for itself; a refusal says when to ask again.
+    /// Rate limits and connection limits. Each node enforces them separately; a refusal says when to retry.
     #[serde(default)]
     pub limits: LimitsConfig,
-    /// Costs of checking a password. They are kept with its hash: a change applies to passwords that are set later.
+    /// Password hashing costs. They are stored with each hash, so a change applies only to passwords that are set later.
     #[serde(default)]
     pub login: LoginConfig,
-    /// How this node reaches webhooks, and servers with the keys of issuers. Object stores, key management services and mail servers do not
-    /// use it.
+    /// Proxy and CA settings for requests to webhooks and identity providers. They do not apply to object stores, key management services
+    /// or mail servers.
     #[serde(default, skip_serializing_if = "OutgoingConfig::is_default")]
     pub outgoing: OutgoingConfig,
     /// Snapshots for disaster recovery, saved by the leader. Use the same on all nodes.
     #[serde(default)]
     pub backup: BackupConfig,
-    /// How long records of the journal stay on the nodes. Use the same on all nodes.
+    /// How long records of the journal (audit log) stay on the nodes. Use the same values on all nodes.
     #[serde(default, skip_serializing_if = "JournalConfig::is_default")]
     pub journal: JournalConfig,
-    /// Reading the disk in the background, to find damage before the data is needed.
+    /// Background integrity checks of the disk, which find damage before the data is needed.
     #[serde(default)]
     pub scrub: ScrubConfig,
-    /// Clients of Vault and OpenBao.
+    /// The Vault-compatible API, for Vault and OpenBao clients.
     #[serde(default, skip_serializing_if = "VaultConfig::is_default")]
     pub vault: VaultConfig,
-    /// What this node tells other systems of its requests.
+    /// Request tracing with OpenTelemetry.
     #[serde(default, skip_serializing_if = "TelemetryConfig::is_default")]
     pub telemetry: TelemetryConfig,
 }
 
-/// Who a node is.
+/// The identity of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// Number of the node in the cluster, from 1. A number that has left the cluster is never used again.
+    /// Node id, from 1. The id of a node that was removed from the cluster cannot be reused.
     pub id: u64,
-    /// Name of the place where the node stands. Nodes of one zone may fail together. After a change and a restart the node tells the others.
+    /// Name of the node's failure zone, such as a data centre or rack. Nodes of one zone may fail together. A change takes effect after a
+    /// restart.
     #[serde(default)]
     pub zone: String,
     /// Directory of the node's data.
@@ -103,7 +104,8 @@ pub struct ListenConfig {
     pub client: String,
     /// `address:port` for other nodes.
     pub peer: String,
-    /// `address:port` for health and metrics over plain HTTP. It shows no secret, but belongs to the operators' network.
+    /// `address:port` for health checks and metrics over plain HTTP. It exposes no secrets, but should be reachable only from the
+    /// operators' network.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<String>,
 }
@@ -124,21 +126,21 @@ pub struct AdvertiseConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsConfig {
-    /// Certificate of the cluster's authority.
+    /// Certificate of the cluster's certificate authority (CA).
     pub ca: PathBuf,
-    /// Certificate that the node shows to other nodes. Its only DNS name is `node-<id>`.
+    /// Certificate that the node presents to other nodes (mTLS). Its only DNS name is `node-<id>`.
     pub peer_certificate: PathBuf,
     /// Private key of that certificate.
     pub peer_key: PathBuf,
-    /// Certificate that the node shows to clients.
+    /// Server certificate that the node presents to clients.
     pub client_certificate: PathBuf,
     /// Private key of that certificate.
     pub client_key: PathBuf,
-    /// Authority of client certificates. When it is set, clients can log in with a certificate.
+    /// CA that signs client certificates. When it is set, clients can log in with a certificate (mTLS).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_ca: Option<PathBuf>,
-    /// Revocation lists of the authorities of client certificates: one list as its authority publishes it, or several as PEM. It is read again
-    /// when it changes.
+    /// Certificate revocation lists (CRLs) of the client CAs: one list as its CA publishes it, or several as PEM. The file is reloaded when
+    /// it changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_crl: Option<PathBuf>,
 }
@@ -151,20 +153,20 @@ pub struct SealConfig {
     pub file: PathBuf,
     /// File with the seal key, 64 hexadecimal digits. Used only when the seal is of the kind `key-file`.
     pub key_file: PathBuf,
-    /// Region of the key management service that keeps the seal key. Set, it replaces the one of the environment and of the seal.
+    /// Region of the key management service (KMS) for auto-unseal. Overrides the region in the environment and in the seal file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kms_region: Option<String>,
-    /// Address of that service, when it is not the region's usual one.
+    /// Endpoint of the key management service, if it is not the region's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kms_endpoint: Option<String>,
 }
 
-/// What a node says about itself.
+/// Logging.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LogConfig {
-    /// `error`, `warn`, `info`, `debug`, `trace`, or a list such as `info,raft=debug`. A node that runs takes another one when it is
-    /// reloaded (SIGHUP).
+    /// `error`, `warn`, `info`, `debug`, `trace`, or a list such as `info,raft=debug`. A running node applies a new level on reload
+    /// (SIGHUP).
     pub level: String,
     /// `text` for people, `json` for programs.
     pub format: LogFormat,
@@ -191,25 +193,26 @@ impl Default for LogConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct StorageConfig {
-    /// Memory for encrypted values that were used lately, in bytes.
+    /// Size of the in-memory cache of recently used encrypted values, in bytes.
     pub value_cache_bytes: u64,
     /// Size of one file of the log and of the journal, in bytes: 256 KiB to 1 GiB.
     pub segment_bytes: u64,
 }
 
-/// How much may be asked of a node. 0 is no limit.
+/// Rate limits and connection limits. 0 means no limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitsConfig {
-    /// Requests of one principal in a second; of one address, when no valid token is shown. 0: no limit.
+    /// Rate limit per principal, in requests per second; unauthenticated clients are limited per address. 0 means no limit.
     pub requests_per_second: u32,
-    /// Requests that one principal may make at once after a pause. 0: as many as in a second.
+    /// Number of requests that one principal may send in a burst. 0 means as many as `requests_per_second`.
     pub burst: u32,
-    /// Requests of all callers about one environment in a second. One principal can use half of them. 0: no limit.
+    /// Rate limit per environment for all callers together, in requests per second. One principal can use at most half of it. 0 means no
+    /// limit.
     pub environment_requests_per_second: u32,
-    /// Maximum number of open connections of clients. A node that may not open so many files lets in fewer, and logs how many.
+    /// Maximum number of open client connections. If the open-file limit is too low, the node accepts fewer and logs how many.
     pub connections_max: u32,
-    /// Maximum number of streams that one principal has open: watches, tails of the journal, reads over a stream.
+    /// Maximum number of open streams per principal: watches, journal tails and streamed reads.
     pub streams_per_principal: u32,
 }
 
@@ -235,9 +238,9 @@ impl Default for StorageConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KeysConfig {
-    /// Maximum number of values in a second that are brought under the newer key.
+    /// Maximum number of values per second that are re-encrypted with the newer key.
     pub rewrap_per_second: u32,
-    /// Time that a key stays after its last value was moved, in milliseconds. Calls under way may still use it.
+    /// How long an old key version is kept after its last value was re-encrypted, in milliseconds, for requests that are still using it.
     pub retire_after_ms: u64,
 }
 

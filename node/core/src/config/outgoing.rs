@@ -5,17 +5,18 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
 
-/// How a node reaches webhooks, and servers with the keys of issuers.
+/// How a node reaches webhooks and identity providers.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct OutgoingConfig {
-    /// File of authorities (PEM) that are trusted in addition to those of the machine.
+    /// File of CA certificates (PEM) to trust in addition to the system's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca: Option<PathBuf>,
     /// Address of a proxy: `http://proxy.example.org:3128`, or `http://name:password@proxy.example.org:3128`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
-    /// Hosts, domains and networks that are reached without the proxy, separated by commas: `.svc,10.0.0.0/8`. This machine always is.
+    /// Hosts, domains and networks that are reached without the proxy, separated by commas: `.svc,10.0.0.0/8`. The local machine never uses
+    /// the proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub no_proxy: Option<String>,
 }

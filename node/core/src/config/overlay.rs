@@ -56,10 +56,10 @@ fn set(table: &mut Table, known: &Table, section: &str, key: &str, text: &str) -
         Value::Integer(_) => {
             let unit = [("_ms", " of milliseconds"), ("_bytes", " of bytes")].into_iter().find(|(end, _)| key.ends_with(end));
             let unit = unit.map_or("", |(_, unit)| unit);
-            Value::Integer(whole(text).ok_or_else(|| format!("{section}.{key} is a whole number{unit}"))?)
+            Value::Integer(whole(text).ok_or_else(|| format!("{section}.{key} must be a whole number{unit}"))?)
         }
         Value::Boolean(_) => {
-            let truth: bool = text.to_ascii_lowercase().parse().map_err(|_| format!("{section}.{key} is true or false"))?;
+            let truth: bool = text.to_ascii_lowercase().parse().map_err(|_| format!("{section}.{key} must be true or false"))?;
             Value::Boolean(truth)
         }
         _ => Value::String(text.to_owned()),

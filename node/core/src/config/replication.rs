@@ -6,16 +6,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ReplicationConfig {
-    /// Time between two heartbeats of the leader, in milliseconds. It has to be longer than a round trip between nodes: later answers do not
-    /// count.
+    /// Time between two heartbeats of the leader, in milliseconds. It must be longer than a round trip between nodes, because later
+    /// responses are ignored.
     pub heartbeat_ms: u64,
-    /// A follower that hears no leader asks for votes after a random time. Minimum, in milliseconds: at least two heartbeats.
+    /// Minimum election timeout, in milliseconds: at least two heartbeats. A follower that hears no leader starts an election after a
+    /// random time between the minimum and the maximum.
     pub election_min_ms: u64,
-    /// Maximum of that time, in milliseconds.
+    /// Maximum election timeout, in milliseconds.
     pub election_max_ms: u64,
-    /// Entries of the log after which the node writes a snapshot. 0: as many as by default.
+    /// Number of Raft log entries after which the node writes a snapshot. 0 means the default.
     pub snapshot_entries: u64,
-    /// Bytes of the log after which it does so earlier. 0: as many as by default.
+    /// Size of the Raft log, in bytes, at which the node writes a snapshot earlier. 0 means the default.
     pub snapshot_bytes: u64,
     /// Entries that stay in the log after a snapshot, for nodes that lag.
     pub entries_kept: u64,

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ScrubConfig {
-    /// Maximum number of bytes read in a second. 0: nothing is read.
+    /// Maximum number of bytes per second that the integrity check reads. 0 disables it.
     pub bytes_per_second: u64,
-    /// Pause after everything was read, in milliseconds.
+    /// Pause between two complete integrity checks, in milliseconds.
     pub pause_ms: u64,
-    /// Time between two comparisons of the states of all members, in milliseconds. 0: they are not compared.
+    /// Time between two consistency checks, which compare the state of all members, in milliseconds. 0 disables them.
     pub state_check_ms: u64,
 }
 

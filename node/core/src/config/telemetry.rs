@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TelemetryConfig {
-    /// Address of a collector that takes OpenTelemetry's protocol over HTTP, such as `http://127.0.0.1:4318`. It gets a trace of each request,
-    /// without names of secrets.
+    /// URL of an OpenTelemetry collector (OTLP over HTTP), such as `http://127.0.0.1:4318`. It receives a trace of each request, without
+    /// the names of secrets.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub otlp: Option<String>,
 }

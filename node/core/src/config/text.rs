@@ -18,12 +18,12 @@ pub(crate) fn read(path: &Path) -> io::Result<Zeroizing<String>> {
 
 /// Words of the library, and what is to be done about that line. The first that fits counts.
 const WORDS: [(&str, &str, &str); 7] = [
-    ("invalid type: string", "expected u", "this is a number: write it without quotes, and times in milliseconds"),
-    ("invalid type: string", "expected a boolean", "this is true or false: write it without quotes"),
-    ("invalid type", "expected a string", "this is a text: write it in quotes"),
-    ("invalid type", "expected path", "this is a path: write it in quotes"),
-    ("invalid type", "", "a value of another kind belongs here"),
-    ("invalid value", "", "no such value may stand here"),
+    ("invalid type: string", "expected u", "this setting is a number: write it without quotes, and durations in milliseconds"),
+    ("invalid type: string", "expected a boolean", "this setting is true or false: write it without quotes"),
+    ("invalid type", "expected a string", "this setting is a string: write it in quotes"),
+    ("invalid type", "expected path", "this setting is a path: write it in quotes"),
+    ("invalid type", "", "the value has the wrong type for this setting"),
+    ("invalid value", "", "this value is not allowed for this setting"),
     ("missing field `", "", "a setting is missing in this table: "),
 ];
 
@@ -78,9 +78,9 @@ mod tests {
         }
         for (text, line, words) in [
             ("id = '1'\nzone = 'a'\n", "line 1", "a number: write it without quotes"),
-            ("id = 1\nzone = 2\n", "line 2", "a text: write it in quotes"),
-            ("id = 1\nzone = a\n", "line 2", "a text stands in quotes"),
-            ("id = 1\nzone = info\n", "line 2", "a text stands in quotes"),
+            ("id = 1\nzone = 2\n", "line 2", "a string: write it in quotes"),
+            ("id = 1\nzone = a\n", "line 2", "in quotes"),
+            ("id = 1\nzone = info\n", "line 2", "in quotes"),
             ("id = 01\nzone = 'a'\n", "line 1", "begin with 0"),
             ("id = 1\n", "line 1", "a setting is missing in this table: zone"),
             ("```toml\nid = 1\n", "line 1", "write NAME = VALUE"),
@@ -88,7 +88,7 @@ mod tests {
             ("id = 1\nzone = \"http://CORP\\hunter2\"\n", "line 2", "single quotes keep it"),
             ("id = 1\nid = 1\nzone = 'a'\n", "line 2", "twice"),
             ("id = 1\nzones = 'a'\n", "line 2", "zones is unknown here: did you mean zone?"),
-            ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: what may stand here is id, zone"),
+            ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: expected id, zone"),
             ("id = 1\nzone = ana:hunter2@proxy\n", "line 2", ""),
         ] {
             let said = flaw(text, &toml::from_str::<Settings>(text).unwrap_err());

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Clients of Vault and OpenBao.
+/// The Vault-compatible API, for Vault and OpenBao clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct VaultConfig {
-    /// Lets callers without a token use `sys/generate-root` and `sys/rekey`, as Vault does. They show shares of the seal all the same, but
-    /// anybody who reaches the port can begin or cancel an attempt.
+    /// Allow unauthenticated clients to use `sys/generate-root` and `sys/rekey`, as Vault does. They must still provide unseal shares, but
+    /// anyone who can reach the port can start or cancel an attempt.
     pub unauthenticated_shares: bool,
 }
 

@@ -33,7 +33,11 @@ impl CameApart {
         }
         let bytes = read_all(&*disk.open(&path)?, BYTES_MAX)?;
         // A mark that does not read is a mark all the same.
-        let unread = |_| CameApart { why: "the mark of an earlier check does not read".to_owned(), index: 0, times: 1 };
+        let unread = |_| CameApart {
+            why: "the marker file of an earlier consistency check cannot be read".to_owned(),
+            index: 0,
+            times: 1,
+        };
         Ok(Some(serde_json::from_slice(&bytes).unwrap_or_else(unread)))
     }
 
@@ -66,8 +70,9 @@ impl CameApart {
         }
         let why = &self.why;
         Err(format!(
-            "{why}; this node took another member's state {TRIES} times and came apart again: keep the directory, see whether all nodes run the \
-             same version, and add a node with an empty directory and a new number (holdfast cluster add-learner)"
+            "{why}; this node copied another member's state {TRIES} times and diverged again: keep the directory, check that \
+             all nodes run the same version, and add a node with an empty directory and a new node id (holdfast cluster \
+             add-learner)"
         ))
     }
 
@@ -99,7 +104,7 @@ mod tests {
         }
         CameApart::mark(&disk, data, 9, "apart").unwrap();
         let refusal = CameApart::read(&disk, data).unwrap().unwrap().check_tries().unwrap_err();
-        assert!(refusal.contains("came apart again"), "{refusal}");
+        assert!(refusal.contains("diverged again"), "{refusal}");
         CameApart::clear(&disk, data).unwrap();
         assert_eq!(CameApart::read(&disk, data).unwrap(), None);
     }
@@ -109,6 +114,6 @@ mod tests {
         let (disk, data) = place();
         disk.create_new(&data.join(FILE)).unwrap().write_all_at(b"{", 0).unwrap();
         let mark = CameApart::read(&disk, data).unwrap().unwrap();
-        assert!(mark.why.contains("does not read"));
+        assert!(mark.why.contains("cannot be read"));
     }
 }

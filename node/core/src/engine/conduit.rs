@@ -45,7 +45,7 @@ pub enum Lost {
     #[error("no leader answered in time: {0}")]
     Unavailable(String),
     /// It may have happened: the same request id tells.
-    #[error("the outcome is unknown: {0}; ask again with the same request id")]
+    #[error("the outcome is unknown: {0}; retry with the same request id")]
     Unknown(String),
 }
 
@@ -108,7 +108,7 @@ impl Conduit {
         if planted::is_back("answer-before-apply") {
             return Ok((decided, self.published.view()));
         }
-        let late = || Lost::Unknown("decided, but this node has not applied it yet".into());
+        let late = || Lost::Unknown("the request was committed, but this node has not applied it yet".into());
         let view = tokio::time::timeout_at(deadline, self.published.at(decided.index)).await.map_err(|_| late())?;
         Ok((decided, view))
     }
@@ -187,7 +187,8 @@ impl Conduit {
     /// What a node says that hears nobody who leads.
     fn alone(&self) -> String {
         match self.replica.voters().len() {
-            0 => "this node has not heard of a cluster yet; the first node of a kit founds it, and has to run".to_owned(),
+            0 => "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster"
+                .to_owned(),
             voters => format!("this node reaches no majority of the {voters} voters; start those that are down"),
         }
     }
@@ -206,7 +207,7 @@ impl Conduit {
             match tokio::time::timeout_at(look, &mut trying).await {
                 Ok(outcome) => return Some(outcome),
                 Err(_) if look == deadline => return None,
-                Err(_) if is_alone() => return Some(Err(Undecided::Unknown("nobody answers this node any more".into()))),
+                Err(_) if is_alone() => return Some(Err(Undecided::Unknown("no other node responds to this node".into()))),
                 Err(_) => {}
             }
         }
@@ -231,7 +232,7 @@ impl Conduit {
         let submission = Submission { ask, command, reply: ReplyTo::Here(sender) };
         let stopping = || Undecided::NotHappened("this node is stopping".into());
         self.desk.send(submission).await.map_err(|_| stopping())?;
-        outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown("the desk went away".into())))
+        outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown("the request handler stopped before it answered".into())))
     }
 
     /// What a node would say that takes its leadership for granted: a bug that was put back.

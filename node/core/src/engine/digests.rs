@@ -82,11 +82,13 @@ impl Digests {
             // Nothing is remembered where the node started, or took a snapshot, after that record.
             let Some(own) = self.at(*revision) else { continue };
             if own != *digest {
-                let why =
-                    format!("the state at record {} is not what it was on most members: this copy has come apart", revision.0);
-                tracing::error!(why, "this node stops folding");
+                let why = format!(
+                    "the state at record {} differs from that of most members: this node's copy has diverged",
+                    revision.0
+                );
+                tracing::error!(why, "this node stops applying log entries");
                 if let Err(error) = CameApart::mark(&*self.disk, &self.data, index, &why) {
-                    tracing::error!(%error, "the directory could not be marked; the next check says again that the state has come apart");
+                    tracing::error!(%error, "the data directory could not be marked as diverged; the next check will detect the divergence again");
                 }
                 return Err(why);
             }
@@ -144,7 +146,7 @@ mod tests {
         digests.compare(21, &check_of(6, [9; 32])).unwrap();
         assert!(!digests.came_apart());
         let why = digests.compare(22, &check_of(5, [6; 32])).unwrap_err();
-        assert!(why.contains("record 5 is not what it was on most members"), "{why}");
+        assert!(why.contains("record 5 differs from that of most members: this"), "{why}");
         let mark = CameApart::read(&*digests.disk, &digests.data).unwrap().unwrap();
         assert_eq!((mark.index, mark.times), (22, 1));
     }

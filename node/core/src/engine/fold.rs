@@ -124,7 +124,7 @@ impl Fold {
         let head = self.journal.head();
         if seq < head.next_seq {
             if seq + 1 == head.next_seq && chain != head.chain {
-                return Err(Unfit(format!("the journal at record {seq} is not what the log says: this copy is damaged")));
+                return Err(Unfit(format!("the journal at record {seq} does not match the Raft log: this copy is damaged")));
             }
             return Ok(chain);
         }

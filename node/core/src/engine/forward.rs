@@ -61,7 +61,7 @@ impl Forwarder {
 
     pub async fn send(&self, leader: Leader, ask: Ask, command: Command) -> Outcome {
         let Some(link) = self.link_to(&leader) else {
-            return Err(Undecided::NotHappened(format!("node {} leads, its address is not known yet", leader.id)));
+            return Err(Undecided::NotHappened(format!("node {} is the leader, but its address is not known yet", leader.id)));
         };
         let (reply, outcome) = oneshot::channel();
         let outgoing = Outgoing { command: codec::encode(Kind::Command, &(ask, command)), reply };
@@ -116,7 +116,7 @@ async fn carry(
     let (bundles, outbound) = mpsc::channel(4);
     let mut deposed = std::pin::pin!(deposed);
     let opened = tokio::select! {
-        () = &mut deposed => return refuse(queue, "another node leads by now").await,
+        () = &mut deposed => return refuse(queue, "another node has become the leader").await,
         opened = tokio::time::timeout(CONNECT_TIME, client.commands(ReceiverStream::new(outbound))) => opened,
     };
     let mut inbound = match opened {
@@ -211,7 +211,7 @@ impl Forward for ForwardService {
 
     async fn commands(&self, request: Request<Streaming<CommandBundle>>) -> Result<Response<Self::CommandsStream>, Status> {
         let peer = request.extensions().get().copied();
-        let PeerIdentity(peer) = peer.ok_or_else(|| Status::unauthenticated("nodes show a certificate"))?;
+        let PeerIdentity(peer) = peer.ok_or_else(|| Status::unauthenticated("a node must present a client certificate"))?;
         let (outcomes, receiver) = mpsc::unbounded_channel();
         tokio::spawn(take_in((peer, self.published.clone()), request.into_inner(), self.desk.clone(), outcomes));
         let replica = self.replica.clone();
@@ -261,8 +261,8 @@ fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), Stri
             | Upkeep::Repair(RepairUpkeep::Report { node, .. })
             | Upkeep::Keys(KeysUpkeep::NodeUnsealed { node, .. } | KeysUpkeep::NodeSealedAlone { node, .. }) => Some(*node),
             // The node that leads sees them, and has nobody to forward it to.
-            Upkeep::Members(MembersUpkeep::See { .. }) => return Err("only the node that leads says who the members are".into()),
-            Upkeep::Rotation(_) => return Err("only the node that leads changes secrets by itself".into()),
+            Upkeep::Members(MembersUpkeep::See { .. }) => return Err("only the leader may update the member list".into()),
+            Upkeep::Rotation(_) => return Err("only the leader may run automatic rotations".into()),
             _ => None,
         },
         _ => None,
@@ -271,8 +271,8 @@ fn speaks_for_itself(peer: u64, ask: &Ask, command: &Command) -> Result<(), Stri
     if came_in_at == Some(peer) && said_of.is_none_or(|node| node == peer) {
         return Ok(());
     }
-    tracing::warn!(peer, source = ask.source, "refused a command of a node that speaks for another");
-    Err(format!("node {peer} speaks for itself only"))
+    tracing::warn!(peer, source = ask.source, "refused a command that one node sent in the name of another");
+    Err(format!("node {peer} may not send commands in the name of another node"))
 }
 
 /// All outcomes that are ready go in one message, up to its bounds. `news` tells what has committed.
@@ -332,7 +332,7 @@ mod tests {
     async fn a_leader_that_decides_nothing_keeps_nobody_from_electing_another() {
         let (outcomes, receiver) = mpsc::unbounded_channel();
         let mut bundles = gathered(receiver, || Bytes::from_static(b"news"));
-        let refused = || Err(Undecided::NotHappened("this node does not lead".into()));
+        let refused = || Err(Undecided::NotHappened("this node is not the leader".into()));
         let decided = || Ok(Decided { index: 1, answer: Ok(Answer::Done) });
         for (answered, committed) in [(vec![refused()], ""), (vec![decided(), refused()], "news")] {
             answered.into_iter().for_each(|outcome| outcomes.send((1, outcome)).unwrap());
@@ -354,7 +354,7 @@ mod tests {
         drop(sender);
         drop(deposed);
         let outcome = tokio::time::timeout(CONNECT_TIME / 2, outcome).await.expect("it does not wait for the connection");
-        assert_eq!(outcome.unwrap(), Err(Undecided::NotHappened("another node leads by now".into())));
+        assert_eq!(outcome.unwrap(), Err(Undecided::NotHappened("another node has become the leader".into())));
         carrying.await.unwrap();
     }
 }

@@ -115,7 +115,7 @@ impl Materializer {
         match queue.try_send(Work::Applied(Box::new(applied))) {
             Ok(()) | Err(TrySendError::Disconnected(_)) => {}
             Err(TrySendError::Full(work)) => {
-                tracing::warn!("the materialized state is {QUEUE_MAX} batches behind: waiting for the disk");
+                tracing::warn!("the state database is {QUEUE_MAX} batches behind: waiting for the disk");
                 let _ = queue.send(work);
             }
         }
@@ -144,7 +144,7 @@ impl Materializer {
 }
 
 fn stopped() -> std::io::Error {
-    std::io::Error::other("the materializer has stopped")
+    std::io::Error::other("the state database writer has stopped")
 }
 
 impl Drop for Materializer {
@@ -210,7 +210,7 @@ impl Writer {
             }
         }
         if let Err(error) = self.flush(None) {
-            tracing::warn!(%error, "the materialized state could not be made durable; it will be rebuilt from the log");
+            tracing::warn!(%error, "the state database could not be synced to disk; it will be rebuilt from the log");
         }
     }
 
@@ -239,7 +239,7 @@ impl Writer {
             let rows = || payloads.iter().map(|(key, payload)| row_of_value(*key, payload.as_deref())).collect();
             let mut tries = 1;
             while let Err(error) = self.stores.write(&home, rows(), gathered.revision) {
-                tracing::error!(%error, ?home, tries, "materialized state not written");
+                tracing::error!(%error, ?home, tries, "the state database could not be written");
                 let is_lost = matches!(error, MaterializedError::Unusable { .. });
                 if is_lost || tries == TRIES_MAX || workers::are_simulated() {
                     return Err(error);
@@ -269,7 +269,7 @@ impl Writer {
 
 impl Writer {
     fn fail(&self, error: &MaterializedError) -> String {
-        let reason = format!("the materialized state cannot be written: {error}");
+        let reason = format!("the state database cannot be written: {error}");
         self.failure.send_replace(Some(reason.clone()));
         reason
     }

@@ -214,7 +214,7 @@ impl Proposer {
         loop {
             let leading = role.borrow().leads() && !*stalled.borrow();
             if (!leading && !keeps_old_head()) || self.head.is_none() {
-                self.abandon("another node leads");
+                self.abandon("another node is the leader");
             }
             if !leading {
                 self.unsure_since = None;
@@ -269,7 +269,7 @@ impl Proposer {
                 self.awaited.know(None);
             }
             Err(error) => {
-                tracing::debug!(%error, "no head yet");
+                tracing::debug!(%error, "the leader is not ready yet");
                 tokio::time::sleep(BARRIER_RETRY).await;
             }
         }
@@ -282,7 +282,7 @@ impl Proposer {
             return;
         }
         let Some(head) = self.head.as_mut().filter(|_| leading) else {
-            reply.send(Err(Undecided::NotHappened("this node does not lead".into())));
+            reply.send(Err(Undecided::NotHappened("this node is not the leader".into())));
             return;
         };
         if self.gathering.decisions.is_empty() {
@@ -310,7 +310,7 @@ impl Proposer {
             }
             Err(misfit) => {
                 // Decided on a state that it does not fit: a bug. Nothing of it was proposed; start from committed state again.
-                tracing::error!(%misfit, "a decision does not fit the head");
+                tracing::error!(%misfit, "a decided change does not apply to the leader's current state");
                 reply.send(Err(Undecided::NotHappened(misfit.to_string())));
                 self.head = None;
             }
@@ -344,7 +344,7 @@ impl Proposer {
         flights.push_back(Box::pin(async move {
             let outcome = tokio::select! {
                 outcome = flight.proposal => outcome,
-                () = stranded.cancelled() => Err(ProposeError::Unknown("no quorum answers this node".into())),
+                () = stranded.cancelled() => Err(ProposeError::Unknown("this node cannot reach a quorum".into())),
             };
             match &outcome {
                 Ok((entry, _)) => flight.awaited.has_committed(*entry),
@@ -378,12 +378,14 @@ impl Proposer {
                 }
                 return;
             }
-            Ok((_, Reply::Stale { revision })) => Undecided::NotHappened(format!("its ground has moved to revision {revision}")),
-            Ok((_, Reply::Nothing)) => Undecided::Unknown("the log answered for another entry".into()),
+            Ok((_, Reply::Stale { revision })) => {
+                Undecided::NotHappened(format!("the state that the request was checked against has moved to revision {revision}"))
+            }
+            Ok((_, Reply::Nothing)) => Undecided::Unknown("the Raft log confirmed a different entry".into()),
             Err(ProposeError::Unknown(reason)) => Undecided::Unknown(reason),
             Err(error) => Undecided::NotHappened(error.to_string()),
         };
-        tracing::debug!(?undecided, count = waiting.len(), "a batch did not land");
+        tracing::debug!(?undecided, count = waiting.len(), "a batch of requests was not committed");
         // The head has decided what will never be: everything after it rests on nothing.
         self.head = None;
         waiting.into_iter().for_each(|waiting| waiting.reply.send(Err(undecided.clone())));

@@ -86,7 +86,7 @@ pub fn check_rule(rule: &ValueRule) -> Result<(), Rejection> {
     for text in [&rule.regex, &rule.json_schema].into_iter().flatten() {
         if text.len() > limits::RULE_TEXT_BYTES_MAX {
             let most = limits::RULE_TEXT_BYTES_MAX;
-            return Err(Rejection::invalid(format!("a regular expression or a schema of a rule is at most {most} bytes")));
+            return Err(Rejection::invalid(format!("a rule's regular expression or schema can be at most {most} bytes")));
         }
     }
     rule.regex.as_deref().map(compile_regex).transpose().map_err(Rejection::Invalid)?;
@@ -123,17 +123,19 @@ impl CompiledRule {
         let rule = &self.rule;
         if !candidate.structured {
             if self.schema.is_some() {
-                return Some("it wants a value with fields".to_owned());
+                return Some("the value must have fields".to_owned());
             }
             return match std::str::from_utf8(candidate.plaintext) {
                 Ok(text) => self.broken_by_text(text),
                 Err(_) if rule.length_min > 0 || rule.regex.is_some() || rule.classes != Classes::default() => {
-                    Some("it wants a text".to_owned())
+                    Some("the value must be text".to_owned())
                 }
                 Err(_) => None,
             };
         }
-        let Ok(mut fields) = v1::Fields::decode(candidate.plaintext) else { return Some("it wants fields".to_owned()) };
+        let Ok(mut fields) = v1::Fields::decode(candidate.plaintext) else {
+            return Some("the value must have fields".to_owned());
+        };
         let mut value: serde_json::Map<String, Value> = serde_json::Map::new();
         for (name, json) in &fields.json {
             value.insert(name.clone(), serde_json::from_str(json).unwrap_or(Value::Null));
@@ -150,7 +152,10 @@ impl CompiledRule {
             Some(Err(why)) => return Some(why.clone()),
             Some(Ok(schema)) => {
                 if let Some(place) = schema.misfit(value) {
-                    return Some(format!("it does not fit the schema at {}", if place.is_empty() { "/" } else { &place }));
+                    return Some(format!(
+                        "the value does not match the schema at {}",
+                        if place.is_empty() { "/" } else { &place }
+                    ));
                 }
             }
             None => {}
@@ -167,10 +172,10 @@ impl CompiledRule {
         let rule = &self.rule;
         let length = text.chars().count();
         if length < rule.length_min as usize {
-            return Some(format!("it wants at least {} characters", rule.length_min));
+            return Some(format!("the value must have at least {} characters", rule.length_min));
         }
         if rule.length_max > 0 && length > rule.length_max as usize {
-            return Some(format!("it wants at most {} characters", rule.length_max));
+            return Some(format!("the value must have at most {} characters", rule.length_max));
         }
         let has = |fits: fn(char) -> bool| text.chars().any(fits);
         let wanted = [
@@ -180,13 +185,11 @@ impl CompiledRule {
             (rule.classes.symbol, has(is_symbol), "a symbol"),
         ];
         if let Some((_, _, name)) = wanted.iter().find(|(is_wanted, is_there, _)| *is_wanted && !is_there) {
-            return Some(format!("it wants {name}"));
+            return Some(format!("the value must contain {name}"));
         }
         match &self.regex {
             Some(Err(why)) => Some(why.clone()),
-            Some(Ok(regex)) if !regex.is_match(text) => {
-                Some("it wants another form: the regular expression does not match".to_owned())
-            }
+            Some(Ok(regex)) if !regex.is_match(text) => Some("the value does not match the rule's regular expression".to_owned()),
             _ => None,
         }
     }
@@ -272,18 +275,18 @@ mod tests {
     #[test]
     fn lengths_are_counted_in_characters() {
         let rule = || ValueRule { length_min: 4, length_max: 6, ..rule() };
-        assert_eq!(broken(rule(), "äöü".as_bytes(), false).unwrap(), "it wants at least 4 characters");
+        assert_eq!(broken(rule(), "äöü".as_bytes(), false).unwrap(), "the value must have at least 4 characters");
         assert_eq!(broken(rule(), "äöüß".as_bytes(), false), None);
-        assert_eq!(broken(rule(), b"1234567", false).unwrap(), "it wants at most 6 characters");
-        assert_eq!(broken(rule(), &[0xff, 0xfe, 0, 1, 2], false).unwrap(), "it wants a text");
+        assert_eq!(broken(rule(), b"1234567", false).unwrap(), "the value must have at most 6 characters");
+        assert_eq!(broken(rule(), &[0xff, 0xfe, 0, 1, 2], false).unwrap(), "the value must be text");
     }
 
     #[test]
     fn each_class_of_characters_is_wanted_by_name() {
         let rule = |words: &str| ValueRule { classes: Classes::parse(words.split(',')).unwrap(), ..rule() };
-        assert_eq!(broken(rule("lower,upper,digit"), b"abcD", false).unwrap(), "it wants a digit");
+        assert_eq!(broken(rule("lower,upper,digit"), b"abcD", false).unwrap(), "the value must contain a digit");
         assert_eq!(broken(rule("lower,upper,digit"), b"abcD1", false), None);
-        assert_eq!(broken(rule("symbol"), b"abc 1", false).unwrap(), "it wants a symbol");
+        assert_eq!(broken(rule("symbol"), b"abc 1", false).unwrap(), "the value must contain a symbol");
         assert_eq!(broken(rule("upper"), b"abc", false).unwrap(), "it wants an upper-case letter");
     }
 
@@ -302,7 +305,7 @@ mod tests {
         let schema = r#"{"type":"object","properties":{"port":{"type":"integer"},"password":{"maxLength":3}}}"#;
         let value = fields(&[("port", "\"hunter2-planted\""), ("password", "\"hunter2-planted\"")]);
         let why = broken(ValueRule { json_schema: Some(schema.into()), ..rule() }, &value, true).unwrap();
-        assert!(!why.contains(planted) && why.starts_with("it does not fit the schema at /"), "{why}");
+        assert!(!why.contains(planted) && why.starts_with("the value does not match the schema at /"), "{why}");
         let why = broken(ValueRule { regex: Some("x".into()), ..rule() }, planted.as_bytes(), false).unwrap();
         assert!(!why.contains(planted), "{why}");
     }
@@ -319,7 +322,7 @@ mod tests {
     fn a_schema_wants_fields_and_fetches_nothing() {
         let schema = r#"{"required":["user"]}"#;
         let rule = |text: &str| ValueRule { json_schema: Some(text.into()), ..rule() };
-        assert_eq!(broken(rule(schema), b"plain", false).unwrap(), "it wants a value with fields");
+        assert_eq!(broken(rule(schema), b"plain", false).unwrap(), "the value must have fields");
         assert_eq!(broken(rule(schema), &fields(&[("user", "\"bob\"")]), true), None);
         assert!(broken(rule(schema), &fields(&[("host", "\"a\"")]), true).is_some());
         assert!(check_rule(&rule(r#"{"$ref":"https://example.com/schema.json"}"#)).is_err());

@@ -66,19 +66,19 @@ pub enum SealingError {
     )]
     NoRoot { environment: EnvironmentName, version: u32, root: u32 },
     /// The key does not open: damage, or another cluster's.
-    #[error("key version {version} of environment {environment} does not open: {cause}")]
+    #[error("key version {version} of environment {environment} cannot be decrypted: {cause}")]
     Key { environment: EnvironmentName, version: u32, cause: OpenError },
     /// The value does not open.
-    #[error("the sealed value does not open: {0}")]
+    #[error("the stored value cannot be decrypted: {0}")]
     Value(OpenError),
     /// Nobody may read or write there.
-    #[error("environment {environment} is sealed: holdfast env unseal {environment}")]
+    #[error("environment {environment} is sealed: run holdfast env unseal {environment}")]
     Sealed { environment: EnvironmentName },
     /// The system has no such key, or it does not open.
-    #[error("the system has no key version {version}, or it does not open")]
+    #[error("version {version} of the system key is missing or cannot be decrypted")]
     NoSystemKey { version: u32 },
     /// The bytes are not those that the state names.
-    #[error("the stored value is not the one that the state names: this copy is damaged")]
+    #[error("the stored value does not match its checksum: this copy is damaged")]
     Digest,
 }
 
@@ -167,7 +167,7 @@ impl Sealing {
                 Ok(key) => drop(learned.system.insert(version, Arc::new(key))),
                 // While the log is replayed, a root key from before may be gone already; and the state may be ahead of the seal file.
                 // What needs the key says so until then.
-                Err(error) => tracing::warn!(version, %error, "the system's key does not open yet"),
+                Err(error) => tracing::warn!(version, %error, "the system key cannot be decrypted yet"),
             }
         }
     }
@@ -281,7 +281,9 @@ impl Sealing {
             for (version, _) in &environment.about.keys {
                 match self.unwrap(&environment.about, *version) {
                     // A snapshot may have met a key between two root keys; the log behind it wraps that key anew.
-                    Err(error @ SealingError::NoRoot { .. }) => tracing::warn!(%error, "a key does not open yet"),
+                    Err(error @ SealingError::NoRoot { .. }) => {
+                        tracing::warn!(%error, "an environment key cannot be decrypted yet")
+                    }
                     unwrapped => drop(unwrapped?),
                 }
             }

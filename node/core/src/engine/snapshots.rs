@@ -278,7 +278,7 @@ impl Snapshots {
             match read_header(&*self.disk, &path) {
                 Ok(header) => return Ok(Some(StoredSnapshot { path, position: header.position })),
                 // Found again by whoever repairs; until then an older one serves.
-                Err(error) => tracing::error!(%error, "a snapshot is passed over"),
+                Err(error) => tracing::error!(%error, "skipping a snapshot that cannot be used"),
             }
         }
         Ok(None)
@@ -298,7 +298,7 @@ impl Snapshots {
     pub(crate) fn verify_by(&self, disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
         let reader = self.reader_by(disk, path)?;
         if reader.header().cluster != self.owner.cluster {
-            return Err(io::Error::other(format!("snapshot {} is another cluster's", path.display())));
+            return Err(io::Error::other(format!("snapshot {} belongs to another cluster", path.display())));
         }
         reader.verify().map_err(io::Error::other)?;
         Ok(reader.header().position.clone())
@@ -356,7 +356,7 @@ impl Snapshots {
             return Ok(None);
         }
         let rebuild = || {
-            tracing::warn!("the materialized state is missing, damaged or older than the newest snapshot: rebuilding it");
+            tracing::warn!("the state database is missing, damaged or older than the newest snapshot: rebuilding it");
             self.restore(path, materializer, values).map(Some)
         };
         // One says enough: then the snapshot is read once.

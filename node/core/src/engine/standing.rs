@@ -72,12 +72,12 @@ impl Standing {
             }
             Ok(())
         })?;
-        let (Some(state), Some(chain)) = (state, chain) else { return Err(damaged("it holds no state".into())) };
+        let (Some(state), Some(chain)) = (state, chain) else { return Err(damaged("the snapshot contains no state".into())) };
         state.check_digest().map_err(|error| damaged(error.to_string()))?;
         let standing = Standing { state, chain };
         let header = reader.header();
         if (standing.point(), standing.state.epoch()) != (header.at, header.epoch) {
-            return Err(damaged("it holds another state than its header names".into()));
+            return Err(damaged("the snapshot's contents do not match its header".into()));
         }
         Ok(standing)
     }

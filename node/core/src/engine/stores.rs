@@ -141,9 +141,9 @@ impl Stores {
             let open = self.open.read();
             // One that is on its way out says nothing of those that come.
             if open.values().any(|known| Arc::ptr_eq(known, database)) && !self.is_lost() {
-                tracing::error!(%error, "the materialized state is built anew");
+                tracing::error!(%error, "rebuilding the state database");
                 if let Err(unmarked) = self.mark(&error.to_string()) {
-                    tracing::error!(%unmarked, "it could not be marked as unusable");
+                    tracing::error!(%unmarked, "the state database could not be marked as unusable");
                 }
                 self.lost.send_replace(Some(error.to_string()));
             }

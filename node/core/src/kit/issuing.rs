@@ -55,7 +55,10 @@ pub fn renew_for(directory: &Path, ids: &[u64], further: &[String]) -> Result<Ve
     let (issuer, _) = issuer_of(directory)?;
     let ids = if ids.is_empty() { nodes_of(directory)? } else { ids.to_vec() };
     if ids.is_empty() {
-        return Err(KitError::Plan(format!("{} is no kit: there is no directory node1", directory.display())));
+        return Err(KitError::Plan(format!(
+            "{} is not a kit (bootstrap bundle): it has no directory node1",
+            directory.display()
+        )));
     }
     for id in &ids {
         let tls = node_directory(directory, *id).join("tls");
@@ -143,7 +146,7 @@ fn names_in(path: &Path) -> Result<Vec<String>, KitError> {
         _ => None,
     });
     let names: Vec<String> = names.collect();
-    if names.is_empty() { Err(unread(&"it is for no name")) } else { Ok(names) }
+    if names.is_empty() { Err(unread(&"the certificate contains no host name")) } else { Ok(names) }
 }
 
 fn address(octets: &[u8]) -> Option<String> {

@@ -43,9 +43,9 @@ impl AdmittedPeers {
     fn check(&self, peer: u64) -> Result<(), Status> {
         if self.published.view().state.members().has_left(peer) {
             if self.is_news(peer) {
-                tracing::warn!(peer, "refused a call of a node that was removed: stop it");
+                tracing::warn!(peer, "refused a request from a node that was removed from the cluster: stop that node");
             }
-            let words = format!("node {peer} was removed from the cluster: bring it back under a new number");
+            let words = format!("node {peer} was removed from the cluster: add it again under a new node id");
             let mut refusal = Status::permission_denied(words);
             refusal.metadata_mut().insert(REMOVED, MetadataValue::from_static("true"));
             return Err(refusal);
@@ -75,7 +75,7 @@ impl AdmittedPeers {
 impl Interceptor for AdmittedPeers {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
         let Some(PeerIdentity(peer)) = request.extensions().get().copied() else {
-            return Err(Status::unauthenticated("nodes show a certificate"));
+            return Err(Status::unauthenticated("a node must present a client certificate"));
         };
         self.check(peer).map(|()| request)
     }

@@ -147,12 +147,13 @@ impl Greetings {
                 self.clock.note(member.id, None);
                 if status.metadata().contains_key(REMOVED) && !self.removed.swap(true, Ordering::Relaxed) {
                     tracing::error!(
-                        "this node was removed from the cluster: stop it; it may come back, empty, under a new number"
+                        "this node was removed from the cluster: stop it; it can rejoin with an empty data directory and a new \
+                         node id"
                     );
                 }
             }
-            Ok(Err(status)) => tracing::trace!(node = member.id, %status, "a member was not greeted"),
-            _ => tracing::trace!(node = member.id, "a member does not answer a greeting in time"),
+            Ok(Err(status)) => tracing::trace!(node = member.id, %status, "the handshake with a member failed"),
+            _ => tracing::trace!(node = member.id, "the handshake with a member timed out"),
         }
         None
     }

@@ -58,7 +58,7 @@ pub async fn keep_told(engine: Arc<Engine>, replica: Replica, build: Build) {
             continue;
         }
         if !std::mem::replace(&mut is_proof_required, all_prove(&view.state)) && is_proof_required {
-            tracing::info!("from now on only nodes that prove that they hold the ring are spoken to");
+            tracing::info!("from now on, peers must prove that they hold the cluster's keyring");
         }
         let members = view.state.members();
         // A change that may still be taken back is no news: who has left stays out for good, and who joined has used up a number.
@@ -82,7 +82,7 @@ fn upkeep(upkeep: MembersUpkeep) -> Command {
 fn told(outcome: Result<(Decided, Arc<View>), Lost>) {
     match outcome.map(|(decided, _)| decided.answer) {
         Ok(Ok(_)) => {}
-        Ok(Err(refused)) => tracing::error!(%refused, "what this node says of the members was refused"),
-        Err(lost) => tracing::debug!(%lost, "the journal does not know yet of a change of members"),
+        Ok(Err(refused)) => tracing::error!(%refused, "this node's update of the member list was refused"),
+        Err(lost) => tracing::debug!(%lost, "a membership change has not been recorded in the journal yet"),
     }
 }

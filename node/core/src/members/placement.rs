@@ -57,7 +57,8 @@ pub fn can_spare(members: &[MemberState], status: &ReplicaStatus, node: u64, sin
     }
     let count = left.len();
     Err(format!(
-        "of the {count} voters that would be left {answering} answer: the cluster would stop; bring one back, or add one first"
+        "only {answering} of the {count} remaining voters are reachable, so the cluster would lose quorum; bring one back, or \
+         add one first"
     ))
 }
 
@@ -71,7 +72,7 @@ pub fn can_take_over(
     let any = |id: u64, voter: bool| members.iter().any(|member| (member.id, member.voter) == (id, voter));
     let a_vote_moves = any(old, true) && any(by, false);
     if a_vote_moves && !answers(status, by, since) {
-        return Err(format!("node {by} does not answer: it would have a vote that it does not use"));
+        return Err(format!("node {by} is not reachable, so it cannot become a voter"));
     }
     let with = |member: &MemberState| MemberState { voter: member.voter || member.id == by, ..member.clone() };
     can_spare(&members.iter().map(with).collect::<Vec<_>>(), status, old, since)
@@ -81,7 +82,7 @@ pub fn can_take_over(
 pub fn can_vote(members: &[MemberState], status: &ReplicaStatus, node: u64, since: Duration) -> Result<(), String> {
     let is_learner = members.iter().any(|member| member.id == node && !member.voter);
     if is_learner && !answers(status, node, since) {
-        return Err(format!("node {node} does not answer: start it, and promote it when it has caught up, or say --even-so"));
+        return Err(format!("node {node} is not reachable: start it and promote it when it has caught up, or use --even-so"));
     }
     Ok(())
 }
@@ -179,16 +180,16 @@ mod tests {
         assert_eq!(take_over(2, [true, false, true]), Ok(()));
         let learner = [member(1, "", true), member(4, "", false)];
         let refused = can_vote(&learner, &led_by_1(&[(4, 0, false)]), 4, SILENT).unwrap_err();
-        assert!(refused.starts_with("node 4 does not answer: start it"), "{refused}");
+        assert!(refused.starts_with("node 4 is not reachable: start it"), "{refused}");
         assert_eq!(can_vote(&learner, &led_by_1(&[(4, 0, true)]), 4, SILENT), Ok(()));
         assert_eq!(can_vote(&learner, &led_by_1(&[]), 9, SILENT), Ok(()), "whether there is such a node is for others to say");
         let refused = take_over(2, [true, true, false]).unwrap_err();
-        assert_eq!(refused, "node 4 does not answer: it would have a vote that it does not use");
+        assert_eq!(refused, "node 4 is not reachable, so it cannot become a voter");
         assert_eq!(take_over(9, [true, true, false]), Ok(()), "whether there is such a node is for others to say");
         let voters: Vec<_> = (1..=4).map(|id| member(id, "", true)).collect();
         let refused =
             can_take_over(&voters, &led_by_1(&[(2, 0, true), (3, 0, false), (4, 0, false)]), (2, 4), SILENT).unwrap_err();
-        assert!(refused.starts_with("of the 3 voters that would be left 1 answer"), "{refused}");
+        assert!(refused.starts_with("only 1 of the 3 remaining voters are reachable, so"), "{refused}");
     }
 
     #[test]
@@ -196,12 +197,12 @@ mod tests {
         let members: Vec<_> = (1..=3).map(|id| member(id, "", true)).collect();
         assert_eq!(can_spare(&members, &led_by_1(&[(2, 0, true), (3, 0, false)]), 3, SILENT), Ok(()));
         let refused = can_spare(&members, &led_by_1(&[(2, 0, true), (3, 0, false)]), 2, SILENT).unwrap_err();
-        assert!(refused.starts_with("of the 2 voters that would be left 1 answer"), "{refused}");
+        assert!(refused.starts_with("only 1 of the 2 remaining voters are reachable, so"), "{refused}");
         let with_learner: Vec<_> = members.into_iter().chain([member(4, "", false)]).collect();
         assert_eq!(can_spare(&with_learner, &led_by_1(&[]), 4, SILENT), Ok(()), "it has no vote");
         let last = [member(1, "", true), member(4, "", false)];
         let refused = can_spare(&last, &led_by_1(&[(4, 0, true)]), 1, SILENT).unwrap_err();
-        assert!(refused.starts_with("of the 0 voters that would be left 0 answer"), "{refused}");
+        assert!(refused.starts_with("only 0 of the 0 remaining voters are reachable, so"), "{refused}");
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl Own {
         let usable = |setting: &str, address: &Option<String>| {
             let address = address.clone()?;
             let Err(why) = check_address(&address) else { return Some(address) };
-            tracing::warn!(setting, why, "others are not told of an address that cannot be one");
+            tracing::warn!(setting, why, "this node's address is invalid and is not announced to other members");
             None
         };
         Own {
@@ -164,7 +164,7 @@ impl Places {
             Ok(told) => told.into_iter().for_each(|(node, address)| self.hint(node, address)),
             Err(error) => {
                 if !std::mem::replace(&mut self.known.lock().is_unread_logged, true) {
-                    tracing::warn!(%error, "what `holdfastd moved` has written cannot be read: may this node's user read it?");
+                    tracing::warn!(%error, "the file that `holdfastd moved` wrote cannot be read: check that this node's user may read it");
                 }
             }
         }
@@ -200,7 +200,7 @@ impl Places {
         }
         for address in said {
             if let Err(error) = channels.find(id, &address).await {
-                tracing::debug!(node = id, address, %error, "a member is not where it is said to be");
+                tracing::debug!(node = id, address, %error, "a member is not reachable at its announced address");
                 continue;
             }
             // It may have come back where it was while it was looked for.
@@ -234,8 +234,12 @@ impl Places {
             }
             let (peer, client, zone) = (place.peer_address.clone(), place.client_address.clone(), place.zone.clone());
             match tokio::time::timeout(PATIENCE, replica.relocate(id, place)).await {
-                Ok(Ok(())) => tracing::info!(node = id, peer, client, zone, "the log has the new place of a member"),
-                Ok(Err(error)) => tracing::debug!(node = id, %error, "the new place of a member is not on the log yet"),
+                Ok(Ok(())) => {
+                    tracing::info!(node = id, peer, client, zone, "the new address of a member was recorded in the log")
+                }
+                Ok(Err(error)) => {
+                    tracing::debug!(node = id, %error, "the new address of a member has not been recorded in the log yet")
+                }
                 // Without a quorum the others' addresses would wait as long.
                 Err(_) => return,
             }

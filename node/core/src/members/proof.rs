@@ -20,14 +20,15 @@ pub(crate) fn all_prove(state: &State) -> bool {
 }
 
 /// Said where there is no state yet: whoever leads first could give one that was stolen.
-const WITHOUT_STATE: &str = "a node that has no state yet takes none from it: start this one with the release that leads, or when all others are upgraded";
+const WITHOUT_STATE: &str = "a new node cannot join through an older release: start this node with the leader's release, or upgrade all other nodes \
+     first";
 
 fn why_required(state: &State) -> Option<&'static str> {
     if !state.is_founded() {
         return Some(WITHOUT_STATE);
     }
     let members = state.members();
-    let all = "all members of this cluster do: start this release there, too";
+    let all = "all members of this cluster do: upgrade that node to this release";
     if members.level() > 0 {
         return (members.level() >= PROVEN).then_some(all);
     }

@@ -98,13 +98,14 @@ async fn stands_still_until_next_look() -> bool {
 
 fn silent(member: u64) -> Concern {
     let text =
-        format!("node {member} has not answered the leader for {} s: is it running, and does a way lead there?", TOLD.as_secs());
+        format!("node {member} has not answered the leader for {} s: check that it is running and reachable", TOLD.as_secs());
     about(format!("node {member} is silent"), text)
 }
 
 fn restless(member: u64) -> Concern {
     let text = format!(
-        "node {member} was away and came back {OFTEN} times within an hour: does it end again and again, or does the way there break?"
+        "node {member} disconnected and reconnected {OFTEN} times within an hour: check whether it keeps restarting or the \
+         network is unstable"
     );
     about(format!("node {member} comes and goes"), text)
 }
@@ -117,7 +118,7 @@ async fn raise(engine: &Engine, concern: Concern) -> bool {
     let subject = concern.subject.clone();
     // Here or not at all: to another leader this node may be the silent one.
     let raised = engine.submit_here("members", concern.command(), PATIENCE).await;
-    raised.inspect_err(|lost| tracing::warn!(%lost, subject, "no alert is raised yet about a member; trying on")).is_ok()
+    raised.inspect_err(|lost| tracing::warn!(%lost, subject, "could not raise an alert about a member; retrying")).is_ok()
 }
 
 #[cfg(test)]

@@ -74,20 +74,21 @@ impl Rescue {
             let elsewhere = !self.others().is_empty() || self.snapshot_files().is_empty();
             let Some(damaged) = error.damaged().filter(|_| elsewhere) else { return Err(failed("open the journal")(error)) };
             self.repairs.began(RepairPart::Journal, error.to_string());
-            set_aside(&*self.disk, &self.data.join("journal"), damaged).map_err(failed("set a damaged journal aside"))?;
+            set_aside(&*self.disk, &self.data.join("journal"), damaged).map_err(failed("move a damaged journal aside"))?;
         }
-        Err(BootError { doing: "open the journal".into(), cause: "it is damaged again and again".into() })
+        Err(BootError { doing: "open the journal".into(), cause: "it was found damaged repeatedly".into() })
     }
 
     /// Whether the state here had come apart from the others': then nothing of it counts.
     pub fn came_apart(&self) -> Result<Option<CameApart>, BootError> {
-        let doing = "start from a state that had come apart";
+        let doing = "start from a state that had diverged";
         let mark = CameApart::read(&*self.disk, &self.data).map_err(failed(doing))?;
         if let Some(mark) = &mark {
             mark.check_tries().map_err(failed(doing))?;
             self.repairs.began(RepairPart::State, mark.why.clone());
             if mark.is_last_try() {
-                let why = "it came apart again after it had taken another member's state; once more, and this node stays out";
+                let why = "the state diverged again after it was copied from another member; after one more failure this node will \
+                     refuse to start";
                 self.repairs.failed(RepairPart::State, why);
             }
         }
@@ -106,7 +107,7 @@ impl Rescue {
         let index_min = mark.index.max(purged.unwrap_or(0));
         let standing = self.fetch_state(snapshots, wal, index_min, install)?;
         let aside = snapshots.set_others_aside(standing.state.revision().0);
-        aside.map_err(failed("set the snapshots of a state aside that had come apart"))?;
+        aside.map_err(failed("move the snapshots of a diverged state aside"))?;
         Ok(standing)
     }
 
@@ -134,11 +135,7 @@ impl Rescue {
                     fetched.map_err(io::Error::other).and_then(|()| self.take(snapshots, wal, index_min, &path, &install));
                 match taken {
                     Ok(standing) => {
-                        tracing::info!(
-                            from = id,
-                            revision = standing.state.revision().0,
-                            "took over the state of another member"
-                        );
+                        tracing::info!(from = id, revision = standing.state.revision().0, "copied the state from another member");
                         return Ok(standing);
                     }
                     Err(why) => answers.push(format!("node {id}: {why}")),
@@ -147,7 +144,7 @@ impl Rescue {
             if members.is_empty() || Instant::now() >= deadline {
                 let asked = if answers.is_empty() { "no other member is known".to_owned() } else { answers.join("; ") };
                 let cause = format!(
-                    "a state is needed that reaches entry {index_min} of the log, and no other member gave a snapshot: {asked}"
+                    "a snapshot that includes log entry {index_min} is needed, and no other member provided one: {asked}"
                 );
                 return Err(BootError { doing: "restore the newest snapshot".into(), cause });
             }

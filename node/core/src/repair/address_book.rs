@@ -32,7 +32,7 @@ struct Book {
 pub fn read(disk: &dyn Disk, data: &Path) -> io::Result<BTreeMap<u64, Member>> {
     let bytes = read_all(&*disk.open(&data.join(FILE))?, BYTES_MAX)?;
     let book: Book = serde_json::from_slice(&bytes)?;
-    if book.format == FORMAT { Ok(book.members) } else { Err(io::Error::other("another format")) }
+    if book.format == FORMAT { Ok(book.members) } else { Err(io::Error::other("unknown file format")) }
 }
 
 /// Writes the members down whenever they change. Never ends.
@@ -49,7 +49,7 @@ pub async fn keep(disk: Arc<dyn Disk>, data: PathBuf, replica: Replica) {
             });
             match replaced.await.map_err(io::Error::other).and_then(|replaced| replaced) {
                 Ok(()) => written = members,
-                Err(error) => tracing::warn!(%error, "the addresses of the members were not written down"),
+                Err(error) => tracing::warn!(%error, "the addresses of the members could not be saved"),
             }
         }
         tokio::time::sleep(PERIOD).await;

@@ -23,7 +23,7 @@ pub async fn settle(digests: Arc<Digests>, repairs: Arc<Repairs>) {
         }
         match digests.unmark().await {
             Ok(()) => repairs.done(RepairPart::State),
-            Err(error) => tracing::error!(error, "the mark of a state that had come apart was not removed"),
+            Err(error) => tracing::error!(error, "the marker file of a diverged state could not be removed"),
         }
     }
 }
@@ -56,10 +56,13 @@ pub async fn check(mending: Arc<ValueRepair>, replica: Replica, digests: Arc<Dig
                     checked = revision;
                 }
             }
-            Judged::Unknown => tracing::debug!(revision = revision.0, "too few members said what their state was"),
+            Judged::Unknown => tracing::debug!(revision = revision.0, "too few members reported their state digest"),
             Judged::Apart => {
                 repairs.began(RepairPart::State, format!("members differ in their state at record {}", revision.0));
-                repairs.failed(RepairPart::State, "no majority of the voters has one state: nobody can tell which is right");
+                repairs.failed(
+                    RepairPart::State,
+                    "no majority of the voters agrees on the state, so the correct state cannot be determined",
+                );
             }
         }
     }

@@ -155,7 +155,7 @@ pub async fn submit(engine: &Engine, upkeep: RepairUpkeep) -> bool {
     match engine.submit_own("repair", command, PATIENCE).await {
         Ok(_) => true,
         Err(lost) => {
-            tracing::debug!(%lost, "the journal does not know yet of a repair");
+            tracing::debug!(%lost, "a repair has not been recorded in the journal yet");
             false
         }
     }

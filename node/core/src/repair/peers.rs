@@ -80,10 +80,10 @@ impl RepairPeers {
             let request = peer::ValueRequest { environment: environment.as_str().to_owned(), secret: key.0.0, version: key.1 };
             let mut client = self.client(id, &member);
             match within(PATIENCE, client.value(request)).await.map(tonic::Response::into_inner) {
-                Ok(answer) if answer.sealed.is_empty() => answers.push(format!("node {id} has no bytes for it")),
+                Ok(answer) if answer.sealed.is_empty() => answers.push(format!("node {id} has no copy of the value")),
                 Ok(answer) => match codec::decode::<Payload>(Kind::Row, &answer.sealed) {
                     Ok(payload) if fits(&payload) => return Ok(payload),
-                    _ => answers.push(format!("node {id} has other bytes than the state names")),
+                    _ => answers.push(format!("node {id} has a copy that does not match the checksum")),
                 },
                 Err(why) => answers.push(format!("node {id}: {why}")),
             }
@@ -117,7 +117,7 @@ impl RepairPeers {
         for (id, member) in self.others() {
             match within(PATIENCE, self.client(id, &member).span(peer::SpanRequest {})).await {
                 Ok(answer) => spans.push((id, member, answer.into_inner())),
-                Err(why) => tracing::debug!(node = id, why, "a member did not say which records it keeps"),
+                Err(why) => tracing::debug!(node = id, why, "a member did not report which audit records it stores"),
             }
         }
         spans.sort_by_key(|(_, _, span)| span.first_seq);
@@ -136,10 +136,10 @@ impl RepairPeers {
             bytes += piece.leaves.iter().map(bytes::Bytes::len).sum::<usize>();
             leaves.extend(piece.leaves);
             if bytes > RECORDS_BYTES_MAX || leaves.len() as u64 > to - from {
-                return Err("it sends more than was asked for".to_owned());
+                return Err("the member sent more records than were requested".to_owned());
             }
         }
-        let before = before.ok_or("it does not say which link the records follow")?;
+        let before = before.ok_or("the member did not send the chain hash that precedes the records")?;
         if leaves.len() as u64 != to - from {
             return Err(format!("it sent {} of {} records", leaves.len(), to - from));
         }
@@ -149,7 +149,7 @@ impl RepairPeers {
     /// Fetches a snapshot that holds at least the entry `index_min` into a fresh file at `path`; whoever gave it. Whether it is whole is
     /// for the caller to see.
     pub async fn snapshot(&self, id: u64, index_min: u64, disk: &Arc<dyn Disk>, path: &Path) -> Result<(), String> {
-        let member = self.others().remove(&id).ok_or("it is no member")?;
+        let member = self.others().remove(&id).ok_or("the node is not a member")?;
         let request = peer::SnapshotRequest { index_min };
         let mut pieces = within(SNAPSHOT_PATIENCE, self.client(id, &member).snapshot(request)).await?.into_inner();
         if disk.exists(path).map_err(text)? {

@@ -119,13 +119,13 @@ impl RecordRepair {
                 break;
             }
             if kept + fetched == 0 {
-                tracing::info!(first = started, "putting back the records before the first of this node's journal");
+                tracing::info!(first = started, "restoring the audit records that precede this node's journal");
             }
             (kept, fetched) = (kept + put_back, fetched + more);
             tokio::time::sleep(PAUSE).await;
         }
         if kept + fetched > 0 {
-            tracing::info!(kept, fetched, "the journal is whole");
+            tracing::info!(kept, fetched, "the journal is complete again");
         }
         Ok(true)
     }
@@ -134,7 +134,7 @@ impl RecordRepair {
     async fn put_back(&self, most: u64) -> u64 {
         let journal = self.journal.clone();
         blocking(move || journal.put_back(most)).await.unwrap_or_else(|why| {
-            tracing::warn!(why, "records that were set aside could not be put back");
+            tracing::warn!(why, "audit records that were moved aside could not be restored");
             0
         })
     }
@@ -143,7 +143,7 @@ impl RecordRepair {
     async fn clear_aside(&self) {
         let journal = self.journal.clone();
         if let Err(why) = blocking(move || journal.clear_aside()).await {
-            tracing::warn!(why, "segments that nobody needs any more were not removed");
+            tracing::warn!(why, "obsolete journal segments could not be removed");
         }
     }
 
@@ -271,8 +271,8 @@ pub fn check_kept(spans: &[(u64, SpanResponse)], leaving: u64, is_beginning: imp
         (None, Some((first, _))) if is_beginning(*first) => (*first, others.iter().map(|(_, next)| *next).max().unwrap_or(0)),
         (None, Some((first, _))) => {
             return Err(format!(
-                "node {leaving} does not answer, and no other member keeps the records before {first}: bring it back until one has \
-                 fetched them (holdfast cluster remove --even-so goes on without them)"
+                "node {leaving} does not answer, and no other member stores the audit records before {first}: bring it back \
+                 until another has fetched them (holdfast cluster remove --even-so continues without them)"
             ));
         }
     };
@@ -284,8 +284,8 @@ pub fn check_kept(spans: &[(u64, SpanResponse)], leaving: u64, is_beginning: imp
         let gap = covered..first.min(end);
         if !gap.is_empty() {
             return Err(format!(
-                "node {leaving} alone keeps records {} to {}: wait until another member has fetched them (holdfast cluster remove \
-                 --even-so goes on without them)",
+                "only node {leaving} stores audit records {} to {}: wait until another member has fetched them (holdfast \
+                 cluster remove --even-so continues without them)",
                 gap.start,
                 gap.end - 1
             ));
@@ -330,16 +330,19 @@ mod tests {
             let said = check_kept(spans, 1).unwrap_err();
             assert!(said.starts_with(why), "{said}");
         };
-        refused(&[(1, 1, 90), (2, 5, 90), (3, 7, 90), (4, 0, 0)], "node 1 alone keeps records 1 to 4: wait");
-        refused(&[(1, 1, 90), (2, 0, 0)], "node 1 alone keeps records 1 to 89: wait");
-        refused(&[(1, 20, 90), (2, 40, 90)], "node 1 alone keeps records 20 to 39: wait");
-        refused(&[(2, 1, 51), (3, 60, 90)], "node 1 alone keeps records 51 to 59: wait");
-        refused(&[(1, 1, 90), (2, 1, 51), (3, 60, 90)], "node 1 alone keeps records 51 to 59: wait");
-        refused(&[(2, 5, 90), (3, 7, 90)], "node 1 does not answer, and no other member keeps the records before 5: bring");
+        refused(&[(1, 1, 90), (2, 5, 90), (3, 7, 90), (4, 0, 0)], "only node 1 stores audit records 1 to 4: wait");
+        refused(&[(1, 1, 90), (2, 0, 0)], "only node 1 stores audit records 1 to 89: wait");
+        refused(&[(1, 20, 90), (2, 40, 90)], "only node 1 stores audit records 20 to 39: wait");
+        refused(&[(2, 1, 51), (3, 60, 90)], "only node 1 stores audit records 51 to 59: wait");
+        refused(&[(1, 1, 90), (2, 1, 51), (3, 60, 90)], "only node 1 stores audit records 51 to 59: wait");
+        refused(
+            &[(2, 5, 90), (3, 7, 90)],
+            "node 1 does not answer, and no other member stores the audit records before 5: bring",
+        );
 
         // A leader's snapshot has just been taken over: what was there before is set aside.
         let said = check(&[(1, 60, 90, 1), (2, 60, 90, 0), (3, 70, 90, 0)], 1).unwrap_err();
-        assert!(said.starts_with("node 1 alone keeps records 1 to 59: wait"), "{said}");
+        assert!(said.starts_with("only node 1 stores audit records 1 to 59: wait"), "{said}");
         assert_eq!(check(&[(1, 60, 90, 1), (2, 1, 90, 0), (3, 70, 90, 1)], 1), Ok(()));
         assert!(check(&[(1, 1, 90, 0), (2, 60, 90, 1)], 1).is_err(), "it is not sure that they lead there");
     }

@@ -99,7 +99,7 @@ pub fn start(
             let Ended = scrub.run();
         });
         if let Err(error) = thread {
-            tracing::error!(%error, "the scrub was not started: damage is found when it is read");
+            tracing::error!(%error, "the background integrity check (scrub) could not be started: damage will be found only when data is read");
             stop.cancelled().await;
             return Ok(());
         }

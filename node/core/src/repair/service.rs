@@ -75,7 +75,9 @@ impl Repair for RepairService {
     async fn records(&self, request: Request<peer::RecordsRequest>) -> Result<Response<Self::RecordsStream>, Status> {
         let peer::RecordsRequest { from_seq, to_seq } = request.into_inner();
         if from_seq == 0 || to_seq < from_seq || to_seq - from_seq > RECORDS_MAX {
-            return Err(Status::invalid_argument(format!("ask for up to {RECORDS_MAX} records, from 1 on")));
+            return Err(Status::invalid_argument(format!(
+                "request at most {RECORDS_MAX} records, starting at record 1 or later"
+            )));
         }
         let permit = self.streams.clone().acquire_owned().await.map_err(|_| Status::unavailable("this node is stopping"))?;
         let journal = self.journal.clone();

@@ -16,7 +16,7 @@ pub async fn renew(replica: Replica, repairs: Arc<Repairs>) {
         if repairs.is_under_way(RepairPart::Snapshot) {
             match replica.trigger_snapshot().await {
                 Ok(Some(index)) => {
-                    tracing::info!(index, "a new snapshot stands in for the damaged one");
+                    tracing::info!(index, "a new snapshot replaced the damaged one");
                     repairs.done(RepairPart::Snapshot);
                 }
                 Ok(None) => tokio::time::sleep(RETRY).await,

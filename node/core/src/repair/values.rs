@@ -20,7 +20,7 @@ pub struct ValueRepair {
 
 /// Nobody has the value as the state names it.
 #[derive(Debug, thiserror::Error)]
-#[error("this node's copy is damaged, and no other member gave one: {0}")]
+#[error("this node's copy is damaged, and no other member provided a good one: {0}")]
 pub struct LostValue(String);
 
 impl ValueRepair {
@@ -63,7 +63,7 @@ impl ValueRepair {
         let (fold, environment) = (self.fold.clone(), environment.clone());
         let put = raft::offload(move || fold.put_back(&environment, key, payload)).await;
         if let Err(error) = put {
-            tracing::error!(%error, "a value was not put back");
+            tracing::error!(%error, "a damaged value could not be repaired");
         }
     }
 }

@@ -56,7 +56,7 @@ pub(super) struct Beginning<'a> {
 pub(super) fn check_empty(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     if data.join(bootstrap::FILE).exists() {
         return Err(io::Error::other(format!(
-            "{} founds a new cluster: use a node that was added to a kit (holdfastd kit --add)",
+            "{} would initialize a new cluster: use a node that was added to a kit (holdfastd kit --add)",
             data.join(bootstrap::FILE).display()
         )));
     }
@@ -66,7 +66,7 @@ pub(super) fn check_empty(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     for part in PARTS {
         if data.join(part).exists() {
             return Err(io::Error::other(format!(
-                "{} is there: a restore needs an empty data directory; set this one aside",
+                "{} exists: a restore needs an empty data directory; move this one aside",
                 data.join(part).display()
             )));
         }
@@ -128,7 +128,10 @@ pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     }
     let aside = std::fs::read_to_string(&marker)?;
     if !aside.starts_with(ASIDE) || aside.contains('/') {
-        return Err(io::Error::other(format!("{} does not say where the old parts are: look for {ASIDE}*", marker.display())));
+        return Err(io::Error::other(format!(
+            "{} does not record where the old files were moved: look for {ASIDE}*",
+            marker.display()
+        )));
     }
     let aside = data.join(aside);
     for part in REPLACED.iter().filter(|part| aside.join(part).exists()) {
@@ -175,7 +178,8 @@ fn write_snapshot(
     let path = snapshots::name(directory, state.revision().0);
     let header = header(beginning, state, &standing);
     let key = beginning.local.sealing.snapshot_key(header.key_version);
-    let key = key.ok_or_else(|| io::Error::other(format!("version {} of the root key is not held", header.key_version)))?;
+    let key =
+        key.ok_or_else(|| io::Error::other(format!("version {} of the root key is not in the seal file", header.key_version)))?;
     let writer = SnapshotWriter::create(ambient.disk.clone(), &path, &header, &key, ambient.entropy.clone());
     let mut writer = writer.map_err(io::Error::other)?;
     writer.push(&Record::Chain(standing.chain).encode()).map_err(io::Error::other)?;
@@ -268,12 +272,9 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     let (text, door) = match &beginning.event {
         RecoveryEvent::Recovered(recovered) => {
             let node = recovered.node;
-            (
-                format!("node {node} went on alone at record {at} after a majority was lost: a new epoch, {epoch}, begins"),
-                "recover",
-            )
+            (format!("node {node} was recovered alone at record {at} after quorum loss: a new epoch, {epoch}, begins"), "recover")
         }
-        _ => (format!("the cluster came back at record {at}: a new epoch, {epoch}, begins"), "restore"),
+        _ => (format!("the cluster was restored at record {at}: a new epoch, {epoch}, begins"), "restore"),
     };
     let subject = format!("epoch {}", state.epoch());
     events.extend(node_domain::decide::alert(state, AlertKind::Recovery, Severity::Critical, &subject, text));

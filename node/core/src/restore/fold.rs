@@ -49,7 +49,7 @@ pub(super) fn fold(chosen: &Chosen, disk: &dyn Disk, keys: Keys<'_>, at: Point, 
             break;
         }
         if standing.point() != reader.header().at {
-            return Err(io::Error::other(format!("{} leads to another state than its header names", path.display())));
+            return Err(io::Error::other(format!("restoring {} gives a state that does not match its header", path.display())));
         }
     }
     standing.state.check_digest().map_err(|error| io::Error::other(error.to_string()))?;
@@ -87,7 +87,8 @@ fn reader(disk: &dyn Disk, path: &Path, keys: Keys<'_>) -> io::Result<SnapshotRe
     let version = read_header(disk, path).map_err(io::Error::other)?.key_version;
     let key = keys(version).ok_or_else(|| {
         io::Error::other(format!(
-            "{} is sealed by version {version} of the root key, which the seal file does not hold: use a seal file of that time",
+            "{} is encrypted with version {version} of the root key, which the seal file does not hold: use a seal file from \
+             that time",
             path.display()
         ))
     })?;
@@ -106,7 +107,7 @@ fn replay(standing: &mut Standing, reader: &SnapshotReader, spilled: &mut Spille
         let batch: Batch = codec::decode(Kind::Batch, &record)?;
         if batch.based_on != standing.state.revision() {
             return Err(io::Error::other(format!(
-                "a batch of the increment rests on record {}, the state is at {}",
+                "the incremental snapshot continues from record {}, but the state is at record {}",
                 batch.based_on.0,
                 standing.state.revision().0
             )));

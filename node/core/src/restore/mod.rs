@@ -149,8 +149,8 @@ fn check_new(chosen: &Chosen, id: u64) -> Result<(), String> {
     let before = read_position(&chosen.position).map_err(|error| error.to_string())?;
     if before.members.contains_key(&id) {
         return Err(format!(
-            "node {id} was a member of the cluster when the snapshot was made; lay out nodes with new numbers (holdfastd kit --add), \
-             because an old disk of that number may come back"
+            "node {id} was a member of the cluster when the snapshot was made; create nodes with new ids (holdfastd kit --add), \
+             because an old disk with that id could rejoin"
         ));
     }
     Ok(())

@@ -113,12 +113,12 @@ pub(super) async fn choose(
     let store = Store::open(place).map_err(|error| error.to_string())?;
     let set = store.set().await.map_err(|error| error.to_string())?;
     for (name, why) in &set.bad {
-        tracing::warn!(name, why, "an entry of the set is not believed and is left out");
+        tracing::warn!(name, why, "skipping a snapshot whose manifest cannot be verified");
     }
     if let (Point::Newest, Some((name, why))) = (at, set.bad.first()) {
         return Err(format!(
-            "{name} is not what was written ({why}), and what it stands for may be the newest: name a point before it (--at-revision or \
-             --at-time), or take the file out of the set if it is to be left out"
+            "{name} was changed or damaged ({why}) and may describe the newest snapshot: choose an earlier point (--at-revision \
+             or --at-time), or remove the file from the backup store to skip it"
         ));
     }
     // What somebody else has put there says nothing.
@@ -134,13 +134,13 @@ pub(super) async fn choose(
     let mut files = Vec::new();
     for entry in plan.files() {
         if entry.cluster != storage_crypto::hex::encode(cluster) {
-            return Err(format!("{} is of cluster {}, the seal file is of another one", entry.file, entry.cluster));
+            return Err(format!("{} belongs to cluster {}, but the seal file is of another one", entry.file, entry.cluster));
         }
         let path = match store.local(&entry.file) {
             Some(path) => path,
             None => {
                 if fetched.is_none() {
-                    fetched = Some(tempfile::tempdir().map_err(|error| format!("make a temporary directory: {error}"))?);
+                    fetched = Some(tempfile::tempdir().map_err(|error| format!("cannot create a temporary directory: {error}"))?);
                 }
                 let path = fetched.as_ref().map(|directory| directory.path().join(&entry.file)).unwrap_or_default();
                 store.fetch(entry, &path, |_| ()).await.map_err(|error| error.to_string())?;
@@ -164,7 +164,7 @@ pub(super) fn members(wish: &Wish, config: &Config) -> Result<BTreeMap<u64, Memb
     for other in &wish.others {
         let member = Member { peer_address: other.peer.clone(), client_address: other.client.clone(), zone: other.zone.clone() };
         if members.insert(other.id, member).is_some() {
-            return Err(format!("node {} stands twice; this node is a member without being named", other.id));
+            return Err(format!("node {} is listed twice; this node is included automatically", other.id));
         }
     }
     if let Some(kit) = &wish.kit {

@@ -99,7 +99,7 @@ pub async fn inspect(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zer
         let survivor = survivor(config, ambient, texts).await?;
         let holding = holding(config, ambient, &survivor);
         survivor.wal.close();
-        holding.map_err(failed("say what this node holds"))
+        holding.map_err(failed("inspect this node's data"))
     };
     given_back(config, inspected.await)
 }
@@ -137,14 +137,14 @@ async fn go_on_alone(
     progress: Progress<'_>,
 ) -> Result<RecoverReport, BootError> {
     let survivor = survivor(config, ambient, texts).await?;
-    let held = holding(config, ambient, &survivor).map_err(failed("say what this node holds"))?;
-    check_furthest(&held, survivors).map_err(failed("go on with this node"))?;
-    check_believed(&held, &config.node.data).map_err(failed("go on with this node"))?;
+    let held = holding(config, ambient, &survivor).map_err(failed("inspect this node's data"))?;
+    check_furthest(&held, survivors).map_err(failed("recover the cluster from this node"))?;
+    check_believed(&held, &config.node.data).map_err(failed("recover the cluster from this node"))?;
     check_nobody_runs(config, ambient, &survivor).await?;
     let members = members(config, others, &held).map_err(failed("the members of the cluster"))?;
     let lost: Vec<u64> = held.members.iter().copied().filter(|id| !members.contains_key(id)).collect();
     let Survivor { local, wal, folded, position, unsure, .. } = survivor;
-    catch_journal_up(config, ambient, &local, &wal, &folded).map_err(failed("bring the journal up to the log"))?;
+    catch_journal_up(config, ambient, &local, &wal, &folded).map_err(failed("replay the log into the journal"))?;
     wal.close();
     let state = &folded.standing.state;
     let recovered = Recovered {
@@ -170,14 +170,14 @@ async fn survivor(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zeroiz
     check_not_restoring(data).map_err(failed("the data directory"))?;
     // Opening what is not there would make it.
     if !data.join("wal").exists() && !is_cut_short(data) {
-        let cause = format!("{} holds no log: this node is no survivor", data.display());
+        let cause = format!("{} contains no log, so the cluster cannot be recovered from this node", data.display());
         return Err(BootError { doing: "the data directory".into(), cause });
     }
     let unsealed = crate::seal::unsealing::unseal_offline(config, ambient, texts).await.map_err(failed("unseal"))?;
     let local = open_local(config, ambient, unsealed)?;
-    undo(&*ambient.disk, data).map_err(failed("take back a recovery that was cut short"))?;
+    undo(&*ambient.disk, data).map_err(failed("undo an interrupted recovery"))?;
     let (wal, _) = open_wal(config, ambient, &local)?;
-    fold_log(config, ambient, local, wal).map_err(failed("read what this node holds"))
+    fold_log(config, ambient, local, wal).map_err(failed("read this node's data"))
 }
 
 /// The newest snapshot, and everything that is in the log behind it.
@@ -226,17 +226,15 @@ fn start(
                 return Ok(Some((standing, reader, path)));
             }
             Err(error) => {
-                tracing::warn!(%error, "a snapshot is passed over");
+                tracing::warn!(%error, "skipping a snapshot that cannot be used");
                 damaged = Some(error);
             }
         }
     }
     match (damaged, wal.purged()) {
-        (Some(error), Some(_)) => {
-            Err(io::Error::other(format!("the log does not go on from any snapshot that is whole: {error}")))
-        }
+        (Some(error), Some(_)) => Err(io::Error::other(format!("the log does not continue from any intact snapshot: {error}"))),
         (None, Some((index, _))) => {
-            Err(io::Error::other(format!("the log goes on from entry {index}, and no snapshot reaches it")))
+            Err(io::Error::other(format!("the log starts at entry {index}, and no snapshot covers the entries before it")))
         }
         (_, None) => Ok(None),
     }
@@ -245,7 +243,7 @@ fn start(
 fn read(disk: &dyn Disk, path: &Path, local: &Local) -> io::Result<(Standing, SnapshotReader)> {
     let version = read_header(disk, path).map_err(io::Error::other)?.key_version;
     let key = local.sealing.snapshot_key(version);
-    let key = key.ok_or_else(|| io::Error::other(format!("version {version} of the root key is not held")))?;
+    let key = key.ok_or_else(|| io::Error::other(format!("version {version} of the root key is not in the seal file")))?;
     let reader = SnapshotReader::open(disk, path, &key).map_err(io::Error::other)?;
     let standing = Standing::read(&reader, path, |_, _, _| Ok(()))?;
     Ok((standing, reader))
@@ -278,7 +276,7 @@ fn catch_journal_up(config: &Config, ambient: &Ambient, local: &Local, wal: &Wal
     let reached = journal.head();
     journal.close();
     if head.next_seq > 0 && (reached.next_seq, reached.chain) != (folded.standing.state.revision().0 + 1, folded.standing.chain) {
-        return Err(io::Error::other("the log does not lead from the end of the journal to its own end"));
+        return Err(io::Error::other("the log does not cover all entries after the end of the journal"));
     }
     Ok(())
 }
@@ -308,15 +306,15 @@ fn append_missing(journal: &Journal, wal: &Wal, next_seq: u64, chain: [u8; 32], 
 fn check_believed(held: &Holding, data: &Path) -> Result<(), String> {
     let Some(why) = &held.came_apart else { return Ok(()) };
     Err(format!(
-        "{why}: go on with another survivor; where there is none, and this state is better than nothing, remove came-apart.json from {} and \
-         recover again, without a start in between",
+        "{why}: recover from another surviving node; if there is none and you accept this state, remove came-apart.json from {} \
+         and run recover again without starting the node first",
         data.display()
     ))
 }
 
 /// A member that runs may be one of a majority: then there would be two clusters, and what one of them acknowledges would be lost.
 async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Survivor) -> Result<(), BootError> {
-    let doing = "ask the other members whether they run";
+    let doing = "check whether the other members are running";
     let members = read_position(&survivor.position).map_err(failed(doing))?.members;
     let certificates = Certificates::load(&config.tls, config.node.id)?;
     // A member that runs accepts this node, or does not: both say that it runs.
@@ -327,8 +325,8 @@ async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Surviv
         return Ok(());
     }
     Err(failed(doing)(format!(
-        "nodes {running:?} run: if they are a majority with this one, start it, and nothing is lost; if they are not, stop them, have \
-         holdfastd inspect say what each holds, and go on with the furthest"
+        "nodes {running:?} are running: if they form a majority with this node, start it and nothing is lost; otherwise stop \
+         them, compare them with holdfastd inspect, and recover from the most up-to-date one"
     )))
 }
 
@@ -343,7 +341,8 @@ fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
     if let Some(further) = survivors.iter().filter(|other| reach(other) > reach(held)).max_by_key(|other| reach(other)) {
         let (epoch, term, index) = reach(further);
         return Err(format!(
-            "node {} is further (epoch {epoch}, term {term}, entry {index}) than this node (epoch {}, term {}, entry {}): recover there",
+            "node {} is further ahead (epoch {epoch}, term {term}, entry {index}) than this node (epoch {}, term {}, entry {}): \
+             recover there",
             further.node, held.epoch, held.last_term, held.last_index
         ));
     }
@@ -372,8 +371,8 @@ fn members(config: &Config, others: &[NodePlan], held: &Holding) -> Result<BTree
     for other in others {
         if held.members.contains(&other.id) {
             return Err(format!(
-                "node {} was a member: another survivor is set aside and joins anew, under a new number, or its log could speak against \
-                 this one",
+                "node {} was a member: other surviving nodes must rejoin with an empty data directory and a new node id, \
+                 because their logs could conflict with this one",
                 other.id
             ));
         }
@@ -417,7 +416,7 @@ mod tests {
         assert_eq!(check_furthest(&held(4, 2, 10), &[held(5, 2, 10)]), Ok(()));
         assert_eq!(check_furthest(&held(4, 3, 1), &[held(5, 2, 900)]), Ok(()), "a later term counts more than a longer log");
         let refused = check_furthest(&held(4, 2, 10), &[held(5, 2, 11)]).unwrap_err();
-        assert!(refused.starts_with("node 5 is further (epoch 1, term 2, entry 11) than this node"), "{refused}");
+        assert!(refused.starts_with("node 5 is further ahead (epoch 1, term 2, entry 11) than this node"), "{refused}");
         let refused = check_furthest(&held(3, 2, 10), &[held(4, 2, 11), held(5, 2, 10)]).unwrap_err();
         assert_eq!(refused, "nodes {3, 4, 5} are a majority of the voters [1, 2, 3, 4, 5]: start them, nothing is lost");
     }

@@ -36,10 +36,10 @@ pub enum CustodyError {
     #[error("the key that came with the seal file: {0}")]
     Handover(OpenError),
     /// The ring does not take the change.
-    #[error("the ring: {0}")]
+    #[error("the keyring: {0}")]
     Ring(#[from] RingError),
     /// Another cluster's.
-    #[error("the seal file is of cluster {found}, this node of {expected}")]
+    #[error("the seal file belongs to cluster {found}, but this node belongs to cluster {expected}")]
     OtherCluster { found: String, expected: String },
     /// An older one, or another one of the same generation.
     #[error("this node has generation {held} of the seal file, and was offered another generation {offered}")]
@@ -186,12 +186,12 @@ impl Custody {
 fn check_successor(held: &Ring, offered: &Ring, needed: &BTreeSet<u32>, root: u32) -> Result<(), CustodyError> {
     let refused = |why: String| Err(CustodyError::OtherRing(why));
     if held.identity() != offered.identity() || held.lookup() != offered.lookup() {
-        return refused("holds other identities: it is not this cluster's".to_owned());
+        return refused("contains different identity keys: it belongs to another cluster".to_owned());
     }
     for version in held.versions() {
         match (held.root(version), offered.root(version)) {
             (Some(old), Some(new)) if old != new => {
-                return refused(format!("holds another key as version {version} of the root key"));
+                return refused(format!("contains a different key as version {version} of the root key"));
             }
             (Some(_), None) if version == root || needed.contains(&version) => {
                 return refused(format!("lacks version {version} of the root key, which this node needs"));

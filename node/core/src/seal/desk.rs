@@ -85,8 +85,8 @@ impl SealDesk {
             // A crash between the first keys and the end of the code leaves it here.
             Phase::Sealed { .. } => setup_code::use_up(&*ambient.disk, &config.node.data),
             _ if !setup_code::is_asked_for(&config.node.data) => tracing::warn!(
-                "this node has no keys, and takes them from anybody who reaches it first: its directory has no setup code, which kits of \
-                 today have"
+                "this node is not initialized and has no setup code, so anyone who reaches it first can initialize it; a new \
+                 kit includes a setup code"
             ),
             _ => {}
         }
@@ -141,12 +141,16 @@ impl SealDesk {
         self.attempts.lock().take(origin)?;
         if !self.service.borrow().0 && !gathering::is_here(origin) {
             return Err(Refused::permission_denied(
-                "this node was sealed on purpose, and a service opens its seal for whoever asks: ask on the node's own machine, or restart it",
+                "this node was sealed on purpose, and auto-unseal would open it for any caller: unseal it from the node's own \
+                 machine, or restart it",
             ));
         }
         match &mut *self.phase.lock() {
             Phase::Sealed { file, .. } if file.kms().is_none() => {
-                return Err(Refused::invalid_argument(format!("this seal is of kind {}: no service opens it", file.kind())));
+                return Err(Refused::invalid_argument(format!(
+                    "this seal is of kind {}, so a key management service cannot unseal it",
+                    file.kind()
+                )));
             }
             Phase::Sealed { trouble, .. } => trouble.clear(),
             _ => {}
@@ -212,14 +216,16 @@ impl SealDesk {
     pub fn check_sealable(&self) -> Result<(), Refused> {
         match self.opened {
             Some(_) => Ok(()),
-            None => Err(Refused::failed_precondition("a development node is not sealed: stop it")),
+            None => Err(Refused::failed_precondition("a development node cannot be sealed: stop it instead")),
         }
     }
 
     /// Notes that the node is sealed without a record of it. Blocking.
     pub fn note(&self, alone: &SealedAlone) -> Result<(), Refused> {
         let written = alone.write(&*self.ambient.disk, &self.data);
-        written.map_err(|error| Refused::internal(format!("note that this node is sealed without a record: {error}")))
+        written.map_err(|error| {
+            Refused::internal(format!("cannot save the marker that this node was sealed without an audit record: {error}"))
+        })
     }
 
     /// Asks for the keys to be forgotten.
@@ -296,7 +302,11 @@ impl SealDesk {
         let SealedWith::Shamir(set) = file.sealed_with() else {
             return Err(Refused::unavailable("the seal was changed meanwhile: try again"));
         };
-        let Some(key) = shares.add(set, text, origin).map_err(|error| refused(error.to_string()))? else { return Ok(()) };
+        let added = shares.add(set, text, origin).map_err(|error| match error {
+            storage_crypto::ShareError::Duplicate { .. } => Refused::RepeatedShare(error.to_string()),
+            _ => refused(error.to_string()),
+        });
+        let Some(key) = added? else { return Ok(()) };
         let opened = phases::open(file, key).map_err(refused)?;
         self.hand_on(&mut phase, opened)
     }
@@ -344,7 +354,8 @@ impl SealDesk {
 
 fn uninitialized() -> Refused {
     Refused::failed_precondition(
-        "this node belongs to no cluster yet: holdfast operator init on one node, which hands its seal file on",
+        "this node belongs to no cluster yet: run holdfast operator init on one node, which distributes its seal file to the \
+         others",
     )
 }
 

@@ -73,7 +73,8 @@ impl Keeper {
     /// that this node cannot open is not made.
     pub async fn make(&self, named: &str, cluster: [u8; 16], key: Key) -> Result<SealKey, Refused> {
         let key_id = named.strip_prefix(AWS).filter(|id| !id.is_empty());
-        let key_id = key_id.ok_or_else(|| Refused::invalid_argument("name the service and its key: aws:KEY_ID"))?;
+        let key_id =
+            key_id.ok_or_else(|| Refused::invalid_argument("specify the key management service and its key as aws:KEY_ID"))?;
         let (region, endpoint) = (self.region.clone(), self.endpoint.clone());
         let mut reference = KmsReference { key_id: key_id.to_owned(), region, endpoint, encrypted_seal_key: vec![0] };
         reference.check().map_err(|error| Refused::invalid_argument(error.to_string()))?;
@@ -83,7 +84,9 @@ impl Keeper {
         reference.encrypted_seal_key = kms.encrypt(&key, &context).await.map_err(refused)?;
         let back = kms.decrypt(&reference.encrypted_seal_key, &context).await.map_err(refused)?;
         if back != key {
-            return Err(Refused::failed_precondition("the key management service decrypts another key than it encrypted"));
+            return Err(Refused::failed_precondition(
+                "the key management service decrypted a different key than the one it encrypted",
+            ));
         }
         SealKey::from_kms(key, reference).map_err(|error| Refused::failed_precondition(error.to_string()))
     }
@@ -102,7 +105,7 @@ impl Keeper {
     }
 
     async fn decrypted<'a>(&self, file: &'a SealFile) -> Result<(Key, &'a KmsReference), Unopened> {
-        let people = || Unopened::Seal(format!("a seal of kind {} is opened by people", file.kind()));
+        let people = || Unopened::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()));
         let reference = file.kms().ok_or_else(people)?;
         let kms = self.services.connect(&self.settings(reference)).await?;
         Ok((kms.decrypt(&reference.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?, reference))
@@ -121,12 +124,8 @@ impl Keeper {
                     return unsealed;
                 }
                 Err(why) => {
-                    tracing::warn!(%why, "the key management service did not open the seal: it is asked again in {pause:?}");
-                    desk.trouble(format!(
-                        "{}, and this node's log says more; it is asked again in {} s",
-                        why.briefly(),
-                        pause.as_secs()
-                    ));
+                    tracing::warn!(%why, "the key management service did not open the seal: retrying in {pause:?}");
+                    desk.trouble(format!("{} (see this node's log); retrying in {} s", why.briefly(), pause.as_secs()));
                     // Somebody who knows that it is back need not wait.
                     let _ = tokio::time::timeout(pause, asked.changed()).await;
                     pause = (pause * 2).min(PAUSE_MAX);
@@ -188,7 +187,7 @@ mod tests {
         let file = SealFile::parse(&sealed(&service).await.to_json()).unwrap();
         assert_eq!(service.open(&file).await.unwrap().file, file);
         let (other, _, _) = self::service();
-        assert!(other.open(&file).await.err().unwrap().to_string().contains("does not decrypt the seal key"));
+        assert!(other.open(&file).await.err().unwrap().to_string().contains("cannot decrypt the seal key in"));
     }
 
     #[tokio::test]
@@ -227,12 +226,12 @@ mod tests {
         assert!(futures::poll!(&mut unsealing).is_pending());
         let status = desk.status();
         assert_eq!((status.phase.as_str(), status.kind.as_str()), ("sealed", "aws-kms"));
-        let said = "the key management service was not reached, and this node's log says more; it is asked again in 1 s";
+        let said = "the key management service was not reached (see this node's log); retrying in 1 s";
         assert_eq!(status.trouble, said, "neither where the service is nor what it said");
         desk.ask_service(None).unwrap();
         assert_eq!(desk.status().trouble, "", "the answer is not there yet");
         assert!(futures::poll!(&mut unsealing).is_pending());
-        assert!(desk.status().trouble.ends_with("again in 2 s"), "{}", desk.status().trouble);
+        assert!(desk.status().trouble.ends_with("retrying in 2 s"), "{}", desk.status().trouble);
         kms.be(Mood::Willing);
         desk.ask_service(None).unwrap();
         let unsealed = unsealing.await;

@@ -59,7 +59,7 @@ pub(crate) fn stretched(passphrase: &Zeroizing<String>, kdf: &Kdf) -> Result<Sea
 
 /// The seal key that a passphrase or a key file gives. Blocking.
 pub(crate) fn key_of(file: &SealFile, given: &Given) -> Result<SealKey, KeyRefused> {
-    let wrong = |what: &str| Err(KeyRefused::Wrong(format!("this seal is of kind {}: {what} does not open it", file.kind())));
+    let wrong = |what: &str| Err(KeyRefused::Wrong(format!("this seal is of kind {}: {what} cannot unseal it", file.kind())));
     match (file.sealed_with(), given) {
         (SealedWith::Passphrase(kdf), Given::Passphrase(text)) => stretched(text, kdf),
         (SealedWith::KeyFile, Given::KeyFile(text)) => SealKey::from_key_file(text).map_err(self::wrong),
@@ -91,7 +91,7 @@ fn decrypted(texts: &[Zeroizing<String>], reference: &KmsReference) -> Result<Se
     let none = "a key management service keeps this seal's key: `holdfastd seal-key` prints it where a node may use the service";
     let [text] = texts else { return Err(wrong(none)) };
     let bytes = hex::decode(text.trim()).map(Zeroizing::new).ok();
-    let key = bytes.and_then(|bytes| Key::from_slice(&bytes)).ok_or_else(|| wrong("this is no seal key"))?;
+    let key = bytes.and_then(|bytes| Key::from_slice(&bytes)).ok_or_else(|| wrong("this is not a valid seal key"))?;
     SealKey::from_kms(key, reference.clone()).map_err(wrong)
 }
 

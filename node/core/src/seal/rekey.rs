@@ -68,7 +68,9 @@ impl Rotation {
         let mut turn = self.turn.lock().await;
         self.check_leading()?;
         let staged = turn.as_ref().filter(|staged| staged.id == request.id && staged.since.elapsed() < STAGED_TIME);
-        let staged = staged.ok_or_else(|| Refused::failed_precondition("no new seal waits under this id here: begin again"))?;
+        let staged = staged.ok_or_else(|| {
+            Refused::failed_precondition("no rekey with this id is in progress on this node: start the rekey again")
+        })?;
         let key = staged.key.duplicate();
         // What a service keeps it has shown already that it gives back.
         if !request.without_proof && key.sealed_with().kind() != SealKind::AwsKms {
@@ -78,7 +80,7 @@ impl Rotation {
                 if custody.is_same_key(&key, &proof) {
                     Ok(())
                 } else {
-                    Err(Refused::invalid_argument("this is not the new seal"))
+                    Err(Refused::invalid_argument("the key given does not match the new seal"))
                 }
             });
             checked.await.map_err(|error| Refused::internal(error.to_string()))??;
@@ -98,11 +100,12 @@ impl Rotation {
         fault::point("rekey: resealed");
         self.hand_to(others.iter().map(|(member, _)| member)).await.map_err(|refused| {
             Refused::aborted(format!(
-                "the new seal counts, but not on every node yet: {refused}; those nodes take it by themselves as soon as they reach another"
+                "the new seal is active, but not on every node yet: {refused}; those nodes will fetch it when they reach \
+                 another member"
             ))
         })?;
         let index = self.journal_seal().await.map_err(|refused| {
-            Refused::aborted(format!("the new seal counts, but the journal does not say so yet: {refused}"))
+            Refused::aborted(format!("the new seal is active, but has not been recorded in the journal yet: {refused}"))
         })?;
         Ok((generation, index))
     }

@@ -52,8 +52,8 @@ impl Rotation {
             return Ok(());
         }
         let leader =
-            self.replica.leader().map_or_else(|| "none is known".to_owned(), |leader| format!("node {} does", leader.id));
-        Err(Refused::unavailable(format!("this node does not lead ({leader}): only the leader changes the seal")))
+            self.replica.leader().map_or_else(|| "no leader is known".to_owned(), |leader| format!("node {} is", leader.id));
+        Err(Refused::unavailable(format!("this node is not the leader ({leader}): only the leader can change the seal")))
     }
 
     /// Draws a new version of the root key, or takes up the one that a crash left behind, and makes it count.
@@ -85,7 +85,7 @@ impl Rotation {
             }
         }
         if !missing.is_empty() {
-            let words = format!("every member must answer, and nothing was changed: {}", missing.join("; "));
+            let words = format!("nothing was changed, because every member must be reachable: {}", missing.join("; "));
             return Err(Refused::failed_precondition(words));
         }
         let ahead = described.iter().max_by_key(|(_, answer)| answer.generation);
@@ -103,7 +103,7 @@ impl Rotation {
         let current = self.engine.view().state.keys().root();
         let held = self.holdings.custody.roots();
         if let Some(pending) = held.iter().copied().find(|version| *version > current) {
-            tracing::info!(version = pending, "taking up a root key that was drawn before");
+            tracing::info!(version = pending, "resuming the rotation with a root key that was generated earlier");
             return Ok(pending);
         }
         let theirs = others.iter().flat_map(|(_, answer)| answer.root_versions.iter().copied());

@@ -32,7 +32,8 @@ pub(crate) fn check(data: &Path, shown: &str) -> Result<(), Refused> {
         // Hashes are compared in constant time.
         Ok(Some(code)) if blake3::hash(code.as_bytes()) == blake3::hash(shown.trim().as_bytes()) => Ok(()),
         Ok(Some(_)) => Err(Refused::permission_denied(format!(
-            "this node takes its first keys only with its setup code, which `holdfastd kit` wrote to the file {SETUP_CODE_FILE} beside client.toml"
+            "initializing this node requires its setup code, which `holdfastd kit` wrote to the file {SETUP_CODE_FILE} beside \
+             client.toml"
         ))),
         Err(error) => {
             tracing::error!(%error, path = %data.join(SETUP_CODE_FILE).display(), "the setup code of this node cannot be read");
@@ -64,7 +65,7 @@ pub(crate) fn use_up(disk: &dyn Disk, data: &Path) {
         disk.sync_dir(data)
     });
     if let Err(error) = removed {
-        tracing::warn!(%error, path = %path.display(), "the setup code was used and is still there: the next start removes it");
+        tracing::warn!(%error, path = %path.display(), "the used setup code could not be deleted: the next start removes it");
     }
 }
 

@@ -17,7 +17,8 @@ pub(crate) async fn unseal_offline(
     texts: Vec<Zeroizing<String>>,
 ) -> Result<Unsealed, String> {
     let path = &config.seal.file;
-    let file = read_seal(path)?.ok_or_else(|| format!("seal file {} is missing: put the cluster's there", path.display()))?;
+    let file = read_seal(path)?
+        .ok_or_else(|| format!("seal file {} is missing: copy it from another node of the cluster", path.display()))?;
     if let Some(opened) = by_itself(config, &Keeper::new(ambient, &config.seal), &file).await {
         return opened.map_err(|hindrance| hindrance.to_string());
     }

@@ -51,7 +51,7 @@ impl Wish {
             }
             (false, false, false, Some(key)) => Ok(Made { key, shares: Vec::new(), key_file: none }),
             _ => Err(refused(
-                "a seal is made of shares, a passphrase, a key file or a key management service: name exactly one".to_owned(),
+                "specify exactly one kind of seal: shares, a passphrase, a key file or a key management service".to_owned(),
             )),
         }
     }

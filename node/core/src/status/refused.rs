@@ -20,6 +20,9 @@ pub enum Refused {
     /// Something outside refused: asking again at once would only have it refuse once more.
     #[error("{0}")]
     Later(String),
+    /// This unseal share was submitted before.
+    #[error("{0}")]
+    RepeatedShare(String),
     /// Everything else, in a sentence.
     #[error("{1}")]
     Plain(Code, String),
@@ -66,14 +69,15 @@ codes! {
 impl Refused {
     /// A fault of this node: logged whole, told in few words.
     pub fn fault(doing: &str, error: &dyn std::fmt::Display) -> Refused {
-        tracing::error!(%error, "{doing}");
-        Refused::internal(format!("{doing}: {error}"))
+        tracing::error!(%error, "cannot {doing}");
+        Refused::internal(format!("cannot {doing}: {error}"))
     }
 
     pub fn code(&self) -> Code {
         match self {
             Refused::Rejected(rejection) => kind(rejection).0,
             Refused::Lost(_) | Refused::Elsewhere(_) | Refused::Later(_) => Code::Unavailable,
+            Refused::RepeatedShare(_) => Code::InvalidArgument,
             Refused::Plain(code, _) => *code,
         }
     }

@@ -4,6 +4,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use node_domain::Rejection;
+use node_domain::rejection::{ABSENT, NO_RULE};
 
 /// What the refusal says.
 pub(crate) fn sentence(rejection: &Rejection) -> String {
@@ -13,10 +14,18 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
         }
         Rejection::NotReadable { path, version, state, hint } => {
             let ended = state.strip_prefix("expired since ").and_then(|rest| rest.strip_suffix(" ms")?.parse().ok());
-            let state = ended.map_or_else(|| format!("is {state}"), |ended_ms| format!("ended at {}", moment(ended_ms)));
+            let state = ended.map_or_else(|| format!("is {state}"), |ended_ms| format!("expired at {}", moment(ended_ms)));
             format!("{path} v{version} {state}{hint}")
         }
-        Rejection::UnwrappedBefore { at_ms } => rejection.to_string().replace(&format!("{at_ms} ms"), &moment(*at_ms)),
+        Rejection::Conflict { path, found, expected } => conflict(path, found, expected),
+        Rejection::Violation { principal, subject, environment, hint } => {
+            format!("{principal} has no access to {environment} ({subject}); the attempt was recorded as a violation{hint}")
+        }
+        Rejection::UnwrappedBefore { at_ms } => format!(
+            "it was unwrapped before, at {}: if that was not you, the token was intercepted; revoke what it contained and ask for \
+             another",
+            moment(*at_ms)
+        ),
         Rejection::AgainstRule { .. } => with_durations(&rejection.to_string()),
         other => other.to_string(),
     }
@@ -24,8 +33,12 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
 
 /// What to do about it, where that is known here.
 pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
+    if let Rejection::NotFound { what, .. } = rejection {
+        let (_, command) = LISTED.iter().find(|(kind, _)| kind == what)?;
+        return Some(format!("run `holdfast {command} list` to see what exists"));
+    }
     let Rejection::Denied { capability, subject, environment, why, .. } = rejection else { return None };
-    if why != "no rule allows it" {
+    if why != NO_RULE {
         return None;
     }
     let (environment, path) = match (environment.as_str(), subject.as_str()) {
@@ -35,11 +48,33 @@ pub(crate) fn hint(rejection: &Rejection) -> Option<String> {
     };
     let words = if capability == "write" { "create,update" } else { capability };
     let rule = format!("{environment}:{path}:{words}");
-    Some(format!("ask for a policy that allows '{rule}'; `holdfast token lookup` shows those that this token has"))
+    Some(format!("ask for a policy that allows '{rule}'; `holdfast token lookup` shows this token's policies"))
 }
+
+/// Kinds of things that requests about something else refer to, each with the command that lists them.
+const LISTED: [(&str, &str); 6] = [
+    ("environment", "env"),
+    ("policy", "policy"),
+    ("role", "role"),
+    ("user", "user"),
+    ("machine", "machine"),
+    ("connection", "connection"),
+];
 
 /// The place of what belongs to no environment, as refusals name it.
 const SYSTEM: &str = "the system";
+
+/// A failed precondition. `found` and `expected` are versions such as `v2`, [`ABSENT`], feature levels, or states such as `paused`.
+fn conflict(path: &str, found: &str, expected: &str) -> String {
+    let version = |text: &str| text.strip_prefix('v')?.parse::<u64>().ok();
+    match (version(found), version(expected)) {
+        (Some(_), Some(_)) => format!("{path} is at {found}, not {expected}"),
+        (Some(found), None) if expected == ABSENT => format!("{path} already exists (version {found})"),
+        (None, Some(expected)) if found == ABSENT => format!("{path} does not exist, but version {expected} was expected"),
+        _ if expected.starts_with(|first: char| first.is_ascii_digit()) => format!("{path} is at {found}, not {expected}"),
+        _ => format!("{path} is {found}, but must be {expected}"),
+    }
+}
 
 /// What a capability allows, on this subject, as the end of "ana may not …".
 fn deed(capability: &str, subject: &str, environment: &str) -> String {
@@ -104,6 +139,24 @@ mod tests {
         assert_eq!(sentence(&denied("tokens", "", SYSTEM)), "ana may not see or change tokens: no rule allows it");
         assert_eq!(sentence(&denied("read", "db/a", "production")), "ana may not read db/a in production: no rule allows it");
         assert!(hint(&denied("list", "db/", "production")).unwrap().contains("'production:db/*:list'"));
+    }
+
+    #[test]
+    fn a_failed_precondition_says_what_is_there() {
+        let path = node_domain::ids::SecretPath::parse("db/a").unwrap();
+        let said = |found, expected| sentence(&Rejection::conflict(&path, found, expected));
+        assert_eq!(said(2, 1), "db/a is at v2, not v1");
+        assert_eq!(said(1, 0), "db/a already exists (version 1)");
+        assert_eq!(said(0, 3), "db/a does not exist, but version 3 was expected");
+        assert_eq!(conflict("promotion 7", "applied", "open"), "promotion 7 is applied, but must be open");
+    }
+
+    #[test]
+    fn a_missing_thing_comes_with_the_command_that_lists_its_kind() {
+        assert!(hint(&Rejection::not_found("environment", "prod")).unwrap().contains("`holdfast env list`"));
+        assert!(hint(&Rejection::not_found("policy", "x")).unwrap().contains("`holdfast policy list`"));
+        assert_eq!(hint(&Rejection::not_found("secret", "a")), None);
+        assert_eq!(hint(&Rejection::not_found("role for credentials", "a")), None);
     }
 
     #[test]

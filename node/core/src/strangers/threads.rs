@@ -19,7 +19,7 @@ const GIVES_WAY_BY: i32 = 10;
 
 /// Where strangers are let in. It starts when it is first needed, and ends with the process, whose nodes share it.
 static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
-    start().inspect_err(|error| tracing::warn!(%error, "strangers shake hands on the threads that answer calls")).ok()
+    start().inspect_err(|error| tracing::warn!(%error, "no separate threads could be started for TLS handshakes, so they share the threads that serve requests")).ok()
 });
 
 /// Where strangers are let in; `None` where the system gave no thread for it.

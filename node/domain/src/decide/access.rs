@@ -27,16 +27,17 @@ impl Desk<'_> {
         }
         // An environment takes over the path of its name, and the namespace `root` is the whole cluster.
         if name.as_str() == ROOT || OF_SERVER.contains(&name.as_str()) {
-            return Err(Rejection::invalid(format!("clients of Vault know something else as {name}: choose another name")));
+            return Err(Rejection::invalid(format!("the name {name} is reserved in the Vault API: choose another name")));
         }
         if let Some(mount) = self.state.mount_in_place_of(&name) {
             let why = format!(
-                "what clients of Vault write to {name} would go to the mount {mount}/: disable it, or choose another name"
+                "in the Vault API, writes to {name} would go to the existing mount {mount}/: disable that mount, or choose \
+                 another name"
             );
             return Err(Rejection::invalid(why));
         }
         if self.state.environments.len() >= limits::ENVIRONMENTS_MAX {
-            return Err(Rejection::Limit(format!("there are {} environments already", limits::ENVIRONMENTS_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} environments is reached", limits::ENVIRONMENTS_MAX)));
         }
         if description.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::invalid(format!("description is longer than {} bytes", limits::TEXT_BYTES_MAX)));
@@ -46,7 +47,7 @@ impl Desk<'_> {
 
     pub(super) fn create_token(&self, wish: TokenWish, note: Option<TokenNote>) -> Decided {
         self.check_may_make(&wish)?;
-        self.check_no_batch("make no tokens")?;
+        self.check_no_batch("cannot create tokens")?;
         self.check_principal(&wish)?;
         self.check_grants(&wish.policies, &wish.roles)?;
         let (expires, terms) = self.terms_of(&wish)?;
@@ -84,17 +85,19 @@ impl Desk<'_> {
     /// Refuses names that mean something else in the journal: the cluster itself, and a holder of the policy root.
     fn check_principal(&self, TokenWish { principal, policies, .. }: &TokenWish) -> Result<(), Rejection> {
         match principal.as_str() {
-            FOUNDER => Err(Rejection::invalid(format!("the principal {FOUNDER} is the cluster itself: name another"))),
+            FOUNDER => Err(Rejection::invalid(format!(
+                "the principal {FOUNDER} is reserved for the cluster itself: choose another name"
+            ))),
             ROOT if !self.holds_root() => Err(Rejection::Denied {
                 principal: self.token.principal.to_string(),
                 capability: Capability::Tokens.word().into(),
                 subject: principal.to_string(),
                 environment: "the system".into(),
-                why: "only a holder of the policy root may make a token for root".into(),
+                why: "only a holder of the policy root may create a token for root".into(),
             }),
             // A setting that takes effect later has all rights if its author is called root, whatever his token may do.
             ROOT if policies.iter().all(|policy| policy.as_str() != ROOT) => {
-                Err(Rejection::invalid("a token with the name root has the policy root: choose another name"))
+                Err(Rejection::invalid("a token with the name root must have the policy root: choose another name"))
             }
             _ => Ok(()),
         }
@@ -110,7 +113,7 @@ impl Desk<'_> {
                 capability: Capability::Tokens.word().into(),
                 subject: accessor.to_string(),
                 environment: "the system".into(),
-                why: "no rule allows it".into(),
+                why: crate::rejection::NO_RULE.into(),
             });
         }
         let token = found.ok_or_else(|| Rejection::not_found("token", accessor))?;

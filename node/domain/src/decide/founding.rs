@@ -17,11 +17,11 @@ pub const FOUNDER: &str = "holdfast";
 pub(super) fn found(state: &State, context: &Context, founding: Founding) -> Result<(Vec<Event>, Answer), Rejection> {
     // Requests that came earlier were refused and are records already; what counts is that nothing was founded.
     if state.is_founded() {
-        return Err(Rejection::invalid("a cluster is founded once"));
+        return Err(Rejection::invalid("the cluster is already initialized"));
     }
     let names: BTreeSet<_> = founding.environments.iter().map(|(name, ..)| name).collect();
     if names.len() < founding.environments.len() {
-        return Err(Rejection::invalid("an environment stands twice in the founding"));
+        return Err(Rejection::invalid("an environment is listed twice in the bootstrap data"));
     }
     if names.len() > limits::ENVIRONMENTS_MAX {
         return Err(Rejection::Limit(format!("a cluster has at most {} environments", limits::ENVIRONMENTS_MAX)));

@@ -23,7 +23,7 @@ impl Desk<'_> {
         if *after == secret.about {
             return Ok(AboutChange::default());
         }
-        let told = |rejection: Rejection| rejection.because("; the value alone can be put");
+        let told = |rejection: Rejection| rejection.because("; you can still write the value alone");
         self.permit(Capability::Metadata, environment, secret.path.clone()).map_err(told)?;
         self.permit_keeping(environment, secret, after, 1)?;
         Ok(about)

@@ -82,10 +82,10 @@ impl Desk<'_> {
 
     fn ask_about_keys(&self, operation: Operation, subject: String) -> Decided {
         if !operation.is_of_keys() {
-            return Err(Rejection::invalid(format!("{} is not a question about keys", operation.word())));
+            return Err(Rejection::invalid(format!("{} is not a key query", operation.word())));
         }
         if subject.len() > limits::TEXT_BYTES_MAX {
-            return Err(Rejection::invalid(format!("a question about keys is at most {} bytes", limits::TEXT_BYTES_MAX)));
+            return Err(Rejection::invalid(format!("a key query can be at most {} bytes", limits::TEXT_BYTES_MAX)));
         }
         self.observe_system(Capability::Keys, operation, subject)
     }
@@ -96,7 +96,7 @@ impl Desk<'_> {
             capability: Capability::Keys.word().into(),
             subject,
             environment: "the system".into(),
-            why: "it leads to every right there is, so only a holder of the policy root may do it".into(),
+            why: "this gives access to everything, so only a holder of the policy root may do it".into(),
         }
     }
 }
@@ -166,7 +166,7 @@ fn rotate_root(state: &State, version: u32, wrapped: &WrappedRoots) -> Decided {
     let same_environments = known.eq_by_versions(wrapped.environments.iter().map(|(name, keys)| (name, keys)));
     let same_system = state.keys.system().map(|(version, _)| version).eq(wrapped.system.iter().map(|(version, _)| *version));
     if !same_environments || !same_system {
-        return Err(Rejection::invalid("keys were added or retired while the root key was rotated: it is tried again"));
+        return Err(Rejection::invalid("keys were added or retired during the root key rotation: it will be retried"));
     }
     let keys = wrapped.environments.iter().flat_map(|(_, keys)| keys).chain(&wrapped.system);
     keys.map(|(_, key)| key).try_for_each(check_wrapped)?;
@@ -208,7 +208,7 @@ fn rewrap(state: &State, environment: &EnvironmentName, items: &[Rewrap]) -> Dec
     };
     let items: Vec<Rewrap> = items.iter().filter(fits).cloned().collect();
     if items.is_empty() {
-        return Err(Rejection::invalid("none of the values stands as it did when it was rewrapped"));
+        return Err(Rejection::invalid("all of the values changed while they were being re-encrypted"));
     }
     done(KeysEvent::Rewrapped { environment: environment.clone(), items })
 }
@@ -223,13 +223,13 @@ fn retire(state: &State, environment: &EnvironmentName, version: u32) -> Decided
     let found = if uses > 0 {
         format!("{uses} values")
     } else if state.rotation.needs_key(environment, version) {
-        "a new value that waits".into()
+        "a pending rotated value".into()
     } else if let Some(sealed) = state.areas.sealed_by(environment, version) {
         sealed.into()
     } else {
         return done(KeysEvent::EnvironmentKeyRetired { environment: environment.clone(), version });
     };
-    let path = format!("what v{version} of the key of {environment} wraps");
+    let path = format!("the data encrypted with v{version} of the key of {environment}");
     Err(Rejection::Conflict { path, found, expected: "none".into() })
 }
 
@@ -248,7 +248,7 @@ fn change_seal(state: &State, seal: &SealAbout) -> Decided {
 
 fn check_seal(seal: &SealAbout) -> Result<(), Rejection> {
     if seal.kind.len() > limits::NAME_BYTES_MAX || seal.set.len() > limits::NAME_BYTES_MAX {
-        return Err(Rejection::invalid("a seal is named in few words"));
+        return Err(Rejection::invalid("the description of the seal is too long"));
     }
     Ok(())
 }

@@ -61,16 +61,20 @@ impl Desk<'_> {
         let overlaps = |other: &str| other != path && names_overlap(other, path);
         if mounts(home)?.any(overlaps) || (kind != path && self.state.identity.has_names_of_mount(kind, path)) {
             return Err(self.may_not_write(
-                "way to log in",
+                "auth method",
                 path,
-                "its names would be those of another one: choose another path",
+                "its user and role names would collide with those of another auth method: choose another path",
             ));
         }
         if kind == LDAP && self.takes_passwords(home, path) {
-            return Err(self.may_not_write("way to log in", path, "users show their passwords there: choose another path"));
+            return Err(self.may_not_write("auth method", path, "that path is used for password logins: choose another path"));
         }
         if BUILT_IN.contains(&path) {
-            return Err(self.may_not_write("way to log in", path, "clients know that path as another type: choose another path"));
+            return Err(self.may_not_write(
+                "auth method",
+                path,
+                "Vault clients expect another type of auth method at that path: choose another path",
+            ));
         }
         if PASSING_ON.contains(&kind) { self.permit_covering(home, path) } else { Ok(()) }
     }
@@ -84,9 +88,9 @@ impl Desk<'_> {
         let kind = type_at(self.state.environment(environment)?, path);
         if kind == Some(USERPASS) && path != USERPASS && self.state.identity.has_names_of_mount(USERPASS, path) {
             return Err(self.may_not_write(
-                "way to log in",
+                "auth method",
                 path,
-                "it still has users: `vault auth disable` takes them away with it",
+                "the auth method still has users: `vault auth disable` deletes them together with it",
             ));
         }
         Ok(())
@@ -97,7 +101,7 @@ impl Desk<'_> {
         let is_of_mount = |item: &&TransactItem| is_mount(environment, item.path.as_str());
         let puts = items.iter().filter(|item| matches!(item.change, TransactChange::Put { .. }));
         match puts.filter(is_of_mount).nth(1).filter(|_| !self.holds_root()) {
-            Some(second) => Err(self.may_not_write("setting", second.path.as_str(), "a transaction writes one mount at most")),
+            Some(second) => Err(self.may_not_write("setting", second.path.as_str(), "a transaction can write at most one mount")),
             None => Ok(()),
         }
     }
@@ -113,7 +117,7 @@ impl Desk<'_> {
         for subject in [covered.to_owned(), covered.replace('/', ".")] {
             let permit = self.state.authorize(&self.asking(), Capability::Identities, None, subject);
             permit.map_err(|rejection| {
-                rejection.because(&format!("; people of {namespace} log in at {covered}/: choose another path"))
+                rejection.because(&format!("; users of {namespace} log in at {covered}/: choose another path"))
             })?;
         }
         self.check_vault_setting(Capability::Update, &home.about.name, &format!("{LOGINS_ELSEWHERE}{covered}"))?;

@@ -197,7 +197,9 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::Recovery(command) => desk.decide_recovery(*command),
         Command::Area(command) => areas::decide(desk, &command),
         Command::Rotation(command) => desk.decide_rotation(*command),
-        Command::Found(_) | Command::Login(_) | Command::Upkeep(_) => Err(Rejection::invalid("it is asked without a token")),
+        Command::Found(_) | Command::Login(_) | Command::Upkeep(_) => {
+            Err(Rejection::invalid("this request must be sent without a token"))
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use crate::state::{Environment, State};
 /// Refuses a decision that gives something new a name in which a token stands. `state` is what it was decided on.
 pub(super) fn check(state: &State, events: &[Event]) -> Result<(), Rejection> {
     if events.iter().any(|event| names_a_token(state, event)) {
-        let why = "what looks like a token stands in the name: choose another, and revoke the token if it is one";
+        let why = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
         return Err(Rejection::invalid(why));
     }
     Ok(())

@@ -24,10 +24,10 @@ impl Desk<'_> {
     /// Reading the journal. It is no path that is asked about, so whoever may `audit` some paths may not ask.
     pub(super) fn look_at_journal(&self, operation: Operation, subject: String) -> Decided {
         if !operation.is_of_journal() {
-            return Err(Rejection::invalid(format!("{} is not a question to the journal", operation.word())));
+            return Err(Rejection::invalid(format!("{} is not a journal query", operation.word())));
         }
         if subject.len() > limits::TEXT_BYTES_MAX {
-            return Err(Rejection::invalid(format!("a question to the journal is at most {} bytes", limits::TEXT_BYTES_MAX)));
+            return Err(Rejection::invalid(format!("a journal query can be at most {} bytes", limits::TEXT_BYTES_MAX)));
         }
         self.permit_system(Capability::Audit, "")?;
         Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))

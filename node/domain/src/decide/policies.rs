@@ -25,7 +25,7 @@ impl Desk<'_> {
         check_rules(&rules)?;
         let old = self.state.policies.get(&name);
         if old.is_none() && self.state.policies.len() >= limits::POLICIES_MAX {
-            return Err(Rejection::Limit(format!("there are {} policies already", limits::POLICIES_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} policies is reached", limits::POLICIES_MAX)));
         }
         let version = old.map_or(1, |policy| policy.version + 1);
         Ok((vec![Event::PolicyPut { name, rules, version }], Answer::Versions(vec![version])))
@@ -73,7 +73,7 @@ impl Desk<'_> {
         }
         let old = self.state.roles.get(&name);
         if old.is_none() && self.state.roles.len() >= limits::ROLES_MAX {
-            return Err(Rejection::Limit(format!("there are {} roles already", limits::ROLES_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} roles is reached", limits::ROLES_MAX)));
         }
         let version = old.map_or(1, |role| role.version + 1);
         Ok((vec![Event::RolePut { name, description, policies, version }], Answer::Versions(vec![version])))
@@ -190,7 +190,7 @@ impl Desk<'_> {
             });
             if meets {
                 let why = format!(
-                    "policy {} denies {} some of what this gives: give that policy, too",
+                    "policy {} denies {} part of what this would grant: grant that policy, too",
                     held.name, self.token.principal
                 );
                 return Err(self.may_not_grant_because("fewer denials than", held.name.as_str(), why));
@@ -207,7 +207,7 @@ impl Desk<'_> {
         let mut denying = policies.iter().filter(|name| self.state.has_denials(name));
         denying.try_for_each(|name| self.check_changeable(name)).map_err(|mut rejection| {
             if let Rejection::Denied { capability, .. } = &mut rejection {
-                *capability = "take away".into();
+                *capability = "remove".into();
             }
             rejection
         })
@@ -258,7 +258,11 @@ impl Desk<'_> {
             return Ok(());
         }
         if holds(self.token) {
-            return Err(self.may_not_write(what, name, "whoever holds it does not change it, unless he holds root"));
+            return Err(self.may_not_write(
+                what,
+                name,
+                "you cannot change a policy that you hold, unless you hold the policy root",
+            ));
         }
         let own = self.token;
         let (hands, vouched_for) = (self.state.hands(own), self.state.is_vouched_for(own));
@@ -280,13 +284,13 @@ impl Desk<'_> {
         };
         for token in self.state.tokens().filter(|token| token.is_valid_at(self.context.stamp) && holds(token)) {
             if is_related(token) {
-                let why =
-                    "a token of the same name, or one that made this one or was made by it, holds it: somebody else changes it";
+                let why = "it is held by a token with your name, or by a parent or child of your token: another administrator must \
+                     change it";
                 return Err(self.may_not_write(what, name, why));
             }
             if vouched_for && self.state.may_vouch(token) {
-                let why = "somebody who may say who logs in as machine, by certificate or issuer, and so as you, holds it: a user \
-                           changes it";
+                let why = "it is held by someone who controls logins by machine, certificate or issuer, and so could log in as you: a \
+                     user must change it";
                 return Err(self.may_not_write(what, name, why));
             }
         }
@@ -309,13 +313,13 @@ impl Desk<'_> {
         let giving = logins(identity).filter(|(_, grants)| gives(grants)).map(|(who, _)| who);
         let is_related = |who: &PrincipalName| hands.contains(who) || self.state.hands_of_login(who).contains(own);
         if !self.holds_root() && (by_own || giving.chain(by_entity).any(|who| is_related(&who))) {
-            let why =
-                "a login of the same name, or of whoever made this one or was made by it, gives it: somebody else changes it";
+            let why = "it is granted by a login with your name, or with the name of a parent or child of your token: another \
+                 administrator must change it";
             return Err(self.may_not_write(what, name, why));
         }
         if !self.holds_root() && self.state.may_get_by_directory(self.token, self.context.stamp, &gives) {
-            let why =
-                "a group of your directory may give it to you: log in by the directory again, or have somebody else change it";
+            let why = "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change \
+                 it";
             return Err(self.may_not_write(what, name, why));
         }
         Ok(())
@@ -338,7 +342,7 @@ fn looked(operation: Operation, subject: String) -> (Vec<Event>, Answer) {
 
 fn check_counts(policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
     if (policies.is_empty() && roles.is_empty()) || policies.len() > limits::TOKEN_POLICIES_MAX {
-        return Err(Rejection::invalid(format!("a token has 1 to {} policies, or a role", limits::TOKEN_POLICIES_MAX)));
+        return Err(Rejection::invalid(format!("a token needs 1 to {} policies, or a role", limits::TOKEN_POLICIES_MAX)));
     }
     if roles.len() > limits::TOKEN_ROLES_MAX {
         return Err(Rejection::invalid(format!("a token has at most {} roles", limits::TOKEN_ROLES_MAX)));

@@ -38,7 +38,7 @@ impl Question {
             Whom::Principal(principal) => {
                 let live = state.tokens().filter(|token| token.principal == *principal && state.is_good_at(token, now));
                 let tokens: Vec<Token> = live.take(limits::TESTED_TOKENS_MAX).cloned().collect();
-                if tokens.is_empty() { Err(Rejection::not_found("live token of", principal)) } else { Ok(tokens) }
+                if tokens.is_empty() { Err(Rejection::not_found("active token of", principal)) } else { Ok(tokens) }
             }
             Whom::Holder { policies, roles } => {
                 check_known(state, policies, roles)?;

@@ -21,7 +21,7 @@ impl Desk<'_> {
 
     fn ask_for_snapshots(&self, operation: Operation, subject: String) -> Decided {
         if !operation.is_of_snapshots() {
-            return Err(Rejection::invalid(format!("{} is not asked of snapshots", operation.word())));
+            return Err(Rejection::invalid(format!("{} is not a snapshot operation", operation.word())));
         }
         check_text(&subject)?;
         self.observe_system(Capability::Cluster, operation, subject)
@@ -50,7 +50,7 @@ impl Desk<'_> {
 
 fn check_text(text: &str) -> Result<(), Rejection> {
     if text.len() > limits::TEXT_BYTES_MAX {
-        return Err(Rejection::invalid(format!("where snapshots are is said in at most {} bytes", limits::TEXT_BYTES_MAX)));
+        return Err(Rejection::invalid(format!("a snapshot location can be at most {} bytes", limits::TEXT_BYTES_MAX)));
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ pub(crate) fn upkeep(state: &State, command: &RepairUpkeep) -> Decided {
         }
         RepairUpkeep::CheckState { revision, digest } => {
             if *revision > state.revision() {
-                return Err(Rejection::invalid(format!("record {} is not there yet", revision.0)));
+                return Err(Rejection::invalid(format!("record {} does not exist yet", revision.0)));
             }
             RepairEvent::StateChecked { revision: *revision, digest: *digest }
         }

@@ -31,7 +31,7 @@ impl Desk<'_> {
             if patch { self.permit(Capability::Update, &environment, path)? } else { self.permit_write(&environment, path)? };
         let path = permit.subject;
         if patch && !matches!(expect, Some(Expectation::Version(_))) {
-            return Err(Rejection::invalid("a patch expects the version that it was merged from"));
+            return Err(Rejection::invalid("a patch must specify the version that it is based on"));
         }
         let existing = self.state.environment(&environment)?.secrets.get(&path);
         check_expectation(&path, existing, expect)?;
@@ -125,7 +125,7 @@ impl Desk<'_> {
 
     pub(super) fn read_many(&self, environment: EnvironmentName, items: Vec<(SecretPath, Option<u64>)>) -> Decided {
         if items.is_empty() || items.len() > limits::READ_MANY_MAX {
-            return Err(Rejection::invalid(format!("read 1 to {} secrets at once", limits::READ_MANY_MAX)));
+            return Err(Rejection::invalid(format!("a request can read 1 to {} secrets", limits::READ_MANY_MAX)));
         }
         let mut events = Vec::with_capacity(items.len());
         let mut answers = Vec::with_capacity(items.len());
@@ -333,12 +333,13 @@ fn check_arrival(home: &Environment, secret: &Secret, to: &SecretPath) -> Result
         return Err(Rejection::Conflict {
             path: secret.path.to_string(),
             found: format!("v{}", secret.newest),
-            expected: format!("above v{}, where {to} had come to before: copy it there instead", left.newest),
+            expected: format!("above v{}, the last version that {to} had: copy it there instead", left.newest),
         });
     }
     if home.left.len() >= limits::PATHS_LEFT_MAX && !home.left.contains_key(to) {
         return Err(Rejection::Limit(format!(
-            "secrets were moved away from {} paths already: copy and delete, or put something where one was",
+            "the limit of {} paths that secrets were moved away from is reached: copy and delete instead, or reuse one of those \
+             paths",
             limits::PATHS_LEFT_MAX
         )));
     }
@@ -381,13 +382,13 @@ pub(super) fn check_expectation(
 /// Any version of the key that the environment still has will do: the newest is drawn at one node and known at others later.
 pub(super) fn check_sealed(sealed: &Sealed, keys: &[(u32, bytes::Bytes)]) -> Result<(), Rejection> {
     if sealed.seal.size_bytes as usize > limits::VALUE_BYTES_MAX || sealed.payload_bytes() > limits::SEALED_BYTES_MAX {
-        return Err(Rejection::Limit(format!("a value is at most {} bytes", limits::VALUE_BYTES_MAX)));
+        return Err(Rejection::Limit(format!("a value can be at most {} bytes", limits::VALUE_BYTES_MAX)));
     }
     if !sealed.is_whole() {
-        return Err(Rejection::invalid("the sealed value is not whole"));
+        return Err(Rejection::invalid("the encrypted value is truncated"));
     }
     if !keys.iter().any(|(version, _)| *version == sealed.seal.key_version) {
-        return Err(Rejection::invalid("the value is sealed by a key that the environment does not have"));
+        return Err(Rejection::invalid("the value is encrypted with a key that the environment does not have"));
     }
     Ok(())
 }

@@ -75,15 +75,15 @@ impl Desk<'_> {
 
 fn check_shape(items: &[TransactItem]) -> Result<(), Rejection> {
     if items.is_empty() || items.len() > limits::TRANSACTION_ITEMS_MAX {
-        return Err(Rejection::invalid(format!("a transaction has 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
+        return Err(Rejection::invalid(format!("a transaction must have 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
     }
     let mut paths = BTreeSet::new();
     if let Some(twice) = items.iter().find(|item| !paths.insert(&item.path)) {
-        return Err(Rejection::invalid(format!("{} stands twice in the transaction", twice.path)));
+        return Err(Rejection::invalid(format!("{} appears twice in the transaction", twice.path)));
     }
     let bytes: usize = items.iter().map(TransactItem::bytes).sum();
     if bytes > limits::TRANSACTION_BYTES_MAX {
-        return Err(Rejection::Limit(format!("a transaction carries at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
+        return Err(Rejection::Limit(format!("a transaction can contain at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
     }
     Ok(())
 }

@@ -31,18 +31,16 @@ impl Desk<'_> {
             ));
         }
         if is_requester {
-            return Some(format!("whoever asks for {what} never approves it: another principal must"));
+            return Some(format!("the requester of {what} cannot approve it: another principal must"));
         }
         let all_names = self.state.areas.entities.all_logins_of(who);
         if makers.iter().any(|maker| all_names.contains(maker)) {
-            return Some(format!(
-                "whoever made the token that {what} was asked for with never approves it: another principal must"
-            ));
+            return Some(format!("the creator of the token that requested {what} cannot approve it: another principal must"));
         }
         let by_vouched = makers.iter().chain([asked_by]).any(is_vouched_name);
         let may_say_who = by_vouched && !self.holds_root() && self.state.may_vouch(self.token);
         may_say_who.then(|| {
-            "it was asked for by a machine, or by somebody whom an issuer or a certificate vouched for, and you may say who that is: \
+            "it was requested through a machine, issuer or certificate login that you control, so you cannot approve it: \
              another principal must"
                 .to_owned()
         })

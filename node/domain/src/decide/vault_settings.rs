@@ -47,7 +47,11 @@ impl Desk<'_> {
             // Holdfast has no policies of such names, so it does not know who would hold this one.
             Giving::Policy(name) => match PolicyName::parse(name) {
                 Ok(name) => self.check_changeable(&name),
-                Err(_) => Err(self.may_not_write("policy", name, "only a holder of the policy root keeps a text of such a name")),
+                Err(_) => Err(self.may_not_write(
+                    "policy",
+                    name,
+                    "only a holder of the policy root may store a policy text under this name",
+                )),
             },
             Giving::Machine(name) => self.check_machine(name),
             // An alias of an entity names a machine by its role id. If the role id goes to another machine, so do the policies of the entity.
@@ -90,7 +94,7 @@ impl Desk<'_> {
         Err(self.may_not_write(
             "setting",
             path.as_str(),
-            "only a holder of the policy root brings back or moves it: write it anew",
+            "only a holder of the policy root may restore or move this entry: write it again instead",
         ))
     }
 
@@ -107,7 +111,7 @@ impl Desk<'_> {
         }
         let is_own = secret.live().is_some_and(|kept| kept.created_by == self.token.principal);
         if !is_own && !self.holds_root() {
-            let why = "it counts in the name of whoever wrote it: write it anew";
+            let why = "this entry is valid only on behalf of its author: write it again instead";
             return Err(self.may_not_write("setting", secret.path.as_str(), why));
         }
         if let Some(custom) = &mut about.custom {
@@ -181,7 +185,7 @@ impl Desk<'_> {
     }
 
     fn mount_needs_root(&self, mount: &str) -> Rejection {
-        self.may_not_write("mount", mount, "only a holder of the policy root gives it the folder or the path of something else")
+        self.may_not_write("mount", mount, "only a holder of the policy root may give it a folder or path that is already in use")
     }
 
     /// Refuses a mount at a path that clients of Vault know as something else. In place of secrets of an environment, whoever may read and write all
@@ -216,7 +220,7 @@ impl Desk<'_> {
             let may = |capability| self.state.authorize_all_under(&self.asking(), capability, &environment, folder).is_ok();
             if ![Capability::Read, Capability::Create, Capability::Update].into_iter().all(may) {
                 let why = format!(
-                    "clients of Vault find the secrets of {environment} there, and you may not read and write all of them"
+                    "that path exposes the secrets of {environment} to Vault clients, and you may not read and write all of them"
                 );
                 return Err(self.may_not_write("mount", mount, &why));
             }
@@ -234,7 +238,7 @@ impl Desk<'_> {
 
     /// Refuses a caller whose token is bound to networks, where a login counts from others as it is now.
     fn check_counts_within(&self, grants: &Grants) -> Result<(), Rejection> {
-        let why = "this login counts from networks beyond those of the token that asks: have it narrowed first";
+        let why = "this login is allowed from networks outside those of the calling token: restrict it first";
         self.check_login_networks(&grants.networks).map_err(|_| Rejection::invalid(why))
     }
 

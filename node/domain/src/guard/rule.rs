@@ -53,7 +53,7 @@ impl Classes {
                 "upper" => &mut classes.upper,
                 "digit" => &mut classes.digit,
                 "symbol" => &mut classes.symbol,
-                _ => return Err(Rejection::invalid("classes are lower, upper, digit, symbol")),
+                _ => return Err(Rejection::invalid("the character classes are lower, upper, digit and symbol")),
             };
             *slot = true;
         }
@@ -125,13 +125,13 @@ impl ValueRule {
         let long = |text: &Option<String>| text.as_ref().is_some_and(|text| text.len() > limits::RULE_TEXT_BYTES_MAX);
         if long(&self.regex) || long(&self.json_schema) {
             return Err(Rejection::invalid(format!(
-                "a regular expression or a schema of a rule is at most {} bytes",
+                "a rule's regular expression or schema can be at most {} bytes",
                 limits::RULE_TEXT_BYTES_MAX
             )));
         }
         if self.length_max != 0 && self.length_max < self.length_min {
             return Err(Rejection::invalid(format!(
-                "the rule wants at least {} and at most {} characters",
+                "the rule's minimum length of {} exceeds its maximum of {} characters",
                 self.length_min, self.length_max
             )));
         }

@@ -35,7 +35,7 @@ impl EnvironmentChange {
             return Err(Rejection::invalid("name at least one setting to change"));
         }
         if self.approvals.is_some_and(|approvals| approvals > limits::APPROVALS_MAX) {
-            return Err(Rejection::invalid(format!("a promotion can need 0 to {} approvals", limits::APPROVALS_MAX)));
+            return Err(Rejection::invalid(format!("a promotion can require 0 to {} approvals", limits::APPROVALS_MAX)));
         }
         Ok(())
     }

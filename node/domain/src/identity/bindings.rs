@@ -145,17 +145,18 @@ impl Issuer {
         if let Some(public) = PUBLIC.iter().find(|public| public.url == url && !bound(public.telling)) {
             let (name, advice, audience) = (public.name, public.advice, &self.audience);
             return vec![format!(
-                "everybody with an account at {name} can have a token for the audience {audience}, and log in: bind {advice}"
+                "anyone with an account at {name} can get a token for the audience {audience} and log in: bind {advice}"
             )];
         }
         if self.lets_everybody_in() {
             return vec![
-                "no bound claim says who: everybody for whom the issuer signs a token for this audience may log in".into(),
+                "no bound claim identifies the caller: anyone who gets a token from the issuer for this audience can log in"
+                    .into(),
             ];
         }
         if self.bound_claims.keys().any(|claim| claim.starts_with(KUBERNETES)) && !bound(&TELLING_OF_KUBERNETES) {
             return vec![format!(
-                "every namespace of the cluster can have a service account or pod of this name: bind {} too",
+                "any Kubernetes namespace can have a service account or pod of this name: bind {} too",
                 TELLING_OF_KUBERNETES[0]
             )];
         }
@@ -168,6 +169,6 @@ impl CertRole {
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let wide = self.names().filter(|glob| !glob.says_who());
-        wide.map(|glob| format!("{glob} fits every name of its kind that the authority of client certificates signs")).collect()
+        wide.map(|glob| format!("{glob} matches every name of its kind that the client CA signs")).collect()
     }
 }

@@ -30,7 +30,9 @@ impl NameGlob {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@:/*".contains(&byte);
         let fits = (1..=limits::CERTIFICATE_NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(legal);
         if !fits || text.bytes().all(|byte| b"*.".contains(&byte)) {
-            return Err(Rejection::invalid("a name to match has 1 to 255 letters, digits and -_.@:/*, and not only * and dots"));
+            return Err(Rejection::invalid(
+                "a name pattern must have 1 to 255 letters, digits and -_.@:/*, and not only * and dots",
+            ));
         }
         Ok(NameGlob(folded(text)))
     }

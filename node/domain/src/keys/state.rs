@@ -127,7 +127,7 @@ impl KeysState {
         if self.sealed.is_empty() || !self.sealed.contains_key(environment) {
             return Ok(());
         }
-        let hint = format!(": holdfast env unseal {environment}");
+        let hint = format!(": run holdfast env unseal {environment}");
         Err(Rejection::Sealed { what: format!("environment {environment}"), hint })
     }
 

@@ -68,7 +68,7 @@ impl Capability {
             let known: Vec<_> = Capability::ALL.iter().map(|(_, word)| *word).collect();
             let given: String = word.chars().take(limits::QUOTE_BYTES_MAX / 4).collect();
             let hint = if word == "write" { " (write is create and update)" } else { "" };
-            Rejection::invalid(format!("{given:?} is no capability{hint}: they are {}", known.join(", ")))
+            Rejection::invalid(format!("unknown capability {given:?}{hint}: use {}", known.join(", ")))
         })
     }
 
@@ -112,7 +112,7 @@ impl Capabilities {
         for word in words {
             set |= Capability::parse(word)? as u32;
         }
-        if set == 0 { Err(Rejection::invalid("a rule names at least one capability")) } else { Ok(Capabilities(set)) }
+        if set == 0 { Err(Rejection::invalid("a rule needs at least one capability")) } else { Ok(Capabilities(set)) }
     }
 
     /// Whether `capability` is in the set.

@@ -99,10 +99,10 @@ impl Conditions {
     pub fn check(&self) -> Result<(), Rejection> {
         if self.addresses.len() > limits::RULE_NETWORKS_MAX {
             let (found, most) = (self.addresses.len(), limits::RULE_NETWORKS_MAX);
-            return Err(Rejection::invalid(format!("a rule names at most {most} networks, not {found}")));
+            return Err(Rejection::invalid(format!("a rule can have at most {most} networks, not {found}")));
         }
         if self.token_age_ms_max == Some(0) {
-            return Err(Rejection::invalid("no token is 0 ms old: leave the age out, or name one"));
+            return Err(Rejection::invalid("a maximum token age of 0 matches no token: omit it, or give a larger one"));
         }
         self.hours.map_or(Ok(()), Hours::check)
     }
@@ -134,12 +134,17 @@ impl fmt::Display for Conditions {
 impl fmt::Display for Unmet {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Unmet::Address(address) => write!(formatter, "the address {address} is in none of its networks"),
+            Unmet::Address(address) => write!(formatter, "the address {address} is not in the rule's networks"),
             Unmet::AddressUnknown => formatter.write_str("the address of the caller is not known"),
             Unmet::Hours(hours, at) => write!(formatter, "{} is outside {hours} UTC", clock(*at)),
-            Unmet::Mfa => formatter.write_str("no second factor was shown"),
+            Unmet::Mfa => formatter.write_str("the login did not use a second factor"),
             Unmet::TokenAge { age_ms, age_ms_max } => {
-                write!(formatter, "the token is {} s old, at most {} s count", age_ms / 1000, age_ms_max.div_ceil(1000))
+                write!(
+                    formatter,
+                    "the token is {} s old, and the rule allows at most {} s",
+                    age_ms / 1000,
+                    age_ms_max.div_ceil(1000)
+                )
             }
         }
     }
@@ -194,7 +199,7 @@ impl Hours {
     fn check(self) -> Result<(), Rejection> {
         let fits =
             self.days != 0 && self.days <= EVERY_DAY && self.from_minute < MINUTES_A_DAY && self.to_minute <= MINUTES_A_DAY;
-        if fits { Ok(()) } else { Err(Rejection::invalid("hours name at least one day, and times from 00:00 to 24:00")) }
+        if fits { Ok(()) } else { Err(Rejection::invalid("hours need at least one day, and times from 00:00 to 24:00")) }
     }
 
     /// Whether the window is open at this stamp. A window past midnight belongs to the day on which it starts.

@@ -86,10 +86,10 @@ impl Verdict {
         match self {
             Verdict::Allowed(ground) => format!("policy {} allows {}", ground.policy.name, ground.rule().path),
             Verdict::Denied(ground) => format!("policy {} denies {}", ground.policy.name, ground.rule().path),
-            Verdict::NoRule => "no rule allows it".to_owned(),
+            Verdict::NoRule => crate::rejection::NO_RULE.to_owned(),
             Verdict::BoundElsewhere => {
                 let names: Vec<_> = token.terms.environments.iter().map(EnvironmentName::as_str).collect();
-                format!("the token counts in {} only", names.join(", "))
+                format!("the token is valid in {} only", names.join(", "))
             }
         }
     }

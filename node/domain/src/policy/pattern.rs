@@ -27,10 +27,10 @@ impl PathPattern {
             Rejection::invalid(format!("path pattern {quoted:?}: {why}"))
         };
         if text.is_empty() || text.len() > limits::PATH_BYTES_MAX {
-            return Err(wrong("use 1 to 512 bytes; * stands for every path"));
+            return Err(wrong("use 1 to 512 bytes; * matches every path"));
         }
         if text.ends_with('/') {
-            return Err(wrong("all that is below a folder is written with /* at the end, as in app/*"));
+            return Err(wrong("to match everything below a folder, end the pattern with /*, as in app/*"));
         }
         let (stem, open) = text.strip_suffix('*').map_or((text, false), |stem| (stem, true));
         let mut segments = stem.split('/').peekable();
@@ -40,7 +40,7 @@ impl PathPattern {
                 continue;
             }
             if segment.contains('*') {
-                return Err(wrong("* stands at the end alone, for all that follows; one segment is +, as in app/+/db"));
+                return Err(wrong("* is allowed only at the end; use + to match one segment, as in app/+/db"));
             }
             check_segment(segment).map_err(wrong)?;
         }

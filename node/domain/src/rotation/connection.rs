@@ -66,19 +66,19 @@ impl Connection {
         let name = &self.name;
         if self.address.len() > limits::ADDRESS_BYTES_MAX || self.database.len() > limits::USER_BYTES_MAX {
             return Err(Rejection::invalid(format!(
-                "connection {name}: an address has at most {} bytes, the name of a database {}",
+                "connection {name}: the address can have at most {} bytes, and the database name at most {}",
                 limits::ADDRESS_BYTES_MAX,
                 limits::USER_BYTES_MAX
             )));
         }
         if [&self.address, &self.database].into_iter().any(|text| text.contains(char::is_control)) {
-            return Err(Rejection::invalid(format!("connection {name}: an address is one line of text")));
+            return Err(Rejection::invalid(format!("connection {name}: the address must be a single line")));
         }
         if let SystemTls::Verified { authorities } = &self.tls {
             let fits = authorities.is_empty() || authorities.contains("-----BEGIN CERTIFICATE-----");
             if !fits || authorities.len() > limits::AUTHORITIES_BYTES_MAX || authorities.contains("PRIVATE KEY") {
                 return Err(Rejection::invalid(format!(
-                    "connection {name}: its authorities are certificates as PEM, {} bytes at most, without any key",
+                    "connection {name}: the CA file must contain only PEM certificates, at most {} bytes, and no private key",
                     limits::AUTHORITIES_BYTES_MAX
                 )));
             }
@@ -87,12 +87,16 @@ impl Connection {
             return self.check_url();
         }
         if self.admin.is_none() {
-            return Err(Rejection::invalid(format!("connection {name}: name the secret of its administrator (admin)")));
+            return Err(Rejection::invalid(format!(
+                "connection {name}: name the secret that holds the admin credentials (admin)"
+            )));
         }
         let port = self.address.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', ' ', '@']));
         match port.and_then(|(_, port)| port.parse::<u16>().ok()) {
             Some(1..) => Ok(()),
-            _ => Err(Rejection::invalid(format!("connection {name}: its address is host:port, such as db.example.org:5432"))),
+            _ => {
+                Err(Rejection::invalid(format!("connection {name}: the address must be host:port, such as db.example.org:5432")))
+            }
         }
     }
 
@@ -105,8 +109,8 @@ impl Connection {
         }
         let name = &self.name;
         Err(Rejection::invalid(format!(
-            "connection {name}: its address starts with {scheme} and has no user or password in it; what signs its calls is the \
-             password in its admin secret"
+            "connection {name}: the address must start with {scheme} and contain no user or password; requests are signed with \
+             the password in the admin secret"
         )))
     }
 

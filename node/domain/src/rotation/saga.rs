@@ -122,7 +122,7 @@ fn set(seen: &Seen) -> Action {
         (None, Some(true)) => Action::Finish,
         (None, Some(false)) if !seen.was_set => Action::Set(Whose::New),
         (None, Some(false)) => {
-            Action::Record(RunStep::Refused { why: "the new password was accepted, and does not log in".to_owned() })
+            Action::Record(RunStep::Refused { why: "the new password was accepted, but logging in with it fails".to_owned() })
         }
     }
 }
@@ -163,8 +163,8 @@ fn bring_back(seen: &Seen) -> Option<Action> {
         None => Some(Action::Test(Whose::Current)),
         Some(true) => None,
         Some(false) if !seen.was_set => Some(Action::Set(Whose::Current)),
-        Some(false) => {
-            Some(Action::Record(RunStep::Failed { why: "the current password was accepted, and does not log in".to_owned() }))
-        }
+        Some(false) => Some(Action::Record(RunStep::Failed {
+            why: "the current password was accepted, but logging in with it fails".to_owned(),
+        })),
     }
 }

@@ -31,7 +31,7 @@ impl Target {
         let name = String::from(folder);
         if name.is_empty() {
             return Err(Rejection::invalid(
-                "a schedule is about one secret, a folder or a type, never about a whole environment",
+                "a rotation schedule applies to one secret, a folder or a type, not to a whole environment",
             ));
         }
         Ok(Target::Folder(name))
@@ -100,7 +100,7 @@ words! {
 
 words! {
     /// What is drawn.
-    GeneratorKind, "what a schedule draws" {
+    GeneratorKind, "the kind of value to generate" {
         /// Characters of several kinds.
         Password "password",
         /// A prefix and characters of an alphabet.
@@ -141,7 +141,7 @@ impl GeneratorKind {
     pub fn has_no(self, what: &str, others: &[GeneratorKind]) -> Rejection {
         let others: Vec<&str> = others.iter().map(|kind| kind.word()).collect();
         Rejection::invalid(format!(
-            "what is drawn as {} has no {what}: leave it out, or draw {}",
+            "a generated {} has no {what}: omit that option, or generate {}",
             self.word(),
             others.join(" or ")
         ))
@@ -227,28 +227,31 @@ impl Schedule {
         self.check_times()?;
         self.generator.check()?;
         if matches!(&self.target, Target::Folder(folder) if folder.starts_with(ADMINISTRATORS)) {
-            return Err(Rejection::invalid("administrators of databases have a schedule each: name one secret"));
+            return Err(Rejection::invalid("each database administrator needs its own schedule: name one secret"));
         }
         if let Some(kind) = self.draws().or(known.map(GeneratorKind::of_type)) {
             self.generator.check_use(kind)?;
         }
         let Some(outside) = &self.outside else {
             if self.strategy == Strategy::TwoUsers {
-                return Err(Rejection::invalid("two users take turns in an outside system: name its connection"));
+                return Err(Rejection::invalid("the two-user strategy needs a rotation target: name its connection"));
             }
             return Ok(());
         };
         let users = [&outside.user, &outside.second_user];
         if users.iter().any(|user| user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control)) {
-            return Err(Rejection::invalid(format!("a user of an outside system has at most {} bytes", limits::USER_BYTES_MAX)));
+            return Err(Rejection::invalid(format!(
+                "the user name in a rotation target can have at most {} bytes",
+                limits::USER_BYTES_MAX
+            )));
         }
         if !outside.user.is_empty() && outside.user == outside.second_user {
-            return Err(Rejection::invalid("two users take turns: the second one is another one"));
+            return Err(Rejection::invalid("the two-user strategy needs two different users"));
         }
         let is_about_many = !self.is_of_one();
         if is_about_many && users.iter().any(|user| !user.is_empty()) {
             return Err(Rejection::invalid(
-                "several secrets with one user would shut each other out: leave the user out, and each value names its own",
+                "several secrets with the same user would lock each other out: omit the user, so that each value names its own",
             ));
         }
         Ok(())
@@ -262,7 +265,7 @@ impl Schedule {
             When::Never | When::Monthly | When::Cron(_) => true,
         };
         if !fits {
-            return Err(Rejection::invalid("a secret changes once a minute at most, and once in ten years at least"));
+            return Err(Rejection::invalid("the rotation interval must be between one minute and ten years"));
         }
         let cron = if let When::Cron(text) = &self.when { text.as_str() } else { "" };
         if cron.len().max(self.time_zone.len()) > limits::CRON_BYTES_MAX {
@@ -273,15 +276,19 @@ impl Schedule {
         }
         const MINUTES: u16 = 24 * 60;
         if self.window.is_some_and(|window| window.days == 0 || window.days > 0x7F || window.from.max(window.to) >= MINUTES) {
-            return Err(Rejection::invalid("a window is open on one day a week at least, from and to a minute of the day"));
+            return Err(Rejection::invalid(
+                "a rotation window needs at least one day of the week, and a valid start and end time",
+            ));
         }
         if self.strategy == Strategy::Immediate && self.grace_ms_max > 0 {
             return Err(Rejection::invalid(
-                "an old value that ends at once has no grace: leave it out, or take the strategy graceful",
+                "a strategy that revokes the old value at once has no grace period: omit it, or use the strategy graceful",
             ));
         }
         if self.grace_ms_min > self.grace_ms_max || self.grace_ms_max > limits::ROTATION_MS_MAX {
-            return Err(Rejection::invalid("the minimum of the grace is not above its maximum, and that is not above ten years"));
+            return Err(Rejection::invalid(
+                "the minimum grace period must not exceed the maximum, which is limited to ten years",
+            ));
         }
         Ok(())
     }
@@ -332,10 +339,13 @@ impl Generator {
     fn check(&self) -> Result<(), Rejection> {
         let (fewest, most) = (limits::DRAWN_CHARS_MIN, limits::DRAWN_CHARS_MAX);
         if self.length != 0 && !(fewest..=most).contains(&self.length) {
-            return Err(Rejection::invalid(format!("what is drawn has {fewest} to {most} characters")));
+            return Err(Rejection::invalid(format!("a generated value must have {fewest} to {most} characters")));
         }
         if self.prefix.len() > limits::USER_BYTES_MAX || !self.prefix.chars().all(|sign| sign.is_ascii_graphic()) {
-            return Err(Rejection::invalid(format!("a prefix has at most {} plain characters", limits::USER_BYTES_MAX)));
+            return Err(Rejection::invalid(format!(
+                "a prefix can have at most {} printable ASCII characters",
+                limits::USER_BYTES_MAX
+            )));
         }
         let is_long = |name: &String| name.is_empty() || name.len() > limits::CERTIFICATE_NAME_BYTES_MAX;
         if self.names.len() > limits::DRAWN_NAMES_MAX || self.names.iter().any(is_long) {
@@ -346,7 +356,7 @@ impl Generator {
             )));
         }
         if self.kind == Some(GeneratorKind::Tls) && (self.authority.is_none() || self.names.is_empty()) {
-            return Err(Rejection::invalid("a certificate needs the secret of its authority (ca) and a name"));
+            return Err(Rejection::invalid("a generated certificate needs a name and the secret that holds its CA (ca)"));
         }
         if self.valid_days > 3653 {
             return Err(Rejection::invalid("a certificate is valid for ten years at most"));

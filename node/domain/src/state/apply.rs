@@ -158,7 +158,7 @@ impl State {
 
     fn fold_founding(&mut self, cluster: crate::ids::ClusterId, stamp: Stamp) -> Result<(), &'static str> {
         if self.is_founded() {
-            return Err("a cluster is founded once");
+            return Err("the cluster is already initialized");
         }
         self.cluster = cluster;
         let root = PolicyName::parse(ROOT).map_err(|_| "the root policy has a bad name")?;

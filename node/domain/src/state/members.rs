@@ -26,7 +26,7 @@ impl State {
         if self.members.has_left(node) {
             let free = self.members.next_number();
             return Err(Rejection::invalid(format!(
-                "node {node} was a member and left: a number is never used again; {free} is free"
+                "node {node} was removed from the cluster, and node ids cannot be reused; {free} is free"
             )));
         }
         Ok(())

@@ -9,8 +9,8 @@ mod pieces;
 mod receipts;
 mod recovery;
 mod tokens;
-mod vault_settings;
 mod vault_mounts;
+mod vault_settings;
 
 use apply::row;
 

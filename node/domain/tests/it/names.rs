@@ -91,7 +91,7 @@ fn a_folder_is_the_same_with_and_without_its_slash_and_never_its_neighbour() {
 #[test]
 fn what_is_no_folder_is_refused_with_the_way_on() {
     for (text, way) in [
-        ("/", "leave it out"),
+        ("/", "omit the folder"),
         ("app/*", "leave the * out"),
         ("app/*/", "leave the * out"),
         ("/app", "without /"),
@@ -192,5 +192,5 @@ fn a_pattern_with_a_star_inside_is_refused() {
     for bad in ["", "a*b", "*/a", "a//b", "/a", "a/", "a b", "**"] {
         assert!(PathPattern::parse(bad).is_err(), "{bad:?}");
     }
-    assert!(PathPattern::parse("app/*/db").unwrap_err().to_string().contains("one segment is +, as in app/+/db"));
+    assert!(PathPattern::parse("app/*/db").unwrap_err().to_string().contains("to match one segment, as in app/+/db"));
 }

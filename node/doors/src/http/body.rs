@@ -75,12 +75,12 @@ fn refusal(error: &(dyn Error + 'static)) -> Refused {
             };
         }
         if cause.is::<LengthLimitError>() {
-            let status = Status::out_of_range(format!("a body has at most {} MiB", BYTES_MAX >> 20));
+            let status = Status::out_of_range(format!("a request body can be at most {} MiB", BYTES_MAX >> 20));
             return Refused { status, code: StatusCode::PAYLOAD_TOO_LARGE };
         }
         next = cause.source();
     }
-    Refused::invalid("the body broke off")
+    Refused::invalid("the request body was cut off")
 }
 
 fn late(status: Status) -> Refused {
@@ -101,7 +101,7 @@ mod tests {
     async fn a_body_is_refused_for_what_is_wrong_with_it() {
         assert_eq!(
             refused(Body::from(vec![0; BYTES_MAX + 1])).await,
-            (StatusCode::PAYLOAD_TOO_LARGE, "a body has at most 12 MiB".into())
+            (StatusCode::PAYLOAD_TOO_LARGE, "a request body can be at most 12 MiB".into())
         );
         let silent = Body::from_stream(stream::pending::<Result<Bytes, Status>>());
         assert_eq!(refused(silent).await.0, StatusCode::REQUEST_TIMEOUT);

@@ -47,7 +47,9 @@ pub fn running(inside: Inside, board: Board, door: Arc<ServiceContext>, others: 
 /// What a node answers that is not unsealed, with what other doors add.
 pub fn sealed(inside: Inside, board: Board, others: Router) -> Plain {
     let routes = port::routes(board).merge(rest::sealed(inside)).merge(others).fallback(async || {
-        problem(&Status::unavailable("this node is sealed: holdfast operator unseal (holdfast operator status says more)"))
+        problem(&Status::unavailable(
+            "this node is sealed: run holdfast operator unseal (holdfast operator status shows details)",
+        ))
     });
     Plain::new(routes, None)
 }
@@ -82,11 +84,11 @@ impl Plain {
 }
 
 async fn unknown(uri: Uri) -> Response<tonic::body::Body> {
-    problem(&Status::not_found(format!("{} is no address of this API: /api/openapi.json lists them", uri.path())))
+    problem(&Status::not_found(format!("{} is not an endpoint of this API: /api/openapi.json lists them", uri.path())))
 }
 
 async fn wrong_method(method: Method, uri: Uri) -> Response<tonic::body::Body> {
-    let status = Status::unimplemented(format!("{} takes no {method}", uri.path()));
+    let status = Status::unimplemented(format!("{} does not support {method}", uri.path()));
     node_core::status::problem_with(&status, StatusCode::METHOD_NOT_ALLOWED)
 }
 

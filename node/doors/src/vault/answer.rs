@@ -101,7 +101,7 @@ impl Answer {
 
     /// For requests to remove what has ended, which happens by itself.
     pub(super) fn tidied() -> Answer {
-        let warnings = vec!["what has ended is taken away by itself".to_owned()];
+        let warnings = vec!["expired entries are removed automatically".to_owned()];
         Answer::Bare(StatusCode::ACCEPTED, Envelope { warnings, ..Envelope::default() }.into_json())
     }
 
@@ -291,7 +291,8 @@ impl From<Status> for Refusal {
         let said = status.message();
         let said = if code == StatusCode::FORBIDDEN { format!("permission denied: {said}") } else { said.to_owned() };
         // Here a policy that the request names is missing. By a 404 clients would think that nothing is at the path.
-        let code = if code == StatusCode::NOT_FOUND && said.starts_with("policy ") { StatusCode::BAD_REQUEST } else { code };
+        let code =
+            if node_core::status::is_case(&status, node_core::status::MISSING_POLICY) { StatusCode::BAD_REQUEST } else { code };
         let retry_ms =
             status.metadata().get(node_core::status::RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
         let retry_seconds = retry_ms.map(|ms| ms.div_ceil(1000));

@@ -75,7 +75,7 @@ impl Call {
         let is_on = |name: &str| query.get(name).is_some_and(|word| flag(word) == Some(true));
         let is_scan = parts.method.as_str() == "SCAN" || (parts.method.as_str() == "GET" && is_on("scan"));
         if is_scan && is_on("list") {
-            return Err(Refusal::bad("a request asks for a list or for a scan, not for both"));
+            return Err(Refusal::bad("a request cannot be both a list and a scan"));
         }
         let verb = Verb::of(parts.method.as_str(), is_scan || is_on("list"));
         let verb = verb.ok_or_else(|| Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Vec::new()))?;
@@ -221,7 +221,7 @@ impl Call {
             _ => None,
         };
         let texts = if let Value::Object(fields) = said { fields.into_iter().map(text).collect() } else { None };
-        texts.ok_or_else(|| Refusal::bad(format!("failed to parse {name}: it is an object of texts, as JSON")))
+        texts.ok_or_else(|| Refusal::bad(format!("failed to parse {name}: expected a JSON object of strings")))
     }
 
     pub(super) fn flag(&self, name: &str) -> Result<Option<bool>, Refusal> {
@@ -325,7 +325,7 @@ fn single_header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'a st
 
 fn wrap_ms(text: &str) -> Result<Option<u64>, Refusal> {
     let ms = times::parse_ms(text).and_then(|ms| u64::try_from(ms).ok());
-    let ms = ms.ok_or_else(|| Refusal::bad("error parsing X-Vault-Wrap-TTL header: it is no duration"))?;
+    let ms = ms.ok_or_else(|| Refusal::bad("error parsing X-Vault-Wrap-TTL header: invalid duration"))?;
     Ok((ms > 0).then_some(ms))
 }
 

@@ -11,12 +11,12 @@ use serde_json::json;
 const MANUAL: &str = "The page \"Clients of Vault and OpenBao\" of the manual (use/vault.md) says what each path does here.";
 
 const SYSTEM: &str =
-    "The system backend: mounts, ways to log in, policies, leases, response wrapping, the seal and members of the cluster.";
-const TOKENS: &str = "Tokens: made, looked up, renewed and revoked, and roles for them.";
-const LOGINS: &str = "A way to log in: its roles or users, and `login`.";
-const CUBBYHOLE: &str = "The cubbyhole backend: a place of its own for each token, which goes with it.";
-const IDENTITY: &str = "The identity store: entities, groups, their aliases, and signed tokens that say who somebody is.";
-const DATABASE: &str = "The database backend: connections, roles, and credentials for a while.";
+    "The system backend: mounts, auth methods, policies, leases, response wrapping, the seal and members of the cluster.";
+const TOKENS: &str = "The token store: create, look up, renew and revoke tokens, and manage token roles.";
+const LOGINS: &str = "An auth method: its roles or users, and `login`.";
+const CUBBYHOLE: &str = "The cubbyhole backend: private storage for each token, deleted when the token expires.";
+const IDENTITY: &str = "The identity store: entities, groups, their aliases, and signed identity tokens.";
+const DATABASE: &str = "The database backend: connections, roles, and dynamic credentials.";
 const VERSIONED: &str =
     "The key-value backend, version 2: `data/`, `metadata/`, `delete/`, `undelete/`, `destroy/`, `subkeys/` and `config`.";
 const PLAIN: &str = "The key-value backend, version 1: one value at each path.";
@@ -40,7 +40,7 @@ fn about(vault: &Vault, call: &Call, path: &str) -> Option<&'static str> {
         (_, Some((mount, _))) => Some(match mount.engine() {
             Some(TRANSIT) => "The transit backend: named keys that encrypt, decrypt, sign and verify.",
             Some(DATABASE_ENGINE) => DATABASE,
-            Some(SSH) => "The ssh backend: authorities that sign keys, and passwords that log in once.",
+            Some(SSH) => "The ssh backend: certificate authorities that sign SSH keys, and one-time passwords.",
             Some(PKI) => "The pki backend: a certificate authority with its roles.",
             _ if mount.is_versioned => VERSIONED,
             _ => PLAIN,

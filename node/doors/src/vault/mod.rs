@@ -359,7 +359,7 @@ impl Vault {
         }
         match &call.namespace {
             Some(name) if !self.is_open(&call.path) && !self.has_environment(name) => {
-                Err(Refusal::unsupported(format!("no handler for route: namespace {name:?} is no environment")))
+                Err(Refusal::unsupported(format!("no handler for route: namespace {name:?} is not an environment")))
             }
             _ => Ok(()),
         }

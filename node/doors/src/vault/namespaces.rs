@@ -81,7 +81,8 @@ impl Vault {
                 && awaited.iter().any(|whole| whole[start.len()..].eq_ignore_ascii_case(name))
         };
         let Some(policy) = view.state.policies().find(is_meant) else { return Ok(()) };
-        let why = "denies something, and does not count for logins of a namespace: write one of that name in the namespace first";
+        let why =
+            "contains a denial and does not apply to logins in a namespace: first write a policy of that name in the namespace";
         Err(Refusal::bad(format!("policy {:?} of the whole cluster {why}", policy.name.as_str())).recorded())
     }
 }

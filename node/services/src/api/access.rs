@@ -139,7 +139,7 @@ pub async fn make_token(
     // A repeated request finds the token that the first one made. Only the answer to the first had its text.
     let token = done.view.state.token_by_accessor(&Accessor::of(&hash)).ok_or_else(|| {
         Refused::failed_precondition(
-            "this request made its token before; the text was in the first answer only: revoke it and ask anew",
+            "this request already created a token, which only the first response contained: revoke it and create a new one",
         )
     })?;
     let details = convert::show_token(token);
@@ -158,6 +158,6 @@ pub async fn make_token(
 /// A token as the view that holds the answer's record knows it.
 fn shown(done: &Done, accessor: Option<Accessor>) -> Reply<v1::Token> {
     let token = accessor.and_then(|accessor| done.view.state.token_by_accessor(&accessor));
-    let token = token.ok_or_else(|| Refused::not_found("the token has ended meanwhile"))?;
+    let token = token.ok_or_else(|| Refused::not_found("the token has expired or was revoked in the meantime"))?;
     Ok(convert::show_token(token))
 }

@@ -59,7 +59,8 @@ impl AlertsService {
 
     async fn test(&self, call: Call<v1::TestAlertRequest>) -> Reply<v1::TestAlertResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::AlertTest);
-        let text = if message.text.is_empty() { "a test: nothing happened".to_owned() } else { message.text.clone() };
+        let text =
+            if message.text.is_empty() { "this is a test alert; no action is needed".to_owned() } else { message.text.clone() };
         let command = severity(&message.severity).map(|severity| guard(GuardCommand::TestAlert { severity, text }));
         let done = self.0.submit(&caller, &message, command).await?;
         Ok(v1::TestAlertResponse { index: done.index })

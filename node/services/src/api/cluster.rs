@@ -81,14 +81,14 @@ impl ClusterService {
         let told = !self.leads() || self.is_told().await;
         self.door.submit(&caller, &message, Ok(command)).await?;
         if message.node_id == 0 || message.peer_address.is_empty() || message.client_address.is_empty() {
-            return Err(Refused::invalid_argument("a member has a node id above 0, a peer address and a client address"));
+            return Err(Refused::invalid_argument("a member needs a node id above 0, a peer address and a client address"));
         }
         let addresses = [&message.peer_address, &message.client_address];
         if let Some(why) = addresses.into_iter().find_map(|address| check_address(address).err()) {
             return Err(Refused::invalid_argument(why));
         }
         if !told {
-            return Err(Refused::unavailable("the journal does not know yet who is a member: ask again in a moment"));
+            return Err(Refused::unavailable("the member list has not been recorded in the journal yet: try again in a moment"));
         }
         let member = Member { peer_address: message.peer_address, client_address: message.client_address, zone: message.zone };
         self.changed(self.replica.add_learner(message.node_id, member).await)
@@ -98,7 +98,7 @@ impl ClusterService {
         let even_so = call.message.even_so;
         let node = self.permitted(call, Operation::ClusterPromote).await?;
         if !even_so && let Some((why, instead)) = placement::better_than(&self.member_states(), node) {
-            return Err(Refused::failed_precondition(format!("{why}: promote node {instead} instead, or say --even-so")));
+            return Err(Refused::failed_precondition(format!("{why}: promote node {instead} instead, or use --even-so")));
         }
         if !even_so && self.leads() {
             self.check_answering(|members, status, since| placement::can_vote(members, status, node, since)).await?;
@@ -174,7 +174,7 @@ impl ClusterService {
     async fn drain(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
         self.permitted_here(call, Operation::ClusterDrain).await?;
         self.door.gate.close();
-        tracing::info!(node = self.door.node_id, "drained: this node takes no calls until it is resumed or started again");
+        tracing::info!(node = self.door.node_id, "drained: this node accepts no requests until it is resumed or restarted");
         leadership::let_go(&self.replica).await;
         self.changed(Ok(()))
     }
@@ -182,7 +182,7 @@ impl ClusterService {
     async fn resume(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
         self.permitted_here(call, Operation::ClusterResume).await?;
         self.door.gate.open();
-        tracing::info!(node = self.door.node_id, "this node takes calls again");
+        tracing::info!(node = self.door.node_id, "this node accepts requests again");
         self.changed(Ok(()))
     }
 
@@ -205,7 +205,7 @@ impl ClusterService {
         if !self.replica.members().contains_key(&node) {
             return Err(Refused::not_found(format!("node {node} is not a member")));
         }
-        Err(Refused::unavailable(format!("this is node {own}: node {node} has to be asked itself, name its address")))
+        Err(Refused::unavailable(format!("this is node {own}: send the request to the address of node {node} itself")))
     }
 
     fn damages(&self) -> Vec<v1::Damage> {

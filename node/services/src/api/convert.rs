@@ -142,7 +142,7 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
     };
     if plaintext.bytes.len() > limits::VALUE_BYTES_MAX {
         let (found, most) = (plaintext.bytes.len(), limits::VALUE_BYTES_MAX);
-        return Err(Rejection::Limit(format!("the value has {found} bytes, at most {most} are kept")));
+        return Err(Rejection::Limit(format!("the value has {found} bytes; the limit is {most}")));
     }
     Ok(plaintext)
 }
@@ -166,7 +166,7 @@ pub(crate) fn expectation(expect: Option<&v1::Expectation>) -> Result<Option<Exp
     match expect.and_then(|expect| expect.kind.as_ref()) {
         None => Ok(None),
         Some(v1::expectation::Kind::Absent(true)) => Ok(Some(Expectation::Absent)),
-        Some(v1::expectation::Kind::Absent(false)) => Err(Rejection::invalid("expect.absent is true or left out")),
+        Some(v1::expectation::Kind::Absent(false)) => Err(Rejection::invalid("expect.absent must be true or omitted")),
         Some(v1::expectation::Kind::Version(version)) => Ok(Some(Expectation::Version(*version))),
     }
 }
@@ -191,7 +191,7 @@ pub(crate) fn selection(request: &v1::VersionsRequest) -> Result<Selection, Reje
     }
     match (request.all, request.versions.as_slice()) {
         (true, []) => Ok(Selection::All),
-        (true, _) => Err(Rejection::invalid("name versions, or all of them, not both")),
+        (true, _) => Err(Rejection::invalid("give either a list of versions or all versions, not both")),
         (false, []) => Ok(Selection::Newest),
         (false, versions) => Ok(Selection::These(versions.to_vec())),
     }
@@ -212,7 +212,7 @@ pub fn environment(name: &str) -> Result<EnvironmentName, Rejection> {
 
 /// Whether no more is given than can be taken: asked before anything is made of it.
 pub fn check_count(what: &str, found: usize, most: usize) -> Result<(), Rejection> {
-    if found <= most { Ok(()) } else { Err(Rejection::invalid(format!("{found} {what} are given, at most {most} are taken"))) }
+    if found <= most { Ok(()) } else { Err(Rejection::invalid(format!("{found} {what} were given; the limit is {most}"))) }
 }
 
 pub fn policies(names: &[String]) -> Result<Vec<PolicyName>, Rejection> {
@@ -237,7 +237,9 @@ pub fn networks(texts: &[String]) -> Result<Vec<IpNet>, Rejection> {
         let found = text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
         let quoted: String = text.chars().take(limits::QUOTE_BYTES_MAX / 4).collect();
         let network = found.map_err(|_| {
-            Rejection::invalid(format!("{quoted:?} is no network: use one such as 10.0.0.0/8 or fd00::/8, or one address"))
+            Rejection::invalid(format!(
+                "invalid network {quoted:?}: use CIDR notation such as 10.0.0.0/8 or fd00::/8, or a single address"
+            ))
         })?;
         Ok(canonical(network.trunc()))
     };

@@ -11,7 +11,9 @@ use proto::v1;
 pub(crate) fn check(search: &v1::SearchRequest) -> Result<(), Rejection> {
     let (tags, entries) = (limits::TAGS_MAX, limits::CUSTOM_ENTRIES_MAX);
     if search.tags.len() > tags || search.custom.len() > entries {
-        return Err(Rejection::invalid(format!("a search names at most {tags} tags and {entries} entries of custom metadata")));
+        return Err(Rejection::invalid(format!(
+            "a search can have at most {tags} tags and {entries} entries of custom metadata"
+        )));
     }
     Ok(())
 }

@@ -112,7 +112,7 @@ fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection
         ("", "", true) => {
             Whom::Holder { policies: convert::policies(&message.policies)?, roles: convert::roles(&message.roles)? }
         }
-        _ => return Err(Rejection::invalid("ask about a principal, a token, or policies and roles: one of them, not more")),
+        _ => return Err(Rejection::invalid("specify exactly one of: a principal, a token, or policies and roles")),
     };
     let environment = (!message.environment.is_empty()).then(|| EnvironmentName::parse(&message.environment)).transpose()?;
     Ok(Question {
@@ -129,7 +129,7 @@ fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection
 
 /// An address without the IPv6 form of IPv4 addresses, such as `::ffff:10.0.0.5`. No caller's address has that form.
 fn parse_address(text: &str) -> Result<Option<IpAddr>, Rejection> {
-    let wrong = |_| Rejection::invalid("an address is one such as 10.1.2.3 or fd00::1");
+    let wrong = |_| Rejection::invalid("invalid IP address: write it like 10.1.2.3 or fd00::1");
     (!text.is_empty()).then(|| text.parse::<IpAddr>().map(|address| address.to_canonical()).map_err(wrong)).transpose()
 }
 

@@ -135,8 +135,7 @@ impl ServiceContext {
         let (seen, asker, ends, asked) = (view.clone(), caller.clone(), (from.clone(), to.clone()), message.clone());
         // It looks at everything that stands under the prefixes: off the threads that serve.
         let looked = tokio::task::spawn_blocking(move || mapping(&seen, &asker, &ends.0, &ends.1, &asked)).await;
-        let mapping =
-            looked.map_err(|_| Rejection::NodeFault("what stands under the prefixes could not be looked up".into()))??;
+        let mapping = looked.map_err(|_| Rejection::NodeFault("the secrets under the prefixes could not be listed".into()))??;
         let mut items = Vec::with_capacity(mapping.len());
         for (target, source) in mapping {
             items.push(self.compare(&view, (&from, source), (&to, target)).await?);
@@ -252,7 +251,7 @@ fn mapping(
     message: &v1::PlanPromotionRequest,
 ) -> Result<BTreeMap<SecretPath, SecretPath>, Rejection> {
     let most = limits::PROMOTION_ITEMS_MAX;
-    let too_many = || Rejection::invalid(format!("a promotion maps 1 to {most} secrets"));
+    let too_many = || Rejection::invalid(format!("a promotion must include 1 to {most} secrets"));
     if message.items.len() > most {
         return Err(too_many());
     }
@@ -262,7 +261,7 @@ fn mapping(
         may_promote(view, caller, (from, &source), (to, &target))?;
         check_both_open(view, from, to)?;
         if mapping.insert(target, source).is_some() {
-            return Err(Rejection::invalid(format!("{} stands twice among the targets", item.to)));
+            return Err(Rejection::invalid(format!("{} is listed twice as a target", item.to)));
         }
     }
     let home = view.state.environment(from)?;
@@ -281,7 +280,7 @@ fn mapping(
         }
     }
     if mapping.is_empty() {
-        return Err(Rejection::invalid("nothing is mapped: name secrets, or a folder that holds some"));
+        return Err(Rejection::invalid("nothing to promote: name secrets, or a folder that contains some"));
     }
     Ok(mapping)
 }
@@ -290,7 +289,7 @@ fn mapping(
 fn outermost(prefixes: &[String]) -> Result<Vec<Folder>, Rejection> {
     let most = limits::PROMOTION_PREFIXES_MAX;
     if prefixes.len() > most {
-        return Err(Rejection::invalid(format!("a promotion is planned from at most {most} prefixes")));
+        return Err(Rejection::invalid(format!("a promotion can have at most {most} prefixes")));
     }
     let mut sorted = prefixes.iter().map(|prefix| Folder::parse(prefix)).collect::<Result<Vec<_>, _>>()?;
     sorted.sort_unstable();

@@ -36,7 +36,7 @@ impl ServiceContext {
         let done = self.submit(caller, message, command).await?;
         let environment = EnvironmentName::parse(&message.environment)?;
         let mut readables = readables(done.answer)?;
-        let readable = readables.pop().ok_or_else(|| Refused::internal("a read was answered without its version"))??;
+        let readable = readables.pop().ok_or_else(|| Refused::internal("the read returned no version"))??;
         let (secret, version) = (readable.secret, readable.version.number);
         let answer = self.open(&done.view, &environment, readable).await?;
         Ok((answer, (environment, secret, version)))
@@ -75,7 +75,7 @@ impl ServiceContext {
         let sizes = readables.iter().flatten().map(|readable| readable.version.seal.size_bytes as usize);
         if sizes.sum::<usize>() > ANSWER_BYTES_MAX {
             return Err(Refused::resource_exhausted(format!(
-                "the values asked for are more than {ANSWER_BYTES_MAX} bytes together: ask for fewer at once"
+                "the requested values exceed {ANSWER_BYTES_MAX} bytes in total: request fewer at once"
             )));
         }
         let mut results = Vec::with_capacity(message.items.len());
@@ -104,7 +104,8 @@ impl ServiceContext {
             }
             Err(Unopened::Refused(refused)) => return Err(refused),
         };
-        let value = convert::value(&opened, version.seal.structured).map_err(|error| Refused::fault("open a value", &error))?;
+        let value =
+            convert::value(&opened, version.seal.structured).map_err(|error| Refused::fault("decrypt a value", &error))?;
         let home = view.state.environment(environment)?;
         let version = home.secret_by_id(secret).map(|secret| convert::show_version(secret, &version));
         Ok(v1::GetResponse { value: Some(value), version, index: index.0 })
@@ -194,7 +195,7 @@ fn parse_get(message: &v1::GetRequest) -> Result<Command, Rejection> {
 
 fn parse_get_many(message: &v1::GetManyRequest) -> Result<Command, Rejection> {
     if message.items.len() > limits::READ_MANY_MAX {
-        return Err(Rejection::invalid(format!("read 1 to {} secrets at once", limits::READ_MANY_MAX)));
+        return Err(Rejection::invalid(format!("a request can read 1 to {} secrets", limits::READ_MANY_MAX)));
     }
     let items = message.items.iter().map(|item| Ok((convert::path(&item.path)?, convert::version_number(item.version))));
     Ok(Command::ReadMany {

@@ -68,9 +68,7 @@ pub(crate) async fn restore(
     (message, wish): (&v1::RestoreInPlaceRequest, &InPlace),
     told: &Told,
 ) -> Result<(), Refused> {
-    let place = saving.place().ok_or_else(|| {
-        Refused::failed_precondition("setting backup.to names no place for snapshots: this node has nowhere to look")
-    })?;
+    let place = saving.place().ok_or_else(|| Refused::failed_precondition("this node has no backup location: set backup.to"))?;
     let at = match (message.at_revision, message.at_time_us) {
         (0, 0) => Point::Newest,
         (0, time) => Point::Time(time),
@@ -116,6 +114,6 @@ fn seen(door: &ServiceContext, caller: &Caller, wish: &InPlace, then: &State) ->
 }
 
 async fn tell(told: &Told, event: Event) -> Result<(), Refused> {
-    let gone = |_| Refused::cancelled("whoever asked for the restore went away");
+    let gone = |_| Refused::cancelled("the client that requested the restore disconnected");
     told.send(Ok(v1::RestoreInPlaceEvent { event: Some(event) })).await.map_err(gone)
 }

@@ -191,7 +191,7 @@ impl SealService {
         let token = view.state.authenticate(caller.ask.credential.as_ref(), caller.ask.address, now)?;
         let asking = Asking { token, address: caller.ask.address, now };
         view.state.authorize(&asking, Capability::Keys, None, format!("node-{}", door.node_id))?;
-        tracing::warn!(accessor = %token.accessor, why = %lost, "this node is sealed without a record: it says so when it is unsealed");
+        tracing::warn!(accessor = %token.accessor, why = %lost, "this node was sealed without an audit record: the record will be written when it is unsealed");
         let alone = SealedAlone::new(token.accessor, now);
         self.at_desk(move |desk| desk.note(&alone)).await
     }

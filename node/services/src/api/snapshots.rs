@@ -189,7 +189,7 @@ async fn send_file(made: &Made, parts: &Parts) -> Result<(), Refused> {
 }
 
 async fn send(parts: &Parts, part: Part) -> Result<(), Refused> {
-    let gone = |_| Refused::cancelled("whoever asked for the snapshot went away");
+    let gone = |_| Refused::cancelled("the client that requested the snapshot disconnected");
     parts.send(Ok(v1::SnapshotPart { part: Some(part) })).await.map_err(gone)
 }
 

@@ -31,7 +31,7 @@ impl ValueRulesService {
     async fn usable(&self, caller: &Caller, asked: v1::ValueRule) -> Result<ValueRule, Rejection> {
         self.0.check_may(caller, Capability::Governance, (None, &asked.name)).await?;
         let parsed = tokio::task::spawn_blocking(move || parse(&asked)).await;
-        parsed.map_err(|error| Rejection::NodeFault(Refused::fault("try a rule for values", &error).to_string()))?
+        parsed.map_err(|error| Rejection::NodeFault(Refused::fault("test a value rule", &error).to_string()))?
     }
 }
 
@@ -159,7 +159,7 @@ fn findings(view: &View, home: &Environment, secret: &Secret) -> Vec<v1::ValueFi
             });
         };
         if rule.is_too_long(newest.created, newest.expires) {
-            let end = if newest.expires.is_some() { "longer than the rule allows" } else { "for ever" };
+            let end = if newest.expires.is_some() { "longer than the rule allows" } else { "without an expiry" };
             found(format!("it is valid {end}"));
         }
         if let (Some(other), true) = (elsewhere, rule.reuse != Reuse::Allow) {

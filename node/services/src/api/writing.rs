@@ -41,7 +41,7 @@ impl ServiceContext {
         let set = message.set.clone().unwrap_or_default();
         convert::check_fields(&set)?;
         let expected = match convert::expectation(message.expect.as_ref())? {
-            Some(Expectation::Absent) => return Err(Rejection::invalid("a patch needs a version to start from: expect one")),
+            Some(Expectation::Absent) => return Err(Rejection::invalid("a patch needs an expected version to start from")),
             Some(Expectation::Version(version)) => Some(version),
             None => None,
         };
@@ -95,11 +95,15 @@ impl ServiceContext {
         self.check_known(caller).await?;
         let (environment, about) = self.environment(caller, &message.environment).await?;
         if message.items.len() > limits::TRANSACTION_ITEMS_MAX {
-            return Err(Rejection::invalid(format!("a transaction has 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
+            return Err(Rejection::invalid(format!("a transaction must have 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
         }
         let mut items = Vec::with_capacity(message.items.len());
         for item in &message.items {
-            let change = match item.change.as_ref().ok_or_else(|| Rejection::invalid("an item puts, deletes or checks"))? {
+            let change = match item
+                .change
+                .as_ref()
+                .ok_or_else(|| Rejection::invalid("each transaction item must be a put, a delete or a check"))?
+            {
                 v1::transact_item::Change::Put(put) => {
                     let plaintext = convert::plaintext(put.value.as_ref())?;
                     let change = convert::about_change(put.metadata.as_ref())?;
@@ -111,7 +115,7 @@ impl ServiceContext {
                 }
                 v1::transact_item::Change::Delete(true) => TransactChange::Delete,
                 v1::transact_item::Change::Check(true) => TransactChange::Check,
-                _ => return Err(Rejection::invalid("delete and check are true or left out")),
+                _ => return Err(Rejection::invalid("delete and check must be true or omitted")),
             };
             let expect = convert::expectation(item.expect.as_ref())?;
             items.push(TransactItem { path: convert::path(&item.path)?, expect, change });
@@ -121,7 +125,7 @@ impl ServiceContext {
 
     pub(crate) async fn parse_move(&self, caller: &Caller, message: &v1::CopyRequest) -> Result<Command, Rejection> {
         if message.expect.is_some() {
-            return Err(Rejection::invalid("a move always expects nothing at its target: leave expect out"));
+            return Err(Rejection::invalid("a move always requires that its target does not exist: omit expect"));
         }
         let (from, to) = (convert::path(&message.from)?, convert::path(&message.to)?);
         let environment = EnvironmentName::parse(&message.environment)?;
@@ -231,7 +235,7 @@ impl ServiceContext {
                 return Err(Rejection::not_found("value of", format!("{environment} v{}", version.number)));
             }
             _ => {
-                let why = format!("secret {} v{} of {environment} does not open", secret.0, version.number);
+                let why = format!("secret {} v{} of {environment} cannot be decrypted", secret.0, version.number);
                 let fetched = self.mending.fetch(environment, (secret, version.number), &version.seal, why).await;
                 let payload = fetched.map_err(|lost| Rejection::NodeFault(lost.to_string()))?;
                 let opened = self.sealing.open(about, &version.seal, &payload).map_err(sealing)?;
@@ -320,9 +324,9 @@ fn version_in(
 /// A value that cannot be sealed or opened is a fault of this node or of its disk; the caller learns that much.
 pub fn sealing(error: SealingError) -> Rejection {
     if let SealingError::Sealed { environment } = &error {
-        let hint = format!(": holdfast env unseal {environment}");
+        let hint = format!(": run holdfast env unseal {environment}");
         return Rejection::Sealed { what: format!("environment {environment}"), hint };
     }
-    drop(Refused::fault("seal or open a value", &error));
+    drop(Refused::fault("encrypt or decrypt a value", &error));
     Rejection::NodeFault(error.to_string())
 }

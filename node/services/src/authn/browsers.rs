@@ -156,7 +156,8 @@ pub fn places(issuer: &str, told: &Map<String, Value>) -> Result<Map<String, Val
     }
     let methods = told.get("token_endpoint_auth_methods_supported").and_then(Value::as_array);
     let takes = |method: &&str| methods.is_none_or(|methods| methods.iter().any(|known| known == *method));
-    let method = METHODS.into_iter().find(takes).ok_or("it knows no client by a secret")?;
+    let method =
+        METHODS.into_iter().find(takes).ok_or("the identity provider does not support authentication by client secret")?;
     kept.insert(METHOD.to_owned(), method.into());
     Ok(kept)
 }
@@ -202,7 +203,7 @@ pub(crate) struct Browsers(Tries);
 
 impl Browsers {
     pub(crate) fn new() -> Browsers {
-        Browsers(Tries::new("this node has issuers asked about as many codes as it may"))
+        Browsers(Tries::new("this node is exchanging too many authorization codes at once"))
     }
 
     /// What the issuer gives for a code; `None` where the code is wrong, or was traded before.
@@ -254,11 +255,15 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Option<T
     let text = |name: &str| told.get(name).and_then(Value::as_str).unwrap_or_default();
     if is_refused {
         let why: String = text("error").chars().filter(char::is_ascii_graphic).take(64).collect();
-        return if why == "invalid_grant" { Ok(None) } else { Err(format!("it refuses to trade a code: {why:?}")) };
+        return if why == "invalid_grant" {
+            Ok(None)
+        } else {
+            Err(format!("the identity provider refused to exchange the authorization code: {why:?}"))
+        };
     }
     let jwt = Zeroizing::new(text("id_token").to_owned());
     if jwt.is_empty() {
-        return Err("it gives no id_token for a code".to_owned());
+        return Err("the identity provider returned no id_token".to_owned());
     }
     Ok(Some(Traded { jwt, access: Zeroizing::new(text("access_token").to_owned()) }))
 }
@@ -268,14 +273,14 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Option<T
 pub(crate) fn check(claims: &Map<String, Value>, nonce: &str, client: &str, since: Option<u64>) -> Result<(), Wrong> {
     let text = |name: &str| claims.get(name).and_then(Value::as_str);
     if text("nonce") != Some(nonce) {
-        return wrong(FailedBy::Claims, "it is of another login");
+        return wrong(FailedBy::Claims, "the ID token's nonce belongs to another login");
     }
     if claims.get("azp").is_some_and(|given| given != client) {
-        return wrong(FailedBy::Claims, "it was given to another client");
+        return wrong(FailedBy::Claims, "the ID token was issued to another client");
     }
     let shown = claims.get("auth_time").and_then(Value::as_u64).unwrap_or(0);
     if since.is_some_and(|since| shown.saturating_add(LEEWAY_SECONDS) < since) {
-        return wrong(FailedBy::Claims, "it is too long ago that its holder showed who he is");
+        return wrong(FailedBy::Claims, "the user authenticated too long ago (max_age)");
     }
     Ok(())
 }
@@ -293,15 +298,15 @@ pub(crate) async fn complete(sets: &KeySets, client: &Client, traded: &Traded, c
                 claims.entry(name).or_insert(value);
             }
         }
-        Ok(_) => tracing::warn!("an issuer tells of somebody else than who logs in"),
-        Err(cause) => tracing::warn!(cause, "an issuer does not tell more of who logs in"),
+        Ok(_) => tracing::warn!("the identity provider's userinfo is about a different subject than the ID token"),
+        Err(cause) => tracing::warn!(cause, "the identity provider's userinfo could not be fetched"),
     }
 }
 
 async fn told_besides(sets: &KeySets, place: &str, access: &str) -> Result<Map<String, Value>, String> {
     check_address(place)?;
     let answer = sets.send(|http| http.get(place).bearer_auth(access)).await?;
-    serde_json::from_slice(&whole(answer).await?).map_err(|_| "its answer is no JSON".to_owned())
+    serde_json::from_slice(&whole(answer).await?).map_err(|_| "its response is not valid JSON".to_owned())
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub fn bound(said: &Value) -> Result<BTreeMap<String, String>, String> {
             one => text(one).map(|one| vec![one]),
         };
         let texts = texts.filter(|texts| !texts.is_empty());
-        let texts = texts.ok_or_else(|| format!("bound_claims: {name:?} has to be a text, or a list of texts"))?;
+        let texts = texts.ok_or_else(|| format!("bound_claims: {name:?} has to be a string, or a list of strings"))?;
         Ok::<_, String>((name, any_of(&texts)))
     });
     claims.collect()

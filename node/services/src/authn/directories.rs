@@ -24,7 +24,7 @@ pub(crate) struct Directories(Tries);
 
 impl Directories {
     pub(crate) fn new() -> Directories {
-        Directories(Tries::new("this node has a directory asked for as many passwords as it may"))
+        Directories(Tries::new("this node is checking too many LDAP logins at once"))
     }
 
     /// Whom the directory of a mount knows by this name and password.

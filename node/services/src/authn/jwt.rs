@@ -34,7 +34,7 @@ pub(super) fn wrong<T>(cause: FailedBy, why: impl Into<String>) -> Result<T, Wro
 /// When it is no token, or its algorithm does not count.
 pub(crate) fn key_id(jwt: &str) -> Result<Option<String>, Wrong> {
     if jwt.len() > BYTES_MAX {
-        return wrong(FailedBy::Signature, format!("it has more than {BYTES_MAX} bytes"));
+        return wrong(FailedBy::Signature, format!("the token is larger than {BYTES_MAX} bytes"));
     }
     let header = header(jwt)?;
     if !SUPPORTED.contains(&header.alg) {
@@ -82,12 +82,12 @@ pub(crate) fn signed(
 pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Stamp) -> Result<Verified, Wrong> {
     check_bound(issuer, claims)?;
     if !issuer.has_audience() && claims.get("aud").is_some_and(|audience| !audience.is_null()) {
-        return wrong(FailedBy::Claims, "it is for an audience, and its issuer has none here");
+        return wrong(FailedBy::Claims, "the token has an audience, but none is configured for its issuer");
     }
     let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
     let subject = Some(text("sub")).filter(|subject| issuer.is_named() || !subject.is_empty()).unwrap_or_else(|| text("iss"));
     if subject.is_empty() {
-        return wrong(FailedBy::Claims, "it names nobody");
+        return wrong(FailedBy::Claims, "the token has no subject");
     }
     Ok(Verified { subject, id: text("jti"), expires })
 }
@@ -95,12 +95,12 @@ pub(crate) fn fitting(issuer: &Issuer, claims: &Map<String, Value>, expires: Sta
 /// When a token expires by its own claims. One that is not valid at `now` is refused.
 fn end(claims: &Map<String, Value>, rules: &JwtRules, now: Stamp) -> Result<Stamp, Wrong> {
     let now = now.as_ms() / 1000;
-    let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "it has no time at which it ends"), Ok)?;
+    let expires = seconds(claims, "exp").map_or_else(|| wrong(FailedBy::Claims, "the token has no expiry time"), Ok)?;
     if now >= expires.saturating_add(rules.after_expiry_seconds) {
-        return wrong(FailedBy::Time, "its time is up");
+        return wrong(FailedBy::Time, "the token has expired");
     }
     if seconds(claims, "nbf").is_some_and(|from| from > now.saturating_add(rules.before_start_seconds)) {
-        return wrong(FailedBy::Time, "its time has not come");
+        return wrong(FailedBy::Time, "the token is not valid yet");
     }
     Ok(Stamp(expires.saturating_add(rules.after_expiry_seconds).saturating_mul(1_000_000)))
 }
@@ -121,19 +121,22 @@ pub(super) fn check_bound(issuer: &Issuer, claims: &Map<String, Value>) -> Resul
     for (name, wanted) in &issuer.bound_claims {
         let found = claim(claims, name);
         if !found.is_some_and(|found| fits(found, wanted)) {
-            return wrong(FailedBy::Claims, format!("its claim {name} is not the one that issuer {} is bound to", issuer.name));
+            return wrong(
+                FailedBy::Claims,
+                format!("the token's claim {name} does not match the bound claim of issuer {}", issuer.name),
+            );
         }
     }
     Ok(())
 }
 
 fn header(jwt: &str) -> Result<Header, Wrong> {
-    jsonwebtoken::decode_header(jwt).or_else(|_| wrong(FailedBy::Signature, "it is no signed token"))
+    jsonwebtoken::decode_header(jwt).or_else(|_| wrong(FailedBy::Signature, "the token is not a signed JWT"))
 }
 
 /// What a token says that this key has signed for this issuer.
 fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Value>, Wrong> {
-    let decoding = DecodingKey::from_jwk(key).or_else(|_| wrong(FailedBy::Keys, "its key cannot be used"))?;
+    let decoding = DecodingKey::from_jwk(key).or_else(|_| wrong(FailedBy::Keys, "the token's signing key cannot be used"))?;
     let mut validation = Validation::new(header(jwt)?.alg);
     let mut required = vec!["exp"];
     validation.validate_aud = issuer.has_audience();
@@ -158,7 +161,7 @@ fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Va
                 | ErrorKind::MissingRequiredClaim(_)
         );
         let cause = if by_claims { FailedBy::Claims } else { FailedBy::Signature };
-        (cause, format!("its signature or its claims are wrong: {error}"))
+        (cause, format!("the token's signature or claims are invalid: {error}"))
     })
 }
 

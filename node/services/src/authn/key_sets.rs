@@ -139,12 +139,12 @@ impl KeySets {
     pub async fn configuration(&self, issuer: &str) -> Result<(Map<String, Value>, String), String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let told = serde_json::from_slice(&self.bytes(&url).await?);
-        let told: Map<String, Value> = told.map_err(|_| "its answer is no JSON".to_owned())?;
+        let told: Map<String, Value> = told.map_err(|_| "its response is not valid JSON".to_owned())?;
         let text = |name: &str| told.get(name).and_then(Value::as_str);
         if text("issuer").map(|named| named.trim_end_matches('/')) != Some(issuer.trim_end_matches('/')) {
-            return Err("the issuer that answers there has another name".to_owned());
+            return Err("the discovery document names a different issuer".to_owned());
         }
-        let keys = text("jwks_uri").ok_or("it does not say where its keys are")?.to_owned();
+        let keys = text("jwks_uri").ok_or("the discovery document has no jwks_uri")?.to_owned();
         check_named(issuer, &keys).map(|()| (told, keys))
     }
 
@@ -163,7 +163,7 @@ impl KeySets {
         check_address(url)?;
         let turns = self.questions.at(url);
         let turn = tokio::time::timeout(TURN, turns.acquire()).await;
-        let _turn = turn.map_err(|_| "too many log in at once".to_owned())?;
+        let _turn = turn.map_err(|_| "too many logins are in progress".to_owned())?;
         let asked = self.send(|http| http.post(url).bearer_auth(token).header("content-type", "application/json").body(question));
         match asked.await? {
             refused if refused.status() == reqwest::StatusCode::UNAUTHORIZED => Ok(None),
@@ -191,7 +191,7 @@ fn told(error: reqwest::Error) -> String {
 
 /// The body of an answer that is no error, unless it is too long.
 pub(super) async fn whole(answer: reqwest::Response) -> Result<Vec<u8>, String> {
-    if answer.status().is_success() { body(answer).await } else { Err(format!("it answers {}", answer.status())) }
+    if answer.status().is_success() { body(answer).await } else { Err(format!("the server answered {}", answer.status())) }
 }
 
 /// The body of any answer, unless it is too long.
@@ -200,7 +200,7 @@ pub(super) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, Strin
     while let Some(chunk) = answer.chunk().await.map_err(told)? {
         bytes.extend_from_slice(&chunk);
         if bytes.len() > BYTES_MAX {
-            return Err(format!("it has more than {BYTES_MAX} bytes"));
+            return Err(format!("the token is larger than {BYTES_MAX} bytes"));
         }
     }
     Ok(bytes)
@@ -209,8 +209,8 @@ pub(super) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, Strin
 /// A key set from its JSON. What is wrong with it is said by its place: a wrong file may hold what nobody wants in the journal.
 pub fn parse(json: &[u8]) -> Result<JwkSet, String> {
     let set: JwkSet = serde_json::from_slice(json)
-        .map_err(|error| format!("it is no JSON Web Key Set (line {}, column {})", error.line(), error.column()))?;
-    if set.keys.is_empty() { Err("it holds no key".to_owned()) } else { Ok(set) }
+        .map_err(|error| format!("it is not a JSON Web Key Set (line {}, column {})", error.line(), error.column()))?;
+    if set.keys.is_empty() { Err("the key set contains no key".to_owned()) } else { Ok(set) }
 }
 
 /// What may be logged of an address: the rest of it may be a secret.
@@ -223,12 +223,12 @@ fn host_of(url: &str) -> String {
 pub fn check_address(url: &str) -> Result<(), String> {
     let url = reqwest::Url::parse(url).map_err(|error| format!("{error}"))?;
     if !url.username().is_empty() || url.password().is_some() {
-        return Err("its address holds a user or a password: key sets are public, leave them out".to_owned());
+        return Err("its URL contains a user or a password: remove them, because key sets are public".to_owned());
     }
     match url.scheme() {
         "https" => Ok(()),
         "http" if is_here(&url) => Ok(()),
-        _ => Err("keys are fetched over https".to_owned()),
+        _ => Err("the key set URL must use https".to_owned()),
     }
 }
 
@@ -241,7 +241,11 @@ fn is_here(url: &reqwest::Url) -> bool {
 pub(super) fn check_named(issuer: &str, address: &str) -> Result<(), String> {
     check_address(address)?;
     let is_own = |text: &str| reqwest::Url::parse(text).is_ok_and(|url| is_here(&url));
-    if is_own(address) && !is_own(issuer) { Err("it is on this machine, and the issuer is not".to_owned()) } else { Ok(()) }
+    if is_own(address) && !is_own(issuer) {
+        Err("the URL points to this machine, but the issuer is remote".to_owned())
+    } else {
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -285,7 +289,7 @@ mod tests {
         let away = sets.questions.at("http://127.0.0.1/away");
         let _all = away.acquire_many(QUESTIONS_MAX as u32).await.unwrap();
         let asked = async |url: &str| sets.ask(url, "token", "{}".to_owned()).await.err();
-        let busy = Some("too many log in at once".to_owned());
+        let busy = Some("too many logins are in progress".to_owned());
         assert_eq!(asked("http://127.0.0.1/away").await, busy);
         assert_ne!(asked(&other).await, busy);
     }

@@ -80,7 +80,7 @@ impl Passwords {
         if !self.takes_weak {
             check(name, text)?;
         } else if text.is_empty() || text.len() > BYTES_MAX {
-            return Err(Rejection::invalid(format!("a password has 1 to {BYTES_MAX} bytes")));
+            return Err(Rejection::invalid(format!("a password must have 1 to {BYTES_MAX} bytes")));
         }
         let salt = random(entropy);
         let PasswordCosts { memory_kib, passes, lanes } = self.costs;
@@ -106,7 +106,7 @@ impl Passwords {
         let mut counts = self.from.lock();
         let own = counts.get(&from).copied().unwrap_or(0);
         if own >= OWN_MAX {
-            let what = format!("{own} passwords are being checked for your address already");
+            let what = format!("{own} password checks from your address are already in progress");
             return Err(Rejection::Throttled { what, retry_ms: RETRY_MS });
         }
         let _room = self.room.try_acquire().map_err(|_| busy())?;
@@ -140,7 +140,7 @@ impl Passwords {
 }
 
 fn busy() -> Rejection {
-    Rejection::Throttled { what: "this node checks as many passwords as it can".into(), retry_ms: RETRY_MS }
+    Rejection::Throttled { what: "this node is checking too many passwords at once".into(), retry_ms: RETRY_MS }
 }
 
 /// The rules for a new password. The error never quotes it.
@@ -150,11 +150,11 @@ fn check(name: &str, text: &str) -> Result<(), Rejection> {
     different.sort_unstable();
     different.dedup();
     let why = if text.chars().count() < CHARACTERS_MIN || text.len() > BYTES_MAX {
-        format!("a password has at least {CHARACTERS_MIN} characters and at most {BYTES_MAX} bytes")
+        format!("a password must have at least {CHARACTERS_MIN} characters and at most {BYTES_MAX} bytes")
     } else if different.len() < DIFFERENT_MIN {
-        format!("a password has at least {DIFFERENT_MIN} different characters")
+        format!("a password must have at least {DIFFERENT_MIN} different characters")
     } else if lower.contains(&name.to_lowercase()) {
-        "a password does not hold the user's name".to_owned()
+        "a password must not contain the user's name".to_owned()
     } else {
         return Ok(());
     };

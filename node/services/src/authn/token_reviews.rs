@@ -41,9 +41,9 @@ pub(crate) async fn review(
     match keys.ask(address, jwt, asked.to_string()).await {
         Ok(Some(told)) => verified(issuer, audience, &serde_json::from_slice(&told).unwrap_or_default(), now).map_err(Some),
         // The cluster refused the token as the credential of the request.
-        Ok(None) => wrong(FailedBy::Signature, "its cluster does not know it").map_err(Some),
+        Ok(None) => wrong(FailedBy::Signature, "the Kubernetes cluster does not recognize the token").map_err(Some),
         Err(cause) => {
-            tracing::warn!(issuer = %issuer.name, cause, "a cluster does not review tokens");
+            tracing::warn!(issuer = %issuer.name, cause, "a Kubernetes token review failed");
             Err(None)
         }
     }
@@ -52,15 +52,15 @@ pub(crate) async fn review(
 fn verified(issuer: &Issuer, audience: Option<&str>, told: &Value, now: Stamp) -> Result<Verified, Wrong> {
     let status = &told["status"];
     if status["authenticated"] != true {
-        return wrong(FailedBy::Signature, "its cluster does not know it");
+        return wrong(FailedBy::Signature, "the Kubernetes cluster does not recognize the token");
     }
     let is_for = |audience: &str| status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == audience));
     if audience.is_some_and(|audience| !is_for(audience)) {
-        return wrong(FailedBy::Claims, "it is for others");
+        return wrong(FailedBy::Claims, "the token is for another audience");
     }
     let subject = status["user"]["username"].as_str().unwrap_or_default();
     let Some((namespace, name)) = subject.strip_prefix(ACCOUNT).and_then(|account| account.split_once(':')) else {
-        return wrong(FailedBy::Claims, "it is no service account's");
+        return wrong(FailedBy::Claims, "the token does not belong to a service account");
     };
     let account = json!({ "name": name, "uid": status["user"]["uid"] });
     let claims = Map::from_iter([

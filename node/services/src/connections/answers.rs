@@ -44,7 +44,7 @@ impl Answering {
 
 /// What a call is told whose place is needed for another.
 pub(super) fn displaced() -> Status {
-    Status::resource_exhausted("many calls without a valid token are under way, and this one gave way to others: try again")
+    Status::resource_exhausted("too many unauthenticated requests are in progress, so this one was dropped: try again")
 }
 
 /// Bytes on their way to their caller; they are dropped once they have left this node.

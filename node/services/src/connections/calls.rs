@@ -146,7 +146,7 @@ where
             show_token_as_grpc_does(request.headers_mut());
             if request.headers().contains_key(GRPC_TIMEOUT) {
                 // The server would answer by itself once that has passed, as gRPC does: with 200.
-                let refusal = Status::invalid_argument("grpc-timeout belongs to gRPC: leave it out");
+                let refusal = Status::invalid_argument("the header grpc-timeout is valid only for gRPC: remove it");
                 request = request.map(|_| refused(refusal));
             }
         }

@@ -44,8 +44,9 @@ impl Come {
             Come::Whole => None,
             Come::TooLarge => {
                 let most = MESSAGE_BYTES_MAX >> 10;
-                let words =
-                    format!("no valid token was shown: without one a call may have {most} KiB and {VALUES_MAX} values at most");
+                let words = format!(
+                    "no valid token was given: an unauthenticated request can have at most {most} KiB and {VALUES_MAX} values"
+                );
                 Some(Status::unauthenticated(words))
             }
             Come::Late => {

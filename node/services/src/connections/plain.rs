@@ -22,7 +22,9 @@ pub(super) async fn turn_away(stream: &mut TcpStream) -> io::Result<()> {
     if PROXIED.contains(&&first[..length]) {
         static TOLD: Once = Once::new();
         TOLD.call_once(|| {
-            tracing::warn!("a balancer sends the PROXY protocol to this port, which takes TLS only: switch it off there")
+            tracing::warn!(
+                "a load balancer sends the PROXY protocol to this port, which accepts only TLS: disable it on the load balancer"
+            )
         });
         return Err(io::Error::other("it sends the PROXY protocol"));
     }

@@ -22,13 +22,13 @@ impl Archiving {
 
     pub(super) fn indicator(&self) -> Indicator {
         let indicator = if self.is_wanted && !self.has_place {
-            warn("archive", "old records stay on this node: journal.keep_ms is set, and backup.to is not".to_owned())
+            warn("archive", "old audit records are not archived: journal.keep_ms is set, but backup.to is not".to_owned())
         } else if let Some(why) = &self.trouble {
-            warn("archive", "old records stay on this node for now: they could not be moved".to_owned()).because(why.clone())
+            warn("archive", "old records stay on this node for now: they could not be archived".to_owned()).because(why.clone())
         } else if self.newest > 0 {
-            pass("archive", format!("records up to {} lie in the backup store", self.newest))
+            pass("archive", format!("records up to {} are archived in the backup store", self.newest))
         } else {
-            pass("archive", "all records lie on the nodes".to_owned())
+            pass("archive", "all audit records are stored on the nodes".to_owned())
         };
         indicator.with(self.newest as f64, "records archived")
     }

@@ -64,21 +64,22 @@ impl Seen {
     fn quorum(&self) -> Indicator {
         let heard = self.silence.filter(|silence| *silence <= ALONE);
         match (self.founded, self.status.leader, heard) {
-            (false, ..) => {
-                fail("quorum", "this node has not heard of a cluster yet; the first node of a kit founds it, and has to run")
-            }
+            (false, ..) => fail(
+                "quorum",
+                "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster",
+            ),
             (_, None, _) => fail("quorum", "no leader is known"),
             (_, Some(leader), None) => {
                 let words = match self.silence {
                     Some(silence) => {
-                        format!("nothing heard of the cluster for {:.1} s; node {leader} led", silence.as_secs_f64())
+                        format!("nothing heard of the cluster for {:.1} s; node {leader} was the leader", silence.as_secs_f64())
                     }
-                    None => format!("nothing heard yet of node {leader}, which leads"),
+                    None => format!("nothing heard yet of node {leader}, which is the leader"),
                 };
                 fail("quorum", words)
             }
             (_, Some(leader), Some(silence)) => {
-                let words = format!("node {leader} leads in term {}", self.status.term);
+                let words = format!("node {leader} is the leader in term {}", self.status.term);
                 pass("quorum", words).with(silence.as_secs_f64() * 1000.0, "ms since heard")
             }
         }
@@ -90,9 +91,9 @@ impl Seen {
         let farthest = self.status.followers.iter().max_by_key(|follower| follower.lag);
         let (lag, words) = match farthest {
             Some(follower) if follower.lag > own => {
-                (follower.lag, format!("node {} lacks {} entries", follower.id, follower.lag))
+                (follower.lag, format!("node {} is {} log entries behind", follower.id, follower.lag))
             }
-            _ => (own, format!("this node lacks {own} entries")),
+            _ => (own, format!("this node is {own} log entries behind")),
         };
         let indicator = if lag > self.learner_lag_max { warn("lag", words) } else { pass("lag", words) };
         indicator.with(lag as f64, "entries")
@@ -106,7 +107,7 @@ impl Seen {
         let indicator = if self.is_stalled {
             fail("disk", format!("a write of the log hangs for {:.1} s", taken.as_secs_f64()))
         } else {
-            pass("disk", "the log is written".to_owned())
+            pass("disk", "the Raft log is writable".to_owned())
         };
         indicator.with(taken.as_secs_f64() * 1000.0, "ms under way")
     }
@@ -116,10 +117,10 @@ impl Seen {
             return fail("storage", "the data directory does not answer");
         }
         let Some(room) = self.surroundings.room else {
-            return fail("storage", "the data directory cannot be looked at");
+            return fail("storage", "the data directory cannot be accessed");
         };
         let days_left = self.surroundings.days_left.filter(|days| *days < DISK_DAYS_WARN);
-        let pace = days_left.map_or_else(String::new, |days| format!("; full in {days:.1} days if it goes on like the last day"));
+        let pace = days_left.map_or_else(String::new, |days| format!("; full in {days:.1} days at the last day's rate"));
         let words = format!("{} MiB of {} MiB are free{}{pace}", room.free >> 20, room.total >> 20, room.for_files());
         let indicator = match room.grade() {
             Grade::Fail => fail("storage", words),
@@ -142,7 +143,7 @@ impl Seen {
             return fail("journal", "the journal cannot be written any more").because(failure.clone());
         }
         let head = self.journal.next_seq.saturating_sub(1);
-        let words = format!("held from record {} to {head}", self.journal.first_seq);
+        let words = format!("stored from record {} to {head}", self.journal.first_seq);
         pass("journal", words).with(head as f64, "records")
     }
 
@@ -174,9 +175,9 @@ impl Seen {
     fn files(&self) -> Indicator {
         let exposed: Vec<String> = self.surroundings.exposed.iter().map(|path| path.display().to_string()).collect();
         if exposed.is_empty() {
-            return pass("files", "the node's files are not open to every user of its machine".to_owned());
+            return pass("files", "the node's files are not world-readable".to_owned());
         }
-        let why = format!("take their rights to {} away (chmod o-rwx)", exposed.join(", "));
+        let why = format!("remove other users' access to {} (chmod o-rwx)", exposed.join(", "));
         warn("files", "every user of this machine may read files of the node".to_owned()).because(why)
     }
 
@@ -184,19 +185,20 @@ impl Seen {
         match placement::overloaded(&self.members) {
             Some((zone, votes, all)) => {
                 let words = format!(
-                    "zone {zone} holds {votes} of {all} votes: losing it stops the cluster; let a node of another zone vote"
+                    "zone {zone} holds {votes} of {all} votes: losing it stops the cluster; promote a node in another zone to \
+                     voter"
                 );
                 warn("zones", words).with(votes as f64, "votes in one zone")
             }
-            None => pass("zones", "votes are spread as far as the members allow".to_owned()),
+            None => pass("zones", "voters are spread over zones as evenly as the members allow".to_owned()),
         }
     }
 
     fn maintenance(&self) -> Indicator {
         if self.draining {
-            warn("maintenance", "drained: it takes no calls".to_owned())
+            warn("maintenance", "drained: the node accepts no requests".to_owned())
         } else {
-            pass("maintenance", "it takes calls".to_owned())
+            pass("maintenance", "the node accepts requests".to_owned())
         }
     }
 }
@@ -294,7 +296,7 @@ mod tests {
         assert_eq!(grade(&Seen { silence: Some(Duration::from_secs(3)), ..seen() }, "quorum"), Grade::Fail);
         assert_eq!(grade(&Seen { silence: None, ..seen() }, "quorum"), Grade::Fail);
         let unfounded = Seen { founded: false, ..seen() }.quorum();
-        assert!(unfounded.status == Grade::Fail && unfounded.says.contains("the first node of a kit"), "{unfounded:?}");
+        assert!(unfounded.status == Grade::Fail && unfounded.says.contains("the first node of the kit"), "{unfounded:?}");
     }
 
     #[test]
@@ -309,11 +311,11 @@ mod tests {
         assert_eq!(with(-1.0, 1 << 20), (Grade::Fail, Grade::Fail));
         let mut filling = seen();
         filling.surroundings.days_left = Some(2.0);
-        assert!(filling.storage().says.ends_with("full in 2.0 days if it goes on like the last day"), "{:?}", filling.storage());
+        assert!(filling.storage().says.ends_with("; full in 2.0 days at the last day's rate"), "{:?}", filling.storage());
         let mut crowded = seen();
         crowded.surroundings.room = Some(Room { free: 10 << 30, total: 20 << 30, files: Some(12) });
         assert_eq!(grade(&crowded, "storage"), Grade::Warn);
-        assert!(crowded.storage().says.contains("only 12 more files"), "{:?}", crowded.storage());
+        assert!(crowded.storage().says.contains("only 12 inodes are free"), "{:?}", crowded.storage());
         let mut seen = seen();
         seen.certificates.revocations = Some(-1.0);
         assert_eq!(grade(&seen, REVOCATIONS), Grade::Warn, "the last list still counts");

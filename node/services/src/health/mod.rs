@@ -123,7 +123,7 @@ impl Report {
 
     /// For everybody else.
     pub(crate) fn for_strangers(&self) -> Report {
-        let more = "; this node's log says more, and so does health to callers with a token";
+        let more = "; for details, see this node's log or request its health with a token";
         let says = |indicator: &Indicator| format!("{}{}", indicator.says, indicator.why.as_ref().map_or("", |_| more));
         Report { version: "", ..self.saying(says) }
     }

@@ -46,14 +46,14 @@ impl Recovery {
             return match self.every {
                 Some(_) if self.failing => warn("backup", format!("{words}, and one that was due failed")),
                 Some(_) => pass("backup", words.to_owned()),
-                None => pass("backup", format!("{words}; setting backup.to names no place where they are saved by themselves")),
+                None => pass("backup", format!("{words}; automatic snapshots are off because backup.to is not set")),
             };
         };
         let age = since(saved, now);
         let words = format!("the newest snapshot is {} old", people(age));
         let is_late = self.every.is_some_and(|every| age > every * 2);
         let indicator = if self.is_left_out {
-            warn("backup", format!("{words}; none are saved while this node leads: its setting backup.to names no place"))
+            warn("backup", format!("{words}; none are saved while this node is the leader, because its backup.to is not set"))
         } else if self.failing {
             warn("backup", format!("{words}; one that was due failed"))
         } else if is_late {
@@ -66,19 +66,19 @@ impl Recovery {
 
     fn drill(&self, now: Stamp) -> Indicator {
         let Some((at, passed)) = self.drill else {
-            let words = "no drill was reported: holdfast drill --report-to-cluster";
+            let words = "no restore drill was reported: run holdfast drill --report-to-cluster";
             return match self.drill_every {
-                Some(_) => warn("drill", format!("nobody knows yet whether the snapshots come back; {words}")),
+                Some(_) => warn("drill", format!("restoring the snapshots has not been tested yet; {words}")),
                 None => pass("drill", words.to_owned()),
             };
         };
         let age = since(at, now);
         let indicator = match self.drill_every {
-            _ if !passed => warn("drill", format!("the last one failed {} ago: read its report", people(age))),
+            _ if !passed => warn("drill", format!("the last restore drill failed {} ago: read its report", people(age))),
             Some(every) if age > every => {
-                warn("drill", format!("the last one passed {} ago; one is due every {}", people(age), people(every)))
+                warn("drill", format!("the last restore drill passed {} ago; one is due every {}", people(age), people(every)))
             }
-            _ => pass("drill", format!("the last one passed {} ago", people(age))),
+            _ => pass("drill", format!("the last restore drill passed {} ago", people(age))),
         };
         indicator.with(age.as_secs_f64(), "s old")
     }

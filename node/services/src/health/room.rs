@@ -39,7 +39,7 @@ impl Room {
     /// What to say besides how many bytes are free; nothing where there is room for many files.
     pub fn for_files(&self) -> String {
         let files = self.files.filter(|_| self.has_few_files());
-        files.map_or_else(String::new, |files| format!("; only {files} more files can be made there: `df -i`"))
+        files.map_or_else(String::new, |files| format!("; only {files} inodes are free: see `df -i`"))
     }
 
     fn has_few_files(&self) -> bool {

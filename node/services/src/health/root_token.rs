@@ -54,12 +54,12 @@ impl RootTokens {
         if count == 0 {
             return pass("root-token", "no root token is overdue to be revoked".to_owned());
         }
-        let ends = if made == 0 { String::new() } else { format!("; {made} tokens that it made end with it") };
+        let ends = if made == 0 { String::new() } else { format!("; {made} child tokens will be revoked with it") };
         let why = format!(
-            "it is a root token that never ends; revoke it once users do its work (holdfast token revoke --self){ends}; holdfast operator root makes \
-             another when one is needed"
+            "a root token that never expires is still active; revoke it once users are set up (holdfast token revoke \
+             --self){ends}; holdfast operator root generates a new one when needed"
         );
-        warn("root-token", "a credential of the first days should be revoked".to_owned())
+        warn("root-token", "a credential from the initial setup should be revoked".to_owned())
             .because(why)
             .with(count as f64, "tokens")
     }
@@ -76,7 +76,7 @@ mod tests {
         let left = RootTokens { count: 1, made: 2 }.indicator();
         assert_eq!(left.status, Grade::Warn);
         let whole = left.in_full();
-        assert!(whole.contains("2 tokens that it made end with it") && whole.contains("holdfast operator root"), "{whole}");
+        assert!(whole.contains("2 child tokens will be revoked with it") && whole.contains("holdfast operator root"), "{whole}");
         assert!(!left.says.contains("root"), "strangers are not told that it is there to be stolen: {}", left.says);
     }
 }

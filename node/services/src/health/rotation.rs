@@ -44,20 +44,24 @@ impl Rotations {
     pub(super) fn indicator(&self) -> Indicator {
         let Rotations { silence, failing, late, lingering, paused, waiting } = *self;
         if let Some(silence) = silence.filter(|silence| *silence > STOPPED) {
-            let words = format!("nobody has looked for {} s which secrets have to change", silence.as_secs());
+            let words = format!("the rotation scheduler has not run for {} s", silence.as_secs());
             return fail("rotation", words).with(late as f64, "secrets late");
         }
         let words = if late > 0 {
-            format!("{late} secrets should have changed a day ago or more: holdfast rotate status says why they did not")
+            format!("{late} secrets are a day or more overdue for rotation: holdfast rotate status shows why")
         } else if lingering > 0 {
-            format!("{lingering} old values did not end and may still log in: holdfast rotate status --state ending says why")
+            format!(
+                "{lingering} old values could not be revoked and may still log in: holdfast rotate status --state ending shows \
+                 why"
+            )
         } else if failing > 0 {
-            format!("{failing} secrets could not be changed, and are tried again")
+            format!("{failing} secrets could not be rotated and will be retried")
         } else if paused > 0 {
-            format!("{paused} connections wait for holdfast connection check since the cluster came back from a snapshot")
+            format!(
+                "{paused} connections are paused since the cluster was restored from a snapshot: run holdfast connection check"
+            )
         } else {
-            return pass("rotation", format!("secrets change when they are due; {waiting} wait for their turn"))
-                .with(0.0, "secrets late");
+            return pass("rotation", format!("secrets are rotated on schedule; {waiting} are queued")).with(0.0, "secrets late");
         };
         warn("rotation", words).with(late as f64, "secrets late")
     }

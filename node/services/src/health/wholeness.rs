@@ -34,11 +34,11 @@ impl Wholeness {
     fn verified(&self) -> Indicator {
         let Progress { is_on, passes, journal_seq, damages } = self.scrubbed;
         if !is_on {
-            return pass("verified", "nothing is read to look for damage: setting scrub.bytes_per_second is 0".to_owned());
+            return pass("verified", "the background integrity check is off: setting scrub.bytes_per_second is 0".to_owned());
         }
         let words = format!(
-            "the journal was read and proven up to record {journal_seq}; since the start everything was read {passes} times, and damage \
-             was found {damages} times"
+            "the journal is verified up to record {journal_seq}; since the start, all data was checked {passes} times and \
+             damage was found {damages} times"
         );
         pass("verified", words).with(journal_seq as f64, "records proven")
     }
@@ -48,7 +48,7 @@ impl Wholeness {
         let indicator = if let Some((part, why)) = self.failed.first() {
             fail("damage", format!("the {part} is damaged and was not repaired yet")).because(why.clone())
         } else if self.repairing.is_empty() {
-            pass("damage", "none is known".to_owned())
+            pass("damage", "no damage is known".to_owned())
         } else {
             warn("damage", format!("being repaired: {}", self.repairing.join(", ")))
         };

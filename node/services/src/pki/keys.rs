@@ -30,7 +30,7 @@ impl Key {
             (KeyFamily::Rsa, 4096) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_4096),
             (KeyFamily::Rsa, _) => KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048),
         };
-        drawn.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be made".to_owned())
+        drawn.map(|pair| Key(Zeroizing::new(pair))).map_err(|_| "the key could not be generated".to_owned())
     }
 
     /// One from elsewhere, or as it was kept. Nothing of it is repeated in the error.

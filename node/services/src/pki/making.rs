@@ -51,8 +51,10 @@ type Made<T> = Result<T, String>;
 
 fn unsigned(error: rcgen::Error) -> String {
     match error {
-        rcgen::Error::IssuerNotCrlSigner => "the certificate of the authority may not sign lists of revoked ones".to_owned(),
-        rcgen::Error::InvalidAsn1String(_) => "a name or a part of the subject has characters that no certificate has".to_owned(),
+        rcgen::Error::IssuerNotCrlSigner => "the CA certificate is not allowed to sign revocation lists".to_owned(),
+        rcgen::Error::InvalidAsn1String(_) => {
+            "a name or subject attribute contains characters that are not allowed in a certificate".to_owned()
+        }
         _ => "the certificate could not be signed".to_owned(),
     }
 }
@@ -119,7 +121,7 @@ pub fn sign(
 fn signer<'a>(issuer: &Issuer, key: &'a Key) -> Made<rcgen::Issuer<'static, &'a KeyPair>> {
     let certificate = CertificateDer::from(issuer.certificate.to_vec());
     rcgen::Issuer::from_ca_cert_der(&certificate, key.pair())
-        .map_err(|_| "the subject of the authority is not understood".to_owned())
+        .map_err(|_| "the subject of the CA certificate cannot be parsed".to_owned())
 }
 
 /// A request that another authority signs, as DER.

@@ -42,7 +42,7 @@ pub(crate) fn bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
         }
     }
     if certificates.is_empty() && keys.is_empty() {
-        return Err("there is neither a certificate nor a key in it, as PEM".to_owned());
+        return Err("the input contains no PEM certificate or key".to_owned());
     }
     Ok((certificates, keys))
 }
@@ -126,7 +126,7 @@ fn stamp(time: ASN1Time) -> Stamp {
 pub(crate) fn requested(text: &str) -> Result<Requested, String> {
     let mut sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()).flatten();
     let der = sections.find_map(|(kind, der)| (kind == SectionKind::Csr).then_some(der));
-    let der = der.ok_or("csr contains no data: it is PEM, from -----BEGIN CERTIFICATE REQUEST----- on")?;
+    let der = der.ok_or("csr contains no data: expected PEM that starts with -----BEGIN CERTIFICATE REQUEST-----")?;
     let (_, request) = X509CertificationRequest::from_der(&der).map_err(|_| "certificate request could not be parsed")?;
     request.verify_signature().map_err(|_| "request signature invalid")?;
     let about = &request.certification_request_info;

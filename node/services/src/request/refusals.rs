@@ -129,7 +129,9 @@ impl ServiceContext {
         caller.deadline = now + LEADER_PATIENCE;
         if self.refusals.left.lock().has(caller.network(), 1.0, now) {
             if is_needed && matches!(self.submit_for(&caller, Command::CatchUp).await, Ok(Err(_))) {
-                return Err(Refused::unavailable("no leader says whether the token is valid: ask again, or another node"));
+                return Err(Refused::unavailable(
+                    "the token cannot be verified because no leader answers: try again, or use another node",
+                ));
             }
             return Ok(Shown { is_known: self.knows(Some(&credential), address), ..shown });
         }
@@ -220,7 +222,7 @@ impl ServiceContext {
                 submitted = submit().await;
             }
             if let Err(lost) = submitted {
-                tracing::warn!(%lost, "a wrapping was asked for after it had been opened, and no record may say so");
+                tracing::warn!(%lost, "a wrapping token was presented again after it was unwrapped, and this could not be recorded in the journal");
                 intercepted.lock().give_back(&hash, 1.0, Instant::now());
             }
         });
@@ -266,7 +268,7 @@ fn throttled(caller: &Caller, used_up: UsedUp) -> Rejection {
         UsedUp::Own(_) => format!("from {}", name(caller.network())),
         UsedUp::All(_) => "to this node".to_owned(),
     };
-    let what = format!("neither a valid token nor a valid login was shown, and too many such calls come {whose}");
+    let what = format!("no valid token or login was given, and too many such requests are coming {whose}");
     let retry_ms = u64::try_from(used_up.wait().as_millis()).unwrap_or(u64::MAX).max(1);
     Rejection::Throttled { what, retry_ms }
 }
@@ -280,7 +282,7 @@ pub async fn tell(door: Arc<ServiceContext>) {
         if let Some(command) = unrecorded.command()
             && let Err(lost) = door.submit_own("refusals", command, PATIENCE).await
         {
-            tracing::warn!(%lost, calls = unrecorded.calls, "no record says how many calls without a valid token were refused");
+            tracing::warn!(%lost, calls = unrecorded.calls, "the number of refused unauthenticated requests could not be recorded in the journal");
         }
         tokio::time::sleep(TOLD_EVERY - TOLD_FIRST).await;
     }

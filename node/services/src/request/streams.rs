@@ -40,7 +40,8 @@ impl Streams {
         if count >= self.most {
             metrics::counter!("holdfast_streams_refused_total").increment(1);
             return Err(Rejection::Limit(format!(
-                "{} has {count} open streams on this node already: end one, ask another node, or raise limits.streams_per_principal",
+                "{} has {count} open streams on this node already: close one, use another node, or raise \
+                 limits.streams_per_principal",
                 whose.name()
             )));
         }
@@ -76,7 +77,7 @@ mod tests {
         let first = streams.open_of(principal("ana")).ok().unwrap();
         let _second = streams.open_of(principal("ana")).ok().unwrap();
         let refused = streams.open_of(principal("ana")).err().unwrap();
-        assert!(refused.to_string().starts_with("ana has 2 open streams on this node already: end one"), "{refused}");
+        assert!(refused.to_string().starts_with("ana has 2 open streams on this node already: close one"), "{refused}");
         assert!(streams.open_of(principal("bob")).is_ok(), "others have their own");
         drop(first);
         assert!(streams.open_of(principal("ana")).is_ok());

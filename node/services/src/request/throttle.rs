@@ -74,7 +74,7 @@ impl Throttle {
         let weight = f64::from(u32::try_from(asked.weight()).unwrap_or(u32::MAX));
         let whose = Whose::of(view, caller);
         if let Some(wait) = self.principals.as_ref().and_then(|buckets| take(buckets, &whose, weight)) {
-            return Err(self.throttled(&whose, format!("{} asks too much", whose.name()), wait));
+            return Err(self.throttled(&whose, format!("{} exceeded the rate limit", whose.name()), wait));
         }
         // A name that no environment has has no bucket: names are made up for nothing. Nor does who may do nothing there take from
         // those who may.
@@ -83,10 +83,10 @@ impl Throttle {
         let name = name.to_owned();
         let share = self.shares.as_ref().and_then(|shares| take(shares, &(whose.clone(), name.clone()), weight));
         if let Some(wait) = share {
-            return Err(self.throttled(&whose, format!("{} asks too much of {name}", whose.name()), wait));
+            return Err(self.throttled(&whose, format!("{} exceeded the rate limit for {name}", whose.name()), wait));
         }
         match take(environments, &name, weight) {
-            Some(wait) => Err(self.throttled(&whose, format!("too much is asked of {name}"), wait)),
+            Some(wait) => Err(self.throttled(&whose, format!("the rate limit for {name} is exceeded"), wait)),
             None => Ok(()),
         }
     }
@@ -128,7 +128,7 @@ impl Whose {
         match self {
             Whose::Principal(principal) => principal.to_string(),
             Whose::Network(Some(network)) => format!("address {network}"),
-            Whose::Network(None) => "somebody without a valid token".to_owned(),
+            Whose::Network(None) => "an unauthenticated client".to_owned(),
         }
     }
 }

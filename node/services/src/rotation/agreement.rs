@@ -108,8 +108,8 @@ fn text(environment: &EnvironmentName, connection: &ConnectionName, paths: &[Str
     let (named, others) =
         (named.join(" "), if others.is_empty() { String::new() } else { format!(" and {} others", others.len()) });
     format!(
-        "{connection} in {environment} refuses the passwords that readers get from {named}{others}: it may have come back from a backup. \
-         `holdfast rotate now {named} -e {environment}` sets new ones"
+        "{connection} in {environment} rejects the passwords stored in {named}{others}: it may have been restored from a \
+         backup. `holdfast rotate now {named} -e {environment}` sets new ones"
     )
 }
 
@@ -148,7 +148,7 @@ mod tests {
             let paths: Vec<String> = (0..count).map(|at| format!("db/{at}")).collect();
             text(&EnvironmentName::parse("production").unwrap(), &ConnectionName::parse("orders-db").unwrap(), &paths)
         };
-        assert!(told(2).contains("get from db/0 db/1: ") && told(2).contains("`holdfast rotate now db/0 db/1 -e production`"));
+        assert!(told(2).contains("stored in db/0 db/1: ") && told(2).contains("`holdfast rotate now db/0 db/1 -e production`"));
         assert!(told(11).contains("db/9 and 1 others: ") && told(11).contains("db/9 -e production`"), "{}", told(11));
         let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/databases.md")).unwrap();
         let titles = page.lines().filter_map(|line| line.strip_prefix("## "));

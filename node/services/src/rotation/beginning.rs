@@ -32,7 +32,7 @@ impl Rotator {
             if wish.is_none() {
                 return Moved::Rest(None);
             }
-            let why = "it has no value any more, or no schedule that says how to change it".to_owned();
+            let why = "the secret no longer has a value or a rotation schedule".to_owned();
             return self.record(RotationUpkeep::Drop { environment, secret, why }, Seen::default()).await;
         };
         // The state may have moved since it was put on the bench: what nobody asked for begins when it is due, and never sooner.
@@ -126,8 +126,8 @@ impl Rotator {
         if let Some(connection) = job.rotation.cut_off_by(schedule, &job.secret.path) {
             let name = &connection.name;
             return Err(format!(
-                "connection {name} logs in by it, and its system would not get the new value: give this secret a schedule of its own, with \
-                 `--connection {name}` or with `--never`"
+                "connection {name} logs in with this secret, and its server would not get the new value: give this secret its \
+                 own schedule, with `--connection {name}` or with `--never`"
             ));
         }
         let current = read(&self.engine, &job.home.about, job.secret.id, newest).await?;
@@ -142,7 +142,7 @@ impl Rotator {
         let about = rules.about(environment, path, kind).map(|rule| &**rule);
         let mut recipe = Recipe::new(&schedule.generator, kind, about);
         if account.is_some() && !recipe.is_password() {
-            return Err("an outside system takes a password or a token, and no key".to_owned());
+            return Err("a rotation target accepts a password or a token, not a key".to_owned());
         }
         let is_emergency =
             job.rotation.is_urgent(job.secret.id) || job.rotation.runs.get(&job.secret.id).is_some_and(|run| run.is_emergency());
@@ -164,7 +164,7 @@ impl Rotator {
             let candidate = Candidate { environment, path, kind, plaintext: &plaintext, structured };
             let checked = self.rules.check(rules, &candidate);
             if let Some((rule, why)) = checked.as_ref().and_then(|checked| checked.broken.as_ref()) {
-                broken = format!("rule {rule} for values refuses what is drawn: {why}");
+                broken = format!("the value rule {rule} rejects the generated value: {why}");
                 continue;
             }
             let sealed = self.engine.sealing.seal(&job.home.about, &plaintext, structured).map_err(|error| error.to_string())?;
@@ -228,7 +228,8 @@ impl Rotator {
         // Where the value does not log in, its change shuts nobody out.
         match outside.test(&Login { user: user.clone(), password }).await {
             Ok(true) => Err(format!(
-                "{} has the same login, and whoever reads that would be shut out: give it a user of its own, or run `holdfast rotate now {}`",
+                "{} holds the same login, so its readers would be locked out: give it its own user, or run `holdfast rotate now \
+                 {}`",
                 other.path, job.secret.path
             )),
             _ => Ok(()),
@@ -256,7 +257,7 @@ impl Rotator {
     async fn authority(&self, job: &Job<'_>, schedule: &Schedule) -> Result<Option<Credential>, String> {
         let Some(path) = &schedule.generator.authority else { return Ok(None) };
         let found = job.home.secrets.get(path).and_then(|secret| Some((secret.id, secret.live()?)));
-        let (secret, version) = found.ok_or_else(|| format!("the authority, {path}, has no value"))?;
+        let (secret, version) = found.ok_or_else(|| format!("the CA secret {path} has no value"))?;
         read(&self.engine, &job.home.about, secret, version).await.map(Some)
     }
 }
@@ -264,7 +265,9 @@ impl Rotator {
 /// The connection to the system in which a password changes.
 fn connection_of<'a>(job: &Job<'a>, account: &Account) -> Result<&'a Connection, String> {
     let connection = job.rotation.connections.get(&account.connection).filter(|connection| !connection.is_paused);
-    connection.map(|connection| &**connection).ok_or_else(|| format!("connection {} waits to be checked", account.connection))
+    connection
+        .map(|connection| &**connection)
+        .ok_or_else(|| format!("connection {} is paused until it is checked", account.connection))
 }
 
 /// Since when a secret is due that nobody asked for; or when it may be.
@@ -293,7 +296,7 @@ fn account_of(schedule: &Schedule, current: &Credential, job: &Job<'_>) -> Resul
         }
         return Ok(Some(Account { connection, user, other: String::new() }));
     }
-    let own = own.ok_or("two users take turns: put a value with the fields username and password")?;
+    let own = own.ok_or("the two-user strategy needs a value with the fields username and password")?;
     let first = named.unwrap_or_else(|| own.strip_suffix(SECOND).unwrap_or(&own).to_owned());
     let second = if outside.second_user.is_empty() { format!("{first}{SECOND}") } else { outside.second_user.clone() };
     let user = if own == first { second } else { first };

@@ -115,7 +115,7 @@ impl Calendar {
 
 fn parse(text: &str) -> Result<Cron, Rejection> {
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).build();
-    let wrong = "a cron expression has a minute, an hour, a day, a month and a day of the week, such as `0 3 * * 1`";
+    let wrong = "a cron expression needs five fields (minute, hour, day, month, day of the week), such as `0 3 * * 1`";
     parser.parse(text).map_err(|_| Rejection::invalid(wrong))
 }
 

@@ -36,7 +36,8 @@ impl Credential {
         if !structured {
             return Ok(Credential::Text(plaintext));
         }
-        let fields = v1::Fields::decode(plaintext.expose()).map_err(|error| format!("its fields do not read: {error}"))?;
+        let fields =
+            v1::Fields::decode(plaintext.expose()).map_err(|error| format!("the secret's fields cannot be parsed: {error}"))?;
         Ok(Credential::Fields(Fields(fields)))
     }
 
@@ -75,10 +76,10 @@ impl Credential {
     /// # Errors
     /// When there is no place for them.
     pub(super) fn with_password(&self, user: Option<&str>, password: &SecretBytes) -> Result<Renewed, String> {
-        let password = std::str::from_utf8(password.expose()).map_err(|_| "a new password is text".to_owned())?;
+        let password = std::str::from_utf8(password.expose()).map_err(|_| "a new password must be text".to_owned())?;
         let old_user = self.user();
         if user.is_some() && old_user.is_none() {
-            return Err("two users take turns: put a value with the fields username and password".to_owned());
+            return Err("the two-user strategy needs a value with the fields username and password".to_owned());
         }
         let change = Change { password, user: old_user.as_deref().zip(user) };
         match self {
@@ -108,7 +109,7 @@ impl Credential {
             }
             Credential::Text(_) => {
                 let names: Vec<_> = changes.iter().map(|(name, _)| *name).collect();
-                Err(format!("its value is one text: put one with the fields {}", names.join(", ")))
+                Err(format!("the secret's value has no fields: write one with the fields {}", names.join(", ")))
             }
         }
     }

@@ -55,7 +55,7 @@ pub(crate) async fn tell(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn C
         for alert in alerts.into_iter().filter(|_| replica.leads()) {
             let command = Command::Upkeep(Box::new(Upkeep::Guard(alert)));
             if let Err(lost) = engine.submit_own("rotation", command, PATIENCE).await {
-                tracing::debug!(%lost, "nobody is told yet which secrets change today; trying on");
+                tracing::debug!(%lost, "the daily rotation summary could not be sent; retrying");
             }
         }
     }
@@ -120,8 +120,8 @@ impl Day {
         }
         let which = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
         Some(format!(
-            "{changed} secrets of {environment} changed by themselves within a day, and {} will within the next{which} (holdfast rotate \
-             status -e {environment} --next 1d)",
+            "{changed} secrets of {environment} were rotated in the last day, and {} will be in the next{which} (holdfast \
+             rotate status -e {environment} --next 1d)",
             due.len()
         ))
     }
@@ -139,7 +139,9 @@ mod tests {
         let text = |changed, count| Day { changed, due: due(count) }.text(&production);
         assert_eq!(text(0, 0), None);
         let told = text(3, 2).unwrap();
-        assert!(told.starts_with("3 secrets of production changed") && told.contains("and 2 will within the next: db/0, db/1 ("));
+        assert!(
+            told.starts_with("3 secrets of production were rotated") && told.contains("and 2 will be in the next: db/0, db/1 (")
+        );
         assert!(text(0, 11).unwrap().contains("db/9, … ("));
         assert_eq!(date(Stamp(1_790_000_000_000_000)).as_deref(), Some("2026-09-21"));
     }

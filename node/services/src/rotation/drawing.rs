@@ -83,7 +83,7 @@ impl Recipe {
                 current.with_fields(&[("private_key", text(&pair.private_key)?), ("public_key", &pair.public_key)])
             }
             GeneratorKind::Tls => {
-                let missing = "a certificate needs the secret of its authority, with the fields certificate and private_key";
+                let missing = "a generated certificate needs a CA secret with the fields certificate and private_key";
                 let field = |name| authority.and_then(|authority| authority.field(name)).ok_or(missing);
                 let (certificate, key) = (field("certificate")?, field("private_key")?);
                 let signer = tls::Authority { certificate_pem: certificate.to_string(), key_pem: key.as_bytes().to_vec().into() };
@@ -116,7 +116,7 @@ impl Recipe {
 }
 
 fn text(secret: &SecretBytes) -> Result<&str, String> {
-    std::str::from_utf8(secret.expose()).map_err(|_| "what was drawn is no text".to_owned())
+    std::str::from_utf8(secret.expose()).map_err(|_| "the generated value is not text".to_owned())
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(crate) fn administrator(value: Option<(SecretBytes, bool)>) -> Result<Login,
         return Ok(Login { user: String::new(), password: Vec::new().into() });
     };
     let credential = Credential::read(plaintext, structured)?;
-    let password = credential.password().ok_or("the secret of its administrator has no password")?;
+    let password = credential.password().ok_or("the connection's admin secret has no password")?;
     Ok(Login { user: credential.user().unwrap_or_default(), password })
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn connect(
 pub(crate) async fn in_time<T>(until: Instant, effect: Answer<'_, T>) -> Result<T, Fault> {
     tokio::select! {
         biased;
-        () = tokio::time::sleep_until(until) => Err(Fault::Away("this node was held up: it is tried again".to_owned())),
+        () = tokio::time::sleep_until(until) => Err(Fault::Away("this node was stalled for too long: the step will be retried".to_owned())),
         done = effect => done,
     }
 }
@@ -131,7 +131,7 @@ pub(crate) async fn reach(
         }
         last = Some(outside);
     }
-    last.ok_or_else(|| format!("connection {} has no administrator", connection.name))
+    last.ok_or_else(|| format!("connection {} has no admin secret", connection.name))
 }
 
 /// As [`reach`], where the administrator's own password is to change. A system that has come back from a backup does not know the current one, and
@@ -177,7 +177,7 @@ async fn administrators(
 ) -> Result<Vec<Login>, String> {
     let Some(path) = &connection.admin else { return Ok(vec![administrator(None)?]) };
     let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
-    let missing = || format!("the secret of the administrator of {}, {path}, has no value", connection.name);
+    let missing = || format!("the admin secret of {}, {path}, has no value", connection.name);
     let secret = home.secrets.get(path).ok_or_else(missing)?;
     let version = newest_value(&secret.versions).ok_or_else(missing)?;
     let login = |credential: Credential| {

@@ -164,7 +164,7 @@ impl Line {
         }
         let calendar = Calendar::of(schedule).map(Arc::new);
         if let Err(why) = &calendar {
-            tracing::error!(schedule = %schedule.target, %why, "a schedule cannot be used on this node");
+            tracing::error!(schedule = %schedule.target, %why, "a rotation schedule cannot be evaluated on this node");
         }
         self.calendars.insert(schedule.target.clone(), calendar.clone().ok());
         calendar.ok()

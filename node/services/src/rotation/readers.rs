@@ -23,7 +23,8 @@ pub(crate) async fn waits_for(
     let known = view.clone();
     let is_valid = move |token: &Accessor| known.state.token_by_accessor(token).is_some_and(|token| token.is_valid_at(now));
     let reads = journal_index::reads_by_token(engine, run.secret, since, is_valid).await;
-    let reads = reads.inspect_err(|why| tracing::debug!(%why, "the journal does not say who has read a secret")).ok()?;
+    let reads =
+        reads.inspect_err(|why| tracing::debug!(%why, "the readers of a secret could not be looked up in the journal")).ok()?;
     let is_due = is_due(view.state.rotation().of(environment), secret, now);
     Some(behind(&reads, (run.beginning.from, run.version), is_due))
 }

@@ -100,12 +100,12 @@ impl Rotator {
         let (decided, view) = match self.engine.submit_here("rotation", command, PATIENCE).await {
             Ok(recorded) => recorded,
             Err(lost) => {
-                tracing::debug!(%lost, "a step of a rotation was not recorded; it is looked at again");
+                tracing::debug!(%lost, "a step of a rotation could not be recorded; it will be retried");
                 return self.later(SOON_MS);
             }
         };
         if let Err(rejection) = decided.answer {
-            tracing::debug!(%rejection, "a step of a rotation came too late; it is looked at again");
+            tracing::debug!(%rejection, "a step of a rotation was outdated; the rotation will be checked again");
             return self.later(SOON_MS);
         }
         // What this node decides next rests on what was recorded.
@@ -123,7 +123,7 @@ impl Rotator {
         let facts = match self.facts(job, run).await {
             Ok(facts) => facts,
             Err(why) => {
-                tracing::warn!(secret = %job.secret.path, why, "a rotation waits for a value that does not open here");
+                tracing::warn!(secret = %job.secret.path, why, "a rotation is waiting for a value that this node cannot decrypt");
                 return self.later(SOON_MS);
             }
         };
@@ -216,7 +216,7 @@ impl Rotator {
     pub(super) async fn login(&self, job: &Job<'_>, run: &Run, account: &Account, whose: Whose) -> Result<Login, String> {
         let credential = match (whose, &run.beginning.candidate) {
             (Whose::New, Some(candidate)) => {
-                let payload = candidate.payload.as_ref().ok_or("the new value has no bytes")?;
+                let payload = candidate.payload.as_ref().ok_or("the new value is empty")?;
                 let opened = self.engine.sealing.open(&job.home.about, &candidate.seal, payload);
                 Credential::read(opened.map_err(|error| error.to_string())?, candidate.seal.structured)?
             }
@@ -228,7 +228,7 @@ impl Rotator {
         };
         let password = credential.password().ok_or("the value has no password")?;
         let user = if whose == Whose::New { Some(account.user.clone()) } else { user_of(account, &credential) };
-        Ok(Login { user: user.ok_or("the value names a user of another rotation")?, password })
+        Ok(Login { user: user.ok_or("the value names a user that belongs to another rotation")?, password })
     }
 
     async fn facts(&self, job: &Job<'_>, run: &Arc<Run>) -> Result<Facts, String> {
@@ -255,7 +255,7 @@ impl Rotator {
 
     async fn draw(&self, job: &Job<'_>, run: &Arc<Run>) -> Moved {
         let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
-            let why = "it has no value any more, or no schedule that says how to change it".to_owned();
+            let why = "the secret no longer has a value or a rotation schedule".to_owned();
             return self.step(job, run, RunStep::GivenUp { why }).await;
         };
         // A scheduled change that is tried again obeys its schedule as it is now.
@@ -265,7 +265,7 @@ impl Rotator {
                 Some(opens) if opens > now => return Moved::Rest(Some(opens)),
                 Some(_) => {}
                 None => {
-                    let why = "its schedule now changes it only on request".to_owned();
+                    let why = "its schedule now rotates it only on request".to_owned();
                     return self.step(job, run, RunStep::GivenUp { why }).await;
                 }
             }
@@ -276,7 +276,7 @@ impl Rotator {
             }
             Ok((None, sealed)) if run.beginning.account.is_none() => self.finish(job, run, Some(Box::new(sealed))).await,
             Ok(_) => {
-                let why = "its schedule names another outside system than before".to_owned();
+                let why = "its schedule now names a different rotation target".to_owned();
                 self.step(job, run, RunStep::GivenUp { why }).await
             }
             Err(why) => self.step(job, run, RunStep::Failed { why }).await,
@@ -287,7 +287,7 @@ impl Rotator {
         match &step {
             RunStep::Failed { why } | RunStep::Refused { why } => {
                 metrics::counter!("holdfast_rotations_total", "outcome" => "failed").increment(1);
-                tracing::warn!(environment = %job.item.environment, secret = %job.secret.path, why, "a rotation failed; it is tried again");
+                tracing::warn!(environment = %job.item.environment, secret = %job.secret.path, why, "a rotation failed; it will be retried");
             }
             RunStep::GivenUp { .. } => metrics::counter!("holdfast_rotations_total", "outcome" => "given-up").increment(1),
             _ => {}

@@ -35,19 +35,20 @@ pub(super) async fn check(
     let is_alone = account.other.is_empty();
     let own = if is_alone { &account.user } else { &account.other };
     if !names(named, own) {
-        let password = current.password().ok_or_else(|| format!("its value has no password: put one that logs in, {REMEDY}"))?;
+        let password =
+            current.password().ok_or_else(|| format!("the secret's value has no password: write one that logs in, {REMEDY}"))?;
         if !outside.asks_password(own).await.map_err(|fault| fault.to_string())? {
-            return Err(format!("this node gets in there without a password: have it ask for one, {REMEDY}"));
+            return Err(format!("the server lets this node log in without a password: make it require one, {REMEDY}"));
         }
         let login = Login { user: own.clone(), password };
         if !outside.test(&login).await.map_err(|fault| fault.to_string())? {
-            return Err(format!("its value does not log in: put one that does, {REMEDY}"));
+            return Err(format!("logging in with the secret's value fails: write one that works, {REMEDY}"));
         }
     }
     // The other one is called like it, and may be somebody else all the same.
     let is_guessed = !is_alone && !names(named, &account.user);
     if is_guessed && outside.takes_turns(&account.user, own).await.map_err(|fault| fault.to_string())? == Some(false) {
-        return Err(format!("the other of its two users was there before: end the logins of that one, {REMEDY}"));
+        return Err(format!("the second of its two users already existed: disable logins for that user, {REMEDY}"));
     }
     Ok(())
 }
@@ -90,7 +91,7 @@ pub(super) async fn check_judged(outside: &dyn Outside, account: &Account, curre
 pub(super) fn check_spared(account: &Account, administrator: &Credential) -> Result<(), String> {
     let is_one_of_them = |user: &String| !user.is_empty() && [&account.user, &account.other].contains(&user);
     match administrator.user().filter(is_one_of_them) {
-        Some(_) => Err("Holdfast itself logs in there as its user: give it a user of its own".to_owned()),
+        Some(_) => Err("Holdfast itself logs in to the server as this secret's user: give the secret its own user".to_owned()),
         None => Ok(()),
     }
 }

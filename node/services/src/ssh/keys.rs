@@ -41,7 +41,7 @@ impl PublicKey {
                 EcdsaCurve::NistP521 => 521,
             },
             KeyData::Ed25519(_) | KeyData::SkEd25519(_) | KeyData::SkEcdsaSha2NistP256(_) => 256,
-            _ => return Err(unread("hosts take no keys of this type".to_owned())),
+            _ => return Err(unread("SSH servers do not accept keys of this type".to_owned())),
         };
         let (algorithm, whole) = (parsed.algorithm(), parsed.to_bytes().map_err(|error| unread(error.to_string()))?);
         let name = algorithm.as_str().to_owned();
@@ -58,7 +58,7 @@ impl PublicKey {
 /// # Errors
 /// When the key is damaged.
 pub(super) fn authority_key(kind: KeyKind, public: &[u8]) -> Result<Vec<u8>, String> {
-    let damaged = || "the key of the authority is damaged".to_owned();
+    let damaged = || "the key of the SSH certificate authority is damaged".to_owned();
     if kind == KeyKind::Ed25519 {
         return Ok(Wire::default().string("ssh-ed25519").string(public).bytes());
     }
@@ -106,7 +106,8 @@ pub struct Pair {
 pub fn draw_pair(kind: KeyKind, entropy: &dyn Entropy) -> Result<Pair, String> {
     if kind == KeyKind::Ed25519 {
         let pair = key_pair("", entropy)?;
-        let private = String::from_utf8(pair.private_key.expose().to_vec()).map_err(|_| "the key is no text".to_owned())?;
+        let private =
+            String::from_utf8(pair.private_key.expose().to_vec()).map_err(|_| "the key is not valid text".to_owned())?;
         return Ok(Pair { public: PublicKey::parse(&pair.public_key)?, private: Zeroizing::new(private) });
     }
     if !kind.signs() {

@@ -90,7 +90,7 @@ fn of_logins(state: &State) -> Vec<Concern> {
         severity: Severity::Warning,
         subject: format!("logins of {principal}"),
         text: format!(
-            "{principal} has {count} tokens of logins, and gets no more at {most}: it should log out, or log in for less long"
+            "{principal} has {count} active login tokens, and the limit is {most}: it should log out, or use a shorter TTL"
         ),
         manual: "alerts.md#logins-near-their-limit",
     };
@@ -124,7 +124,7 @@ fn silent(place: &str, node: u64) -> Concern {
         kind: AlertKind::Snapshot,
         severity: Severity::Warning,
         subject: format!("snapshots out of reach of node {node}"),
-        text: format!("{place} does not answer node {node}: it saves no snapshot until the server behind it is back"),
+        text: format!("{place} does not respond to node {node}, which cannot save snapshots until that storage is back"),
         manual: "alerts.md#snapshots-fail-or-are-late",
     }
 }
@@ -142,7 +142,7 @@ fn vanished(file: &str, place: &str, follower: Option<u64>) -> Concern {
         None => (
             Severity::Critical,
             "snapshots that are gone".to_owned(),
-            format!("{file} was saved and is not in {place} any more: somebody or something deletes snapshots"),
+            format!("{file} was saved but is no longer in {place}: find out who or what deletes snapshots"),
         ),
         Some(node) => (
             Severity::Warning,

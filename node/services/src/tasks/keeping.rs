@@ -30,7 +30,7 @@ async fn say_unsealed(managed: &Managed) {
             let upkeep = KeysUpkeep::NodeUnsealed { node: managed.engine.node_id, kind: kind.clone() };
             match submit(&managed.engine, "unseal", upkeep).await {
                 Ok(_) => return,
-                Err(status) => tracing::debug!(%status, "the journal does not know yet that this node was unsealed"),
+                Err(status) => tracing::debug!(%status, "the unsealing of this node has not been recorded in the journal yet"),
             }
         }
         tokio::time::sleep(RETRY).await;
@@ -40,7 +40,7 @@ async fn say_unsealed(managed: &Managed) {
 /// Whether the journal knows of every time that this node was sealed.
 async fn has_told(managed: &Managed) -> bool {
     let told = alone::tell(&managed.engine, &managed.data).await;
-    told.inspect_err(|why| tracing::warn!(why, "the journal does not know yet that this node was sealed")).is_ok()
+    told.inspect_err(|why| tracing::warn!(why, "the sealing of this node has not been recorded in the journal yet")).is_ok()
 }
 
 async fn keep_up(managed: &Managed) {
@@ -56,8 +56,8 @@ async fn keep_up(managed: &Managed) {
             Err(why) => Err(why),
         };
         match fetched {
-            Ok(generation) => tracing::info!(from = member.id, generation, "took the cluster's newer seal file"),
-            Err(why) => tracing::warn!(from = member.id, why, "could not take the cluster's newer seal file"),
+            Ok(generation) => tracing::info!(from = member.id, generation, "fetched the cluster's newer seal file"),
+            Err(why) => tracing::warn!(from = member.id, why, "could not fetch the cluster's newer seal file"),
         }
     }
 }

@@ -19,7 +19,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 
 /// Looks after the authorities while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
-    let task = PeriodicTask { name: "pki", period: PERIOD, failed: "a certificate authority could not be looked after" };
+    let task = PeriodicTask { name: "pki", period: PERIOD, failed: "the maintenance of a certificate authority failed" };
     run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
 }
 
@@ -56,7 +56,8 @@ fn kept(engine: &Engine, home: &Environment, known: &Authority) -> Vec<(PkiName,
     let older = known.keys.values().filter(|key| key.sealed.seal.key_version < newest);
     let anew = older.filter_map(|key| {
         let sealed = engine.sealing.rewrap(&home.about, &key.sealed.seal, key.sealed.payload.as_ref()?);
-        let sealed = sealed.inspect_err(|error| tracing::warn!(%error, "the key of a certificate authority was not sealed anew"));
+        let sealed =
+            sealed.inspect_err(|error| tracing::warn!(%error, "the key of a certificate authority could not be re-encrypted"));
         Some((key.id.clone(), sealed.ok()??))
     });
     anew.collect()

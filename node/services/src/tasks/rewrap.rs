@@ -46,7 +46,7 @@ pub(super) async fn run(managed: Managed) {
         drop(view);
         for name in names {
             if let Err(why) = bring_along(&managed, &mut progress, &name).await {
-                tracing::warn!(environment = %name, why, "values could not be brought under the newer key; it is tried again");
+                tracing::warn!(environment = %name, why, "values could not be re-encrypted with the newer key; it will be retried");
             }
         }
     }
@@ -146,7 +146,7 @@ async fn retire(managed: &Managed, progress: &mut Progress, name: &EnvironmentNa
         fault::point("rewrap: retiring");
         let upkeep = KeysUpkeep::RetireEnvironmentKey { environment: name.clone(), version: *version };
         match submit(&managed.engine, "rewrap", upkeep).await.map_err(|refused| refused.to_string())? {
-            Ok(_) => tracing::info!(environment = %name, version, "a key that wraps nothing any more was retired"),
+            Ok(_) => tracing::info!(environment = %name, version, "retired a key version that no longer encrypts any data"),
             Err(rejection) => return Err(rejection.to_string()),
         }
         progress.idle.remove(&(name.clone(), *version));

@@ -76,7 +76,7 @@ pub async fn run(snapshots: Snapshots) {
         };
         tracing::error!(why, to, "a snapshot that is due was not saved");
         if let Err(error) = saving.tell(RecoveryUpkeep::Failed { to: to.clone(), why }).await {
-            tracing::error!(%error, "the journal does not know that a snapshot failed");
+            tracing::error!(%error, "a failed snapshot could not be recorded in the journal");
         }
         not_before = Instant::now() + wait;
         wait = (wait * 2).min(RETRY_MAX);

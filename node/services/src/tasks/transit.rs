@@ -19,8 +19,7 @@ const PERIOD: Duration = Duration::from_secs(5);
 
 /// Looks after the keys while this node leads.
 pub(super) async fn run(engine: Arc<Engine>, replica: Replica, clock: Arc<dyn Clock>) {
-    let task =
-        PeriodicTask { name: "transit", period: PERIOD, failed: "a key that encrypts for others could not be looked after" };
+    let task = PeriodicTask { name: "transit", period: PERIOD, failed: "the maintenance of a transit key failed" };
     run_periodically(engine, replica, task, move |engine, view| gather(engine, view, clock.now())).await;
 }
 
@@ -39,9 +38,7 @@ fn gather(engine: &Engine, view: &View, now: Stamp) -> Vec<AreaUpkeep> {
             let is_due = has_room && key.due().is_some_and(|due| due <= now);
             is_due.then(|| rotated(engine, home, name, key))
         })?;
-        upkeep
-            .inspect_err(|why| tracing::warn!(key = %name, why, "a key that encrypts for others could not be looked after"))
-            .ok()
+        upkeep.inspect_err(|why| tracing::warn!(key = %name, why, "the maintenance of a transit key failed")).ok()
     });
     due.take(STEPS_MAX).map(AreaUpkeep::Transit).collect()
 }

@@ -45,6 +45,6 @@ impl Backup {
     /// When the text is no backup of a key; nothing of it is repeated.
     pub fn parse(text: &str) -> Result<Backup, String> {
         let json = Zeroizing::new(from_base64(text)?);
-        serde_json::from_slice(&json).map_err(|_| "it is no backup of a key".to_owned())
+        serde_json::from_slice(&json).map_err(|_| "the input is not a valid key backup".to_owned())
     }
 }

@@ -36,7 +36,7 @@ pub fn brought(text: &str, entropy: &dyn Entropy) -> Result<(KeyKind, SecretByte
 }
 
 fn unread<E>(_: E) -> String {
-    "the private key cannot be read, or its halves do not belong together".to_owned()
+    "the private key cannot be read, or does not match its public key".to_owned()
 }
 
 fn of_openssh(text: &str) -> Result<Halves, String> {
@@ -51,9 +51,9 @@ fn of_openssh(text: &str) -> Result<Halves, String> {
             of_curve(*kind, &read.map_err(unread)?)
         }
         KeypairData::Encrypted(_) => {
-            Err("the private key has a passphrase: `ssh-keygen -p -N '' -f FILE` takes that away".to_owned())
+            Err("the private key has a passphrase: remove it with `ssh-keygen -p -N '' -f FILE`".to_owned())
         }
-        _ => Err("a key of this type signs nothing here: use Ed25519, ECDSA or RSA".to_owned()),
+        _ => Err("a key of this type cannot be used for signing: use Ed25519, ECDSA or RSA".to_owned()),
     }
 }
 
@@ -90,7 +90,7 @@ fn of_rsa(pair: &RsaKeyPair) -> Result<Halves, String> {
         256 => KeyKind::Rsa2048,
         384 => KeyKind::Rsa3072,
         512 => KeyKind::Rsa4096,
-        _ => return Err("an RSA key that signs has 2048, 3072 or 4096 bits".to_owned()),
+        _ => return Err("an RSA signing key must have 2048, 3072 or 4096 bits".to_owned()),
     };
     let private: Pkcs8V1Der<'_> = pair.as_der().map_err(unread)?;
     let public: PublicKeyX509Der<'_> = pair.public_key().as_der().map_err(unread)?;

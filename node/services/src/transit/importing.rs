@@ -67,7 +67,7 @@ fn unwrapped(wrapping: &Opened, bytes: &[u8], hash: &str) -> Result<Zeroizing<Ve
     let (key, rest) = bytes.split_at_checked(WRAPPING_BYTES).ok_or("the ciphertext is too short")?;
     let failed = "the ephemeral key cannot be decrypted: it was encrypted by another key or with another hash";
     let ephemeral = Zeroizing::new(decrypt_by_rsa(wrapping, algorithm, key, failed)?);
-    let kek = AesKek::new(&AES_256, &ephemeral).map_err(|_| "the ephemeral key has to be one of AES with 256 bits")?;
+    let kek = AesKek::new(&AES_256, &ephemeral).map_err(|_| "the ephemeral key must be a 256-bit AES key")?;
     let mut key = Zeroizing::new(vec![0; rest.len()]);
     let length = kek.unwrap_with_padding(rest, &mut key).map(|key| key.len());
     key.truncate(length.map_err(|_| "the key cannot be unwrapped by the ephemeral key")?);
@@ -104,7 +104,7 @@ fn public(text: &str, kind: KeyKind, entropy: &dyn Entropy) -> Result<(SecretByt
             2048 => KeyKind::Rsa2048,
             3072 => KeyKind::Rsa3072,
             4096 => KeyKind::Rsa4096,
-            bits => return Err(format!("an RSA key has 2048, 3072 or 4096 bits here, not {bits}")),
+            bits => return Err(format!("an RSA key must have 2048, 3072 or 4096 bits, not {bits}")),
         },
         PublicKey::EC(point) => match point.key_size() {
             256 => KeyKind::EcdsaP256,

@@ -100,7 +100,7 @@ pub fn sealed(
 }
 
 fn undrawn<E>(_: E) -> String {
-    "the key could not be made".to_owned()
+    "the key could not be generated".to_owned()
 }
 
 pub(super) fn damaged<E>(_: E) -> String {

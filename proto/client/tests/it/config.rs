@@ -61,8 +61,8 @@ async fn a_key_that_cannot_be_used_is_told_without_its_text() {
     for (key, named) in [
         (key.replace('\n', ""), "line breaks"),
         (key.replace("PRIVATE", "ENCRYPTED PRIVATE"), "password"),
-        (certificate.clone(), "none in the file"),
-        (other.signing_key.serialize_pem(), "another certificate"),
+        (certificate.clone(), "the file contains none"),
+        (other.signing_key.serialize_pem(), "does not match the client certificate"),
     ] {
         let Some(ConfigError::Endpoint { reason, .. }) = refused(with(&key)).await else { panic!("it is taken: {named}") };
         // The library shows bytes as numbers.

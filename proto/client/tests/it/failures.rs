@@ -69,11 +69,11 @@ fn said(cause: &str, endpoint: &str) -> String {
 fn causes_are_told_in_plain_words() {
     for (cause, words) in [
         ("tcp connect error: Connection refused (os error 111)", "connection was refused"),
-        ("invalid peer certificate: UnknownIssuer", "not of the authority"),
+        ("invalid peer certificate: UnknownIssuer", "not signed by the CA in"),
         // The authority of another kit has the same name.
-        ("invalid peer certificate: BadSignature", "not of the authority"),
-        ("dns error: the lookup of the name got no answer", "DNS servers answer"),
-        ("dns error: failed to lookup address information: Name or service not known", "no machine of that name"),
+        ("invalid peer certificate: BadSignature", "not signed by the CA in"),
+        ("dns error: the lookup of the name got no answer", "check this machine's DNS servers"),
+        ("dns error: failed to lookup address information: Name or service not known", "the host name could not be resolved"),
         ("error reading a body from connection: Connection reset by peer (os error 104)", "the connection broke"),
     ] {
         let said = said(cause, "https://a:1");

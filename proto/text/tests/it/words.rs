@@ -41,7 +41,7 @@ fn signs_that_nobody_sees_are_found() {
 #[test]
 fn what_looks_like_a_quote_or_a_blank_is_told() {
     assert!(strange("“a”").unwrap().contains("typographic"));
-    assert!(strange("\u{a0}a").unwrap().contains("nobody sees"));
+    assert!(strange("\u{a0}a").unwrap().contains("invisible character"));
     for text in ["", "\"a\"", " a", "\r\n", "é"] {
         assert_eq!(strange(text), None, "{text:?}");
     }
@@ -52,7 +52,7 @@ fn no_word_of_the_library_is_repeated() {
     for (said, here, ours) in [
         ("duplicate key", "a", "twice"),
         ("unexpected leading zero, expected nothing", "01", "begin with 0"),
-        ("invalid float, expected nothing", "info", "a text stands in quotes"),
+        ("invalid float, expected nothing", "info", "strings must be in quotes"),
         ("string values must be quoted, expected literal string", "“a”", "typographic"),
         ("missing escaped value, expected `b`", "P", "backslash"),
     ] {
@@ -68,7 +68,7 @@ fn nothing_of_a_key_is_told() {
         (whole.replacen("KEY-----\n", "KEY-----", 1), "line breaks"),
         (whole.replace("MC4C", "M!4C"), "damaged"),
         (whole.replace("PRIVATE", "ENCRYPTED PRIVATE"), "password"),
-        (String::new(), "none in the file"),
+        (String::new(), "the file contains none"),
     ] {
         let error = PrivateKeyDer::from_pem_slice(text.as_bytes()).unwrap_err();
         assert!(flaw(&error).contains(named), "{text}: {}", flaw(&error));

@@ -121,7 +121,7 @@ impl Link {
     /// node that is away a thousand times a second.
     async fn failed(&mut self, error: RPCError<TypeConfig>) -> RPCError<TypeConfig> {
         if self.pause.is_zero() {
-            tracing::warn!(node = self.target, %error, "node cannot be reached; trying on");
+            tracing::warn!(node = self.target, %error, "node cannot be reached; retrying");
         }
         self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
         time::sleep(self.pause).await;
@@ -130,7 +130,7 @@ impl Link {
 
     fn succeeded(&mut self) {
         if !std::mem::take(&mut self.pause).is_zero() {
-            tracing::info!(node = self.target, "node is reached again");
+            tracing::info!(node = self.target, "node is reachable again");
         }
     }
 }

@@ -48,7 +48,7 @@ pub trait Proof: Send + Sync + 'static {
 pub(super) enum NotAccepted {
     #[error("node {0} is not accepted: {1}")]
     Here(u64, String),
-    #[error("node {0} does not accept what this node shows it: its log says why")]
+    #[error("node {0} rejected this node's proof of membership: see its log")]
     There(u64),
 }
 
@@ -137,7 +137,10 @@ async fn write(stream: &mut (impl AsyncWrite + Unpin), shown: &[u8]) -> io::Resu
 async fn read(stream: &mut (impl AsyncRead + Unpin), peer: u64) -> io::Result<Vec<u8>> {
     let length = usize::from(stream.read_u16().await?);
     if length > PROOF_BYTES_MAX {
-        return Err(NotAccepted::here(peer, format!("it shows {length} bytes, and no proof has more than {PROOF_BYTES_MAX}")));
+        return Err(NotAccepted::here(
+            peer,
+            format!("its proof of membership has {length} bytes; the limit is {PROOF_BYTES_MAX}"),
+        ));
     }
     let mut shown = vec![0; length];
     stream.read_exact(&mut shown).await?;

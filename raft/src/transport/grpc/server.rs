@@ -101,7 +101,7 @@ impl Port {
         };
         arrival.accept();
         let Ok(_room) = self.room.try_acquire() else {
-            return self.refusals.say(from, &io::Error::other("nodes have too many connections open here"));
+            return self.refusals.say(from, &io::Error::other("too many peer connections are open on this node"));
         };
         let identified = self.routes.clone().map_request(move |mut request: Request<_>| {
             request.extensions_mut().insert(peer);

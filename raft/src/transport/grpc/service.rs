@@ -109,7 +109,7 @@ impl RaftService {
         let PeerIdentity(peer) = peer(request)?;
         let theirs = request.metadata().get(EPOCH_HEADER).and_then(|epoch| epoch.to_str().ok()?.parse().ok()).unwrap_or(0);
         self.epoch.admit(peer, theirs).map_err(|why| {
-            tracing::warn!(peer, theirs, why, "refused a message of another timeline");
+            tracing::warn!(peer, theirs, why, "refused a message from another epoch of the cluster");
             Status::failed_precondition(why)
         })?;
         self.inbox.check_trusted().map_err(|lost| lost_log(&lost))?;
@@ -120,7 +120,7 @@ impl RaftService {
 /// Who sent it. Only [`serve_peer`](super::serve_peer) puts this in, from the certificate.
 fn peer<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
     let identity = request.extensions().get().copied();
-    identity.ok_or_else(|| Status::unauthenticated("raft is served to nodes with a certificate only"))
+    identity.ok_or_else(|| Status::unauthenticated("Raft requests require a node certificate"))
 }
 
 /// Every message of raft comes from the leader or candidate that its vote names.
@@ -129,8 +129,8 @@ fn speaks_for_itself(PeerIdentity(peer): PeerIdentity, vote: &Vote) -> Result<()
     if claimed == peer {
         return Ok(());
     }
-    tracing::warn!(peer, claimed, "refused a message of a node that speaks for another");
-    Err(Status::permission_denied(format!("node {peer} cannot speak as node {claimed}")))
+    tracing::warn!(peer, claimed, "refused a message that one node sent in the name of another");
+    Err(Status::permission_denied(format!("node {peer} cannot send messages as node {claimed}")))
 }
 
 fn read_append(
@@ -156,14 +156,14 @@ fn lost_log(lost: &LostLog) -> Status {
 async fn read_header(parts: &mut Streaming<RaftSnapshotPart>) -> Result<RaftSnapshotHeader, Status> {
     match parts.message().await?.and_then(|first| first.part) {
         Some(Part::Header(header)) => Ok(header),
-        _ => Err(malformed("a snapshot starts with its header")),
+        _ => Err(malformed("a snapshot must start with its header")),
     }
 }
 
 /// Writes what arrives to disk and returns when it is all there.
 async fn receive(arriving: &mut Arriving, length: u64, mut parts: Streaming<RaftSnapshotPart>) -> Result<(), Status> {
     while let Some(part) = parts.message().await? {
-        let Some(Part::Chunk(chunk)) = part.part else { return Err(malformed("a snapshot has one header")) };
+        let Some(Part::Chunk(chunk)) = part.part else { return Err(malformed("a snapshot must have only one header")) };
         arriving.write(chunk).await.map_err(failed)?;
         if arriving.length() > length {
             return Err(malformed(format!("snapshot is longer than the {length} bytes announced")));

@@ -15,7 +15,7 @@ use rustls::{
 use super::identity;
 
 /// What the library says quotes the text, and that may be a key.
-const DAMAGED: &str = "it is no PEM, or damaged";
+const DAMAGED: &str = "it is not valid PEM";
 
 /// A node's certificate, its key, and the authority that it trusts, as PEM.
 #[derive(Clone)]
@@ -38,7 +38,7 @@ impl fmt::Debug for PeerCredentials {
 #[derive(Debug, thiserror::Error)]
 pub enum PeerTlsError {
     /// PEM that does not read.
-    #[error("read the {what}: {reason}")]
+    #[error("cannot read the {what}: {reason}")]
     Pem {
         /// Which part.
         what: &'static str,
@@ -46,7 +46,7 @@ pub enum PeerTlsError {
         reason: String,
     },
     /// A certificate that does not parse.
-    #[error("parse the certificate: {0}")]
+    #[error("cannot parse the certificate: {0}")]
     Certificate(String),
     /// A certificate without a node's name.
     #[error("certificate names no node: it needs the dns name node-<id>")]
@@ -63,7 +63,7 @@ pub enum PeerTlsError {
         found: u64,
     },
     /// What rustls makes of the parts together.
-    #[error("set up tls between nodes: {0}")]
+    #[error("cannot set up TLS between nodes: {0}")]
     Setup(String),
 }
 

@@ -113,7 +113,7 @@ async fn lapse(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
         time::sleep(LOOK).await;
         if let Some(why) = proof.required() {
             let refusal = NotAccepted::unproven(peer, why);
-            tracing::warn!(peer, %refusal, "closed a connection that was open before proofs were required");
+            tracing::warn!(peer, %refusal, "closed a peer connection that was opened before proofs of membership were required");
             return refusal;
         }
     }

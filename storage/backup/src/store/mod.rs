@@ -33,7 +33,7 @@ const KINDS: [&str; 2] = [".full", ".increment"];
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// It is not named in a way that can be used.
-    #[error("{place:?} is no place for snapshots: {why}; name a directory, file:///path or s3://bucket/prefix")]
+    #[error("invalid snapshot location {place:?}: {why}; use a directory, file:///path or s3://bucket/prefix")]
     Place {
         /// What was named.
         place: String,
@@ -41,7 +41,7 @@ pub enum StoreError {
         why: String,
     },
     /// It is written as `mount` takes the directory of another machine.
-    #[error("{0} is no directory of this machine: mount that of the other machine, and name where")]
+    #[error("{0} is not a local directory: mount the remote directory, and give its mount point")]
     Unmounted(String),
     /// The place is in an object store, and the feature `s3` is off.
     #[error("this program was built without S3, as ops/demo.sh does it: build it with `cargo build --release`")]
@@ -91,7 +91,7 @@ impl Store {
         match Url::parse(place) {
             Ok(url) if url.scheme() == "s3" => Store::s3(place, &url),
             Ok(url) if url.scheme() == "file" => {
-                let path = url.to_file_path().map_err(|()| bad(place, "it names no path of this machine"))?;
+                let path = url.to_file_path().map_err(|()| bad(place, "it is not a local path"))?;
                 Store::directory(&path)
             }
             _ if is_of_another_machine(place) => Err(StoreError::Unmounted(place.to_owned())),
@@ -178,7 +178,7 @@ impl Store {
 
     async fn entry(&self, name: &str, size: u64) -> Result<Read, StoreError> {
         if size > ENTRY_BYTES_MAX {
-            return Ok(Read::Bad("it is too long for an entry".to_owned()));
+            return Ok(Read::Bad("it is too large to be a snapshot manifest".to_owned()));
         }
         let bytes = match self.get(name).await {
             Ok(bytes) => bytes,
@@ -192,7 +192,7 @@ impl Store {
         };
         Ok(match Entry::parse(&bytes) {
             Ok(entry) if entry.name() == name => Read::Entry(Box::new(entry)),
-            Ok(entry) => Read::Bad(format!("it is the entry of {}", entry.file)),
+            Ok(entry) => Read::Bad(format!("it is the manifest of {}", entry.file)),
             Err(error) => Read::Bad(error.to_string()),
         })
     }

@@ -20,7 +20,7 @@ const TRIES: Duration = Duration::from_secs(280);
 impl Store {
     pub(super) fn s3(place: &str, url: &Url) -> Result<Store, StoreError> {
         if !url.username().is_empty() || url.password().is_some() || url.query().is_some() {
-            return Err(bad("s3://…", "credentials do not belong into it, the environment has them"));
+            return Err(bad("s3://…", "the URL must not contain credentials; set them in environment variables"));
         }
         let texts = std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
         let builder = builder(texts).map_err(|error| bad(place, error))?;
@@ -53,7 +53,10 @@ fn builder(variables: impl Iterator<Item = (String, String)>) -> Result<AmazonS3
         }
         let key = |rest: &str| format!("aws_{}", rest.to_ascii_lowercase()).parse::<Key>();
         if let Some(rest) = name.strip_prefix(STORE_VARIABLES) {
-            own.push((key(rest).map_err(|_| format!("variable {name} is not known: AWS_{rest} is none either"))?, value));
+            own.push((
+                key(rest).map_err(|_| format!("unknown variable {name}: AWS_{rest} is not a known setting either"))?,
+                value,
+            ));
         } else if let Some(key) = name.strip_prefix(OF_AWS).and_then(|rest| key(rest).ok()) {
             of_aws.push((key, value));
         }

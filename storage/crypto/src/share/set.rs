@@ -11,7 +11,7 @@ pub const SHARES_MAX: u8 = 32;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareError {
     /// The text does not look like a share at all.
-    #[error("this is not a share: a share starts with hfs1- and has {} letters and digits behind it", super::SHARE_CHARACTERS)]
+    #[error("this is not a share: a share starts with hfs1-, followed by {} letters and digits", super::SHARE_CHARACTERS)]
     NotAShare,
     /// A form that does not exist yet for this release.
     #[error("this share was written by a newer holdfast (form {0}, this one reads form 1)")]
@@ -38,7 +38,7 @@ pub enum ShareError {
     },
     /// The share names its set and disagrees with it.
     #[error(
-        "share {index} says {} of {}, its set {} of {}: it was not made by holdfast",
+        "share {index} claims a threshold of {} of {}, but its set has {} of {}: it was not made by holdfast",
         found.0, found.1, needed.0, needed.1
     )]
     OtherShape {
@@ -118,10 +118,10 @@ pub(crate) fn check_shape(threshold: u8, shares: u8) -> Result<(), ShareError> {
         return refused("1 to 32 shares are allowed");
     }
     if !(1..=shares).contains(&threshold) {
-        return refused("at least one and at most all of them can be needed");
+        return refused("the threshold must be between 1 and the number of shares");
     }
     if threshold == 1 && shares > 1 {
-        return refused("each share alone would be the whole key; with one holder, make one share");
+        return refused("with a threshold of 1 each share would be the whole key; for a single holder, create one share");
     }
     Ok(())
 }

@@ -95,7 +95,7 @@ async fn a_team_has_its_rights_by_a_group_and_says_who_it_is_by_signed_tokens() 
     let mount = root.gets("GET", "sys/auth", Value::Null, &[]).await["jwt/"]["accessor"].clone();
     let alias = json!({ "name": "leo", "mount_accessor": mount });
     let told = root.gets("POST", "identity/entity-alias", alias, &[]).await["warnings"].to_string();
-    assert!(told.contains("are about nobody"), "{told}");
+    assert!(told.contains("match no user"), "{told}");
 
     let entity = format!("identity/entity/id/{}", login["entity_id"].as_str().unwrap());
     root.gets("POST", &entity, json!({ "disabled": true }), &[]).await;

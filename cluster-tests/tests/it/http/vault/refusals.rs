@@ -145,7 +145,7 @@ async fn what_an_administrator_wrote_comes_into_force_by_his_rights_and_not_by_t
     let own = format!("token-{}", made["auth"]["accessor"].as_str().unwrap());
     root.gets("POST", "auth/token/create", json!({ "display_name": own, "policies": ["later"], "ttl": "1h" }), &[]).await;
     let told = root.gets("POST", "sys/mounts/later", json!({ "type": "kv" }), &[]).await["warnings"].to_string();
-    assert!(told.contains("may hold it by now") && !told.contains("soon"), "{told}");
+    assert!(told.contains("and may now hold it") && !told.contains("soon"), "{told}");
     let of = |rules: &[&str]| rules.iter().map(ToString::to_string).collect::<BTreeSet<_>>();
     let rules = async |name: &str| {
         let asked = v1::GetPolicyRequest { name: name.into() };
@@ -196,7 +196,7 @@ async fn what_an_administrator_wrote_comes_into_force_by_his_rights_and_not_by_t
     root.gets("PUT", "sys/policies/acl/odd", json!({ "policy": text }), &[]).await;
     write("team", ("team/*", "read")).await;
     let told = root.gets("POST", "sys/mounts/team", json!({ "type": "kv" }), &[]).await["warnings"].to_string();
-    assert!(told.contains("a denial wins") && rules("team").await.is_empty(), "{told}");
+    assert!(told.contains("a denial always wins") && rules("team").await.is_empty(), "{told}");
     write("odd", ("+/pay/*", "deny")).await;
     assert_eq!(rules("team").await, of(&["false kv/team/*"]));
 
@@ -243,7 +243,7 @@ async fn a_weaker_token_of_an_administrator_names_no_policies_in_his_name() {
     root.gets("POST", &said, json!({ "custom_metadata": first["metadata"]["custom_metadata"] }), &inside).await;
     let about = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [KeyPair::generate().unwrap().public_key_pem()] });
     let told = ana.gets("POST", "auth/jwt/config", about.clone(), &[]).await["warnings"].to_string();
-    let is_out = |role: &str| told.contains(&format!("\\\"{role}\\\" lets nobody in until it is written again"));
+    let is_out = |role: &str| told.contains(&format!("\\\"{role}\\\" allows no logins until it is written again"));
     assert!(is_out("other") && is_out("back") && !told.contains("own"), "{told}");
     let names = async || {
         let issuers = cluster.client(None).await.issuers().list(v1::ListIssuersRequest {}).await.unwrap().issuers;
@@ -324,7 +324,7 @@ async fn an_issuer_in_place_of_a_role_gives_nobody_the_entity_of_who_has_yet_to_
     let hers = v1::Issuer { grants, ..late };
     eve.issuers().put(hers.clone()).await.unwrap();
     let refused = eve.issuers().put(v1::Issuer { keys: elsewhere.keys, ..hers }).await.unwrap_err();
-    assert!(refused.to_string().contains("these are not the keys of that mount"), "{refused}");
+    assert!(refused.to_string().contains("and these keys are not that mount's keys"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,7 +33,7 @@ impl SshService {
         let home = self.0.environment(caller, environment.as_str()).await?.1;
         let kind = convert::optional(&message.r#type, KeyKind::parse)?.unwrap_or(KeyKind::Ed25519);
         if !kind.signs() {
-            return Err(Rejection::invalid(format!("a key of type {} signs nothing", kind.word())));
+            return Err(Rejection::invalid(format!("a key of type {} cannot sign", kind.word())));
         }
         let (context, private_key) = (self.0.clone(), zeroize::Zeroizing::new(message.private_key.clone()));
         let made = raft::offload(move || match private_key.as_str() {

@@ -33,7 +33,8 @@ impl SshService {
         let done = self.0.submit(&caller, &message, parse()).await?;
         let areas = done.view.state.areas();
         let made = areas.ssh.password(&Accessor::of(&hash)).ok_or_else(|| {
-            let why = "the password was made before, and was in the first answer only: revoke it, and ask for another";
+            let why = "this request already created a one-time password, which only the first response contained: revoke it and \
+                 request another";
             Refused::failed_precondition(why)
         })?;
         let port = match areas.ssh.role(&made.environment, &made.role).map(|role| &role.gives) {

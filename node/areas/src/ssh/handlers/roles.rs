@@ -65,12 +65,12 @@ fn one(environment: &EnvironmentName, name: &SecretPath, done: &Done) -> Reply<v
 
 fn parsed(role: v1::SshRole) -> Result<SshRole, Rejection> {
     let gives = match role.gives {
-        None => return Err(Rejection::invalid("a role gives certificates or passwords: say which")),
+        None => return Err(Rejection::invalid("an SSH role issues either certificates or one-time passwords: specify which")),
         Some(Gives::Passwords(terms)) => SshGives::Passwords(PasswordTerms {
             networks: convert::networks(&terms.networks)?,
             excluded: convert::networks(&terms.excluded_networks)?,
             any_address: terms.any_address,
-            port: u16::try_from(terms.port).map_err(|_| Rejection::invalid(format!("{} is no port", terms.port)))?,
+            port: u16::try_from(terms.port).map_err(|_| Rejection::invalid(format!("{} is not a valid port", terms.port)))?,
         }),
         Some(Gives::Certificates(terms)) => SshGives::Certificates(Box::new(CertificateTerms {
             for_users: terms.for_users,

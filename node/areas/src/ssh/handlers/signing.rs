@@ -54,7 +54,9 @@ impl SshService {
                 (Err(Rejection::Conflict { .. }), _) if tries > 0 => {}
                 (Err(rejection), _) => return Err(rejection.into()),
                 (Ok(done), Some(role)) => break (role, done),
-                (Ok(_), None) => return Err(Refused::internal("a role signed that this node does not know")),
+                (Ok(_), None) => {
+                    return Err(Refused::internal("the certificate was signed for an SSH role that this node does not know"));
+                }
             }
         };
         self.certified(&caller, draft, role, &done).await
@@ -65,7 +67,7 @@ impl SshService {
         let (key, private_key) = match message.new_key_type.as_str() {
             "" => (PublicKey::parse(&message.public_key).map_err(Rejection::Invalid)?, None),
             _ if !message.public_key.is_empty() => {
-                return Err(Rejection::invalid("name a key, or the type of a new one, not both"));
+                return Err(Rejection::invalid("give either a public key or the type of a key to generate, not both"));
             }
             word => {
                 let kind = KeyKind::parse(word)?;

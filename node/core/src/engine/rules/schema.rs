@@ -17,7 +17,7 @@ impl Schema {
     pub(super) fn check(text: &str) -> Result<(), String> {
         let schema = parse(text)?;
         if patterns(&schema) > PATTERNS_MAX {
-            return Err(format!("a schema has at most {PATTERNS_MAX} regular expressions"));
+            return Err(format!("a schema can contain at most {PATTERNS_MAX} regular expressions"));
         }
         let bounded = jsonschema::PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX);
         jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| unusable())
@@ -36,8 +36,8 @@ fn parse(text: &str) -> Result<Value, String> {
 }
 
 fn unusable() -> String {
-    "the schema cannot be used: it is no JSON schema, refers to one that is not in it, or has a regular expression that is wrong or too \
-     large"
+    "the schema cannot be used: it is not a valid JSON schema, refers to an external schema, or contains an invalid or \
+     oversized regular expression"
         .to_owned()
 }
 

@@ -45,7 +45,7 @@ impl Scrub {
         let is_lost = error.damaged().is_some()
             || matches!(error, JournalError::Segment(SegmentError::Io { source, .. }) if is_loss(source));
         if !is_held || !is_lost {
-            tracing::warn!(%error, "a segment of the journal was not read");
+            tracing::warn!(%error, "the integrity check could not read a journal segment");
             return Ok(None);
         }
         records.is_damaged();
@@ -82,7 +82,7 @@ impl Scrub {
             _ => false,
         };
         if !is_lost {
-            tracing::warn!(%error, "a segment of the log was not read");
+            tracing::warn!(%error, "the integrity check could not read a log segment");
             return Ok(false);
         }
         self.found(RepairPart::Log, error.to_string());
@@ -96,7 +96,7 @@ impl Scrub {
         let index = replica.trigger_snapshot().await.map_err(|error| error.to_string())?;
         replica.purge_through(index.ok_or("nothing has been applied yet")?).await?;
         if wal.older_segments().contains(&segment) {
-            return Err("entries that are in no snapshot yet stand in the damaged segment".to_owned());
+            return Err("the damaged segment contains entries that are not in any snapshot yet".to_owned());
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Scrub {
                         continue;
                     }
                     if !is_damage(&error) {
-                        tracing::warn!(%error, "a snapshot was not read");
+                        tracing::warn!(%error, "the integrity check could not read a snapshot");
                         continue;
                     }
                     self.found(RepairPart::Snapshot, error.to_string());
@@ -142,7 +142,7 @@ impl Scrub {
                 && snapshots.verify(path).is_err()
                 && let Err(error) = snapshots.set_aside(path)
             {
-                tracing::warn!(%error, "a damaged snapshot was not set aside");
+                tracing::warn!(%error, "a damaged snapshot could not be moved aside");
             }
         }
         Ok(true)

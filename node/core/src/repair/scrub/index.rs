@@ -16,15 +16,16 @@ impl Scrub {
             match index.check(number) {
                 Ok(true) => {}
                 Ok(false) => {
-                    self.found(RepairPart::Database, format!("chapter {number} of the journal's index was wrong"));
-                    let built = || if index.stored().contains(&number) { Ok(()) } else { Err("it is not built yet".to_owned()) };
+                    self.found(RepairPart::Database, format!("part {number} of the journal index was damaged"));
+                    let built =
+                        || if index.stored().contains(&number) { Ok(()) } else { Err("it has not been rebuilt yet".to_owned()) };
                     let mended = self.try_to(|| Ok(built()))?;
                     is_whole &= self.settled(RepairPart::Database, mended);
                 }
                 // The journal is mended first; then the index can be held against it.
                 Err(error) => {
                     self.unless_stopping()?;
-                    tracing::debug!(%error, chapter = number, "the index of the journal was not checked");
+                    tracing::debug!(%error, chapter = number, "the journal index could not be checked");
                 }
             }
         }

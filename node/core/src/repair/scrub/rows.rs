@@ -99,13 +99,13 @@ impl Scrub {
         let Some(seal) = self.newest(named) else { return Ok(Ok(())) };
         let payload = match row {
             Ok(Row::Waiting) => return Ok(Ok(())),
-            Ok(Row::Missing) => return Ok(Err("its row is missing".to_owned())),
+            Ok(Row::Missing) => return Ok(Err("its database row is missing".to_owned())),
             Ok(Row::There(payload)) => payload,
             Err(error) => return Ok(Err(error.to_string())),
         };
         self.keep_pace((payload.ciphertext.len() + payload.wrapped_key.len()) as u64)?;
         let fits = payload.digest(seal.key_version, &seal.value_id) == seal.digest || self.is_ahead(named, &seal, &payload);
-        Ok(if fits { Ok(()) } else { Err("its row is not what the state names".to_owned()) })
+        Ok(if fits { Ok(()) } else { Err("its database row does not match its checksum".to_owned()) })
     }
 
     /// Whether a row is whole, and only the state has yet to learn by which key.

@@ -64,10 +64,10 @@ impl SealDesk {
         let founding = founding(&sealing, &token, about(&file)).map_err(|bad| Refused::internal(bad.to_string()))?;
         let bootstrap = Bootstrap { members, founding }.seal(&cluster, &identity_key, entropy);
         let written = self.write(bootstrap::FILE, &bootstrap).and_then(|()| self.write_seal(&file));
-        written.map_err(|error| Refused::internal(format!("write the seal of the new cluster: {error}")))?;
+        written.map_err(|error| Refused::internal(format!("cannot write the seal of the new cluster: {error}")))?;
         setup_code::use_up(&*self.ambient.disk, &self.data);
         let seal_file = file.to_json();
-        tracing::info!(kind = %file.kind(), "the keys of a new cluster were made");
+        tracing::info!(kind = %file.kind(), "generated the keys of a new cluster");
         *phase = sealed(file);
         self.is_sealed_now();
         Ok(v1::InitResponse {
@@ -91,7 +91,7 @@ impl SealDesk {
         }
         self.check_uninitialized(&phase)?;
         setup_code::check(&self.data, setup_code)?;
-        self.write_seal(&file).map_err(|error| Refused::internal(format!("write the seal file: {error}")))?;
+        self.write_seal(&file).map_err(|error| Refused::internal(format!("cannot write the seal file: {error}")))?;
         setup_code::use_up(&*self.ambient.disk, &self.data);
         *phase = sealed(file);
         self.is_sealed_now();
@@ -100,12 +100,12 @@ impl SealDesk {
 
     fn check_uninitialized(&self, phase: &Phase) -> Result<(), Refused> {
         if !matches!(phase, Phase::Uninitialized) {
-            let words = "this node belongs to a cluster already: its keys were made once and are never made again";
+            let words = "this node belongs to a cluster already: it cannot be initialized again";
             return Err(Refused::failed_precondition(words));
         }
         match trace_of_keys(&self.data) {
             Some(name) => Err(Refused::failed_precondition(format!(
-                "{name} is there without a seal file (setting seal.file): this is a node's data without its seal; put the seal file back"
+                "{name} exists, but the seal file (setting seal.file) is missing: put this node's seal file back"
             ))),
             None => Ok(()),
         }
@@ -114,12 +114,17 @@ impl SealDesk {
     fn plan(&self) -> Result<BTreeMap<u64, Member>, Refused> {
         let missing = |why: String| {
             Refused::failed_precondition(format!(
-                "{PLAN_FILE} in the data directory: {why}: it says who the members of the new cluster are; `holdfastd kit --seal none` writes it"
+                "{PLAN_FILE} in the data directory: {why}: this file lists the members of the new cluster; `holdfastd kit \
+                 --seal none` writes it"
             ))
         };
         let text = std::fs::read(self.data.join(PLAN_FILE)).map_err(|error| missing(error.to_string()))?;
         let members: BTreeMap<u64, Member> = serde_json::from_slice(&text).map_err(|error| missing(error.to_string()))?;
-        if members.contains_key(&self.node) { Ok(members) } else { Err(missing(format!("node {} is not in it", self.node))) }
+        if members.contains_key(&self.node) {
+            Ok(members)
+        } else {
+            Err(missing(format!("node {} is not listed in it", self.node)))
+        }
     }
 
     /// The marker first, the seal file last: with it the node belongs to the cluster.

@@ -40,19 +40,20 @@ impl CredsRole {
         let most = if self.is_of_statements() { limits::STATEMENTS_BYTES_MAX } else { limits::USER_BYTES_MAX };
         if rights.is_empty() || rights.len() > most || rights.contains(char::is_control) {
             return Err(Rejection::invalid(format!(
-                "role {name} for credentials: name the role of the outside system whose rights they get, in {most} bytes at most"
+                "dynamic credentials role {name}: name the database role whose privileges its users get, in at most {most} bytes"
             )));
         }
         let gives = |statement: &str| statement.starts_with("GRANT ") && statement.contains("{{name}}");
         let mut each = rights.split(';').map(str::trim).filter(|statement| !statement.is_empty() && *statement != "GRANT");
         if self.is_of_statements() && !each.all(gives) {
             return Err(Rejection::invalid(format!(
-                "role {name} for credentials: each statement begins with GRANT and names the user as {{{{name}}}}"
+                "dynamic credentials role {name}: each statement must begin with GRANT and name the user as {{{{name}}}}"
             )));
         }
         if self.ttl_ms < limits::LEASE_MS_MIN || self.ttl_ms > self.ttl_ms_max || self.ttl_ms_max > limits::LEASE_MS_MAX {
             return Err(Rejection::invalid(format!(
-                "role {name} for credentials: a lease lasts a second at least, no longer than its maximum, and that is 32 days at most"
+                "dynamic credentials role {name}: the lease TTL must be at least a second and at most the maximum TTL, which is \
+                 limited to 32 days"
             )));
         }
         Ok(())

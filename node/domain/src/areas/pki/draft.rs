@@ -46,7 +46,7 @@ impl SubjectPart {
     pub fn parse(word: &str) -> Result<SubjectPart, Rejection> {
         SubjectPart::ALL.iter().find(|(_, known, _)| *known == word).map(|(part, ..)| *part).ok_or_else(|| {
             let known: Vec<_> = SubjectPart::ALL.iter().map(|(_, word, _)| *word).collect();
-            Rejection::invalid(format!("unknown part of a subject: use {}", known.join(", ")))
+            Rejection::invalid(format!("unknown subject attribute: use {}", known.join(", ")))
         })
     }
 
@@ -129,7 +129,7 @@ impl PkiRole {
     pub fn draft(&self, wish: &Wish, now: Stamp, latest: Option<Stamp>) -> Result<Draft, Rejection> {
         wish.check()?;
         if wish.rank != Rank::Leaf && !self.is_boundless {
-            return Err(Rejection::invalid("a role gives no certificates that sign others"));
+            return Err(Rejection::invalid("a role cannot issue CA certificates"));
         }
         if !wish.key.satisfies(self.key) {
             let wanted = self.key.map_or_else(|| "a stronger key".to_owned(), |kind| format!("a key of type {kind}, or longer"));
@@ -198,7 +198,7 @@ impl PkiRole {
         let longest = now.plus_ms(most);
         let ends = wish.ends.unwrap_or(now.plus_ms(wanted)).min(longest);
         if ends <= now {
-            return Err(Rejection::invalid("the certificate would have ended already"));
+            return Err(Rejection::invalid("the certificate would already be expired"));
         }
         if let Some(latest) = latest.filter(|latest| ends > *latest) {
             let why =
@@ -237,11 +237,13 @@ impl Wish {
     fn check(&self) -> Result<(), Rejection> {
         let domains = if let Rank::Authority { domains, .. } = &self.rank { domains.as_slice() } else { &[] };
         if self.names.len() + self.ips.len() + self.uris.len() + domains.len() > limits::PKI_NAMES_MAX {
-            return Err(Rejection::invalid(format!("a certificate is for {} names at most", limits::PKI_NAMES_MAX)));
+            return Err(Rejection::invalid(format!("a certificate can have at most {} names", limits::PKI_NAMES_MAX)));
         }
         let names = || self.names.iter().chain(&self.uris).chain(domains);
         if !names().all(|name| is_plain(name)) {
-            return Err(Rejection::invalid("names and URIs are ASCII without spaces: write others as xn--…"));
+            return Err(Rejection::invalid(
+                "names and URIs must be ASCII without spaces: write international names in Punycode (xn--…)",
+            ));
         }
         check_texts(names().chain(self.subject.values()))
     }
@@ -257,7 +259,7 @@ pub(super) fn check_texts<'a>(mut texts: impl Iterator<Item = &'a String>) -> Re
     if texts.any(long) {
         let most = limits::PKI_TEXT_BYTES_MAX;
         return Err(Rejection::invalid(format!(
-            "each name and each part of a subject has {most} bytes at most, and no line breaks"
+            "each name and subject attribute can have at most {most} bytes, and no line breaks"
         )));
     }
     Ok(())

@@ -116,11 +116,11 @@ impl PkiRole {
     pub fn check(&self) -> Result<(), Rejection> {
         let NameRules { domains, uris, .. } = &self.names;
         if domains.len() + uris.len() > limits::PKI_NAMES_MAX {
-            return Err(Rejection::invalid(format!("a role has {} domains and URIs at most", limits::PKI_NAMES_MAX)));
+            return Err(Rejection::invalid(format!("a role can have at most {} domains and URIs", limits::PKI_NAMES_MAX)));
         }
         check_texts(domains.iter().chain(uris).chain(self.subject.values()).chain([&self.issuer]))?;
         if self.ttl_ms_max > limits::CERTIFICATE_MS_MAX || self.backdated_ms > limits::CERTIFICATE_MS_MAX {
-            return Err(Rejection::invalid("a certificate is valid for 50 years at most"));
+            return Err(Rejection::invalid("a certificate can be valid for 50 years at most"));
         }
         if self.ttl_ms_max > 0 && self.ttl_ms > self.ttl_ms_max {
             return Err(Rejection::invalid("\"ttl\" value must be less than \"max_ttl\" value"));

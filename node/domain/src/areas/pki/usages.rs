@@ -56,7 +56,7 @@ fn set(words: &[String], prefix: &str, known: &[&str]) -> Result<u16, Rejection>
     words.iter().try_fold(0, |all, word| {
         let word = word.strip_prefix(prefix).unwrap_or(word);
         let at = known.iter().position(|known| known.eq_ignore_ascii_case(word));
-        let at = at.ok_or_else(|| Rejection::invalid(format!("unknown usage of a certificate: use {}", known.join(", "))))?;
+        let at = at.ok_or_else(|| Rejection::invalid(format!("unknown certificate key usage: use {}", known.join(", "))))?;
         Ok(all | 1 << at)
     })
 }

@@ -84,7 +84,7 @@ impl Certificate {
         check_principal_count(self.principals.len())?;
         if self.size() > limits::SSH_TEXT_BYTES_MAX || self.texts().any(|text| text.contains(char::is_control)) {
             let most = limits::SSH_TEXT_BYTES_MAX;
-            let why = format!("the texts of a certificate have {most} bytes at most, and no control characters");
+            let why = format!("the text fields of an SSH certificate can have at most {most} bytes, and no control characters");
             return Err(Rejection::invalid(why));
         }
         Ok(self)
@@ -98,7 +98,7 @@ impl SshRole {
     /// When the role does not allow it, in the words that clients of Vault know.
     pub fn certificate(&self, name: &str, who: &str, wish: &CertificateWish) -> Result<Certificate, Rejection> {
         let SshGives::Certificates(terms) = &self.gives else {
-            return Err(Rejection::invalid("the role gives passwords, and signs no keys"));
+            return Err(Rejection::invalid("this SSH role issues one-time passwords and cannot sign keys"));
         };
         let (word, is_allowed) = match wish.whose {
             CertificateFor::User => ("user", terms.for_users),

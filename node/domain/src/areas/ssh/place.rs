@@ -59,7 +59,9 @@ impl Place {
     pub fn new(environment: &EnvironmentName, name: &SecretPath, part: Part) -> Result<Place, Rejection> {
         if name.as_str().len() > limits::SSH_NAME_BYTES_MAX {
             let most = limits::SSH_NAME_BYTES_MAX;
-            return Err(Rejection::invalid(format!("the name of a role or an authority is at most {most} bytes")));
+            return Err(Rejection::invalid(format!(
+                "the name of an SSH role or certificate authority can be at most {most} bytes"
+            )));
         }
         let subject = SecretPath::parse(&format!("{}{name}", part.folder()))?;
         Ok(Place { environment: environment.clone(), name: name.clone(), subject })

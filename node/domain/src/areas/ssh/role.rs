@@ -126,7 +126,9 @@ impl SshRole {
         let (texts, bytes) = (self.texts(), self.size());
         if bytes > limits::SSH_TEXT_BYTES_MAX || texts.iter().any(|text| text.contains(char::is_control)) {
             let most = limits::SSH_TEXT_BYTES_MAX;
-            return Err(Rejection::invalid(format!("the texts of a role have {most} bytes at most, and no control characters")));
+            return Err(Rejection::invalid(format!(
+                "the text fields of an SSH role can have at most {most} bytes, and no control characters"
+            )));
         }
         match &self.gives {
             SshGives::Passwords(_) if self.default_user.is_empty() => Err(Rejection::invalid("missing default user")),
@@ -166,7 +168,7 @@ impl SshRole {
     /// When it does not, in the words that clients of Vault know.
     pub fn check_login(&self, user: &str, address: IpAddr) -> Result<(), Rejection> {
         let SshGives::Passwords(terms) = &self.gives else {
-            return Err(Rejection::invalid("the role signs keys, and gives no passwords"));
+            return Err(Rejection::invalid("this SSH role signs keys and cannot issue one-time passwords"));
         };
         if !self.is_default(user) && !allows(&self.users, user) {
             return Err(Rejection::invalid("Username is not present is allowed users list"));
@@ -189,10 +191,12 @@ impl CertificateTerms {
             return Err(Rejection::invalid("\"ttl\" value must be less than \"max_ttl\" when both are specified"));
         }
         if self.longest_ms().max(self.backdate_ms) > limits::SSH_CERTIFICATE_MS_MAX {
-            return Err(Rejection::invalid("a certificate counts ten years at most"));
+            return Err(Rejection::invalid("an SSH certificate can be valid for ten years at most"));
         }
         if !["", "rsa-sha2-256", "rsa-sha2-512"].contains(&self.algorithm.as_str()) {
-            return Err(Rejection::invalid("an RSA key signs by rsa-sha2-256 or rsa-sha2-512: hosts take no other"));
+            return Err(Rejection::invalid(
+                "an RSA key must sign with rsa-sha2-256 or rsa-sha2-512: SSH servers accept no other algorithm",
+            ));
         }
         Ok(())
     }

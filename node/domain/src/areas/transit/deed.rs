@@ -166,7 +166,9 @@ impl Target {
     pub(crate) fn check_new(&self) -> Result<(), Rejection> {
         match ENDS.iter().find(|end| self.key.as_str().ends_with(**end)) {
             None => Ok(()),
-            Some(end) => Err(Rejection::invalid(format!("no key is called {}: that names what is done with one", &end[1..]))),
+            Some(end) => {
+                Err(Rejection::invalid(format!("a key cannot be named {}: that word is reserved for a key operation", &end[1..])))
+            }
         }
     }
 }

@@ -247,6 +247,6 @@ impl Area for Transit {
 
     fn sealed_by(&self, environment: &EnvironmentName, version: u32) -> Option<&'static str> {
         let mut versions = self.keys(environment).flat_map(|(_, key)| key.versions.values());
-        versions.any(|known| known.sealed.seal.key_version == version).then_some("a key that encrypts for others")
+        versions.any(|known| known.sealed.seal.key_version == version).then_some("a transit key")
     }
 }

@@ -29,7 +29,7 @@ const ALL: &str = "entity/";
 pub(super) fn decide(desk: &Desk<'_>, command: &EntitiesCommand) -> Decided {
     let (EntitiesCommand::Change { operation, subject, .. } | EntitiesCommand::Look { operation, subject, .. }) = command;
     if operation.level() != ENTITIES_LEVEL || operation.capability() != Some(Capability::Identities) {
-        return Err(Rejection::invalid("this is nothing that is done with entities"));
+        return Err(Rejection::invalid("this operation does not apply to entities"));
     }
     if subject.len() > limits::ENTITY_NAME_BYTES_MAX + "entity/".len() {
         return Err(too_long());
@@ -71,7 +71,7 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
             permit_binding(desk, changes, entry)?;
             if desk.state.gets_stranger(entry) {
                 // An issuer or the settings of the mount have changed since.
-                return Err(moved(entry.name(), "changed", "what was seen"));
+                return Err(moved(entry.name(), "changed", "unchanged since it was read"));
             }
         }
     }
@@ -86,7 +86,7 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
             Change::Put(_) => {}
             Change::Drop(id) => {
                 if let Some(needing) = after.needing(*id).next() {
-                    return Err(moved(needing.name(), "changed", "what was seen"));
+                    return Err(moved(needing.name(), "changed", "unchanged since it was read"));
                 }
             }
         }
@@ -155,7 +155,7 @@ fn changed(before: &Entities, changes: &[Change], context: &Context) -> Result<E
     if changes.len() > limits::ENTITY_CHANGES_MAX || bytes > limits::TRANSACTION_BYTES_MAX {
         let most = limits::ENTITY_CHANGES_MAX;
         return Err(Rejection::Limit(format!(
-            "this changes more than {most} entries at once, or very long ones: do it in parts"
+            "this request changes more than {most} entries, or entries that are too large: split it into smaller requests"
         )));
     }
     let mut after = before.clone();
@@ -168,7 +168,7 @@ fn changed(before: &Entities, changes: &[Change], context: &Context) -> Result<E
     }
     if after.count() > limits::ENTITY_ENTRIES_MAX.max(before.count()) {
         let most = limits::ENTITY_ENTRIES_MAX;
-        return Err(Rejection::Limit(format!("there are {most} entities, groups and aliases already")));
+        return Err(Rejection::Limit(format!("the limit of {most} entities, groups and aliases is reached")));
     }
     Ok(after)
 }
@@ -179,7 +179,7 @@ fn moved(path: &str, found: &str, expected: &str) -> Rejection {
 }
 
 fn too_long() -> Rejection {
-    Rejection::invalid(format!("a name has 1 to {} bytes, and no token in it", limits::ENTITY_NAME_BYTES_MAX))
+    Rejection::invalid(format!("a name must have 1 to {} bytes and must not contain a token", limits::ENTITY_NAME_BYTES_MAX))
 }
 
 /// What can be said of an entry by itself, and of its place among the others.
@@ -204,7 +204,7 @@ fn check_entry(known: &Entities, entry: &Entry) -> Result<(), Rejection> {
     }
     if entry.needed().len() > limits::GROUP_MEMBERS_MAX || entry.policies().len() > limits::TOKEN_POLICIES_MAX {
         let (members, policies) = (limits::GROUP_MEMBERS_MAX, limits::TOKEN_POLICIES_MAX);
-        return Err(Rejection::Limit(format!("a group has at most {members} members, and gives at most {policies} policies")));
+        return Err(Rejection::Limit(format!("a group can have at most {members} members and {policies} policies")));
     }
     let found = known.entry(entry.id).map_or(0, |known| known.version);
     if entry.version != found + 1 {
@@ -222,16 +222,16 @@ fn check_needed(after: &Entities, entry: &Entry) -> Result<(), Rejection> {
         About::Entity(_) => Ok(()),
         About::Group(group) => {
             if group.is_external && !(group.policies.is_empty() && entry.needed().is_empty()) {
-                let why = "groups of other services have no members in Holdfast, so their policies would count for nobody";
+                let why = "external groups have no members in Holdfast, so their policies would apply to nobody";
                 return Err(Rejection::invalid(why));
             }
             if group.entities.iter().any(|id| after.entity(*id).is_none())
                 || group.groups.iter().any(|id| after.group(*id).is_none())
             {
-                return Err(moved(&group.name, "without a member", "whole"));
+                return Err(moved(&group.name, "missing a member", "complete"));
             }
             if after.groups_above(entry.id).contains(&entry.id) {
-                return Err(Rejection::invalid(format!("group {:?} would be in itself", group.name)));
+                return Err(Rejection::invalid(format!("group {:?} would be a member of itself", group.name)));
             }
             Ok(())
         }

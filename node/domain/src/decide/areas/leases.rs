@@ -68,7 +68,7 @@ impl Desk<'_> {
         self.permit_governing(&environment, &path_under(role.name.as_str()))?;
         role.check()?;
         if role.is_of_statements() {
-            self.state.check_feature(ENTITIES_LEVEL, "a role by statements")?;
+            self.state.check_feature(ENTITIES_LEVEL, "a role with SQL statements")?;
         }
         if self.state.rotation.of(&environment).connections.contains_key(&role.connection) {
             self.permit_entry(&environment, &role.connection)?;
@@ -78,7 +78,10 @@ impl Desk<'_> {
         }
         let old = self.state.areas.leases.role(&environment, &role.name);
         if old.is_none() && self.state.areas.leases.roles_count() >= limits::CREDS_ROLES_MAX {
-            return Err(Rejection::Limit(format!("there are {} roles for credentials already", limits::CREDS_ROLES_MAX)));
+            return Err(Rejection::Limit(format!(
+                "the limit of {} dynamic credentials roles is reached",
+                limits::CREDS_ROLES_MAX
+            )));
         }
         let version = old.map_or(1, |old| old.version + 1);
         done(LeasesEvent::RolePut { environment, role: Box::new(CredsRole { version, ..role }) })
@@ -102,20 +105,26 @@ impl Desk<'_> {
         let ttl_ms = if ttl_ms == 0 { role.ttl_ms.min(max_ms) } else { ttl_ms };
         if !(limits::LEASE_MS_MIN..=max_ms).contains(&ttl_ms) {
             let most = max_ms / 1000;
-            return Err(Rejection::invalid(format!("credentials of {name} last 1 to {most} seconds, not {}", ttl_ms / 1000)));
+            return Err(Rejection::invalid(format!(
+                "the TTL for credentials of {name} must be 1 to {most} seconds, not {}",
+                ttl_ms / 1000
+            )));
         }
         if user.is_empty() || user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control) {
-            return Err(Rejection::invalid("the node that took the request has named no user"));
+            return Err(Rejection::invalid("the node that received the request did not supply a database user name"));
         }
         if self.token.terms.uses_left == Some(1) {
-            return Err(Rejection::invalid("this was the last use of the token, and credentials end with the token that asked"));
+            return Err(Rejection::invalid(
+                "this was the last use of the token, so the credentials would be revoked with it at once: use a token with more \
+                 uses",
+            ));
         }
         let connection = self.state.connection(&environment, &role.connection)?;
         if connection.is_paused {
             return Err(Rejection::Conflict {
                 path: format!("connection {}", connection.name),
                 found: "paused".into(),
-                expected: format!("ready: holdfast connection check {}", connection.name),
+                expected: format!("active: run holdfast connection check {}", connection.name),
             });
         }
         self.check_room_for_lease()?;
@@ -137,11 +146,13 @@ impl Desk<'_> {
     fn check_room_for_lease(&self) -> Result<(), Rejection> {
         let leases = &self.state.areas.leases;
         if leases.count() >= limits::LEASES_MAX {
-            return Err(Rejection::Limit(format!("there are {} leases already", limits::LEASES_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} leases is reached", limits::LEASES_MAX)));
         }
         let (who, most) = (&self.token.principal, limits::OWN_LEASES_MAX);
         if leases.owned_count(who) >= most {
-            return Err(Rejection::Limit(format!("{who} has {most} leases already: revoke some, or ask for shorter ones")));
+            return Err(Rejection::Limit(format!(
+                "{who} has reached the limit of {most} leases: revoke some, or request shorter ones"
+            )));
         }
         Ok(())
     }
@@ -177,8 +188,8 @@ impl Desk<'_> {
         let lease = self.lease_for(&environment, &name, Capability::Update)?;
         let now = self.context.stamp;
         if lease.phase != Phase::Active || self.state.is_over(lease, now).is_some() {
-            let found = if lease.phase == Phase::Making { "its beginning" } else { "its end" };
-            return Err(Rejection::Conflict { path: format!("lease {name}"), found: found.into(), expected: "in force".into() });
+            let found = if lease.phase == Phase::Making { "still being created" } else { "being revoked" };
+            return Err(Rejection::Conflict { path: format!("lease {name}"), found: found.into(), expected: "active".into() });
         }
         let increment_ms = if increment_ms == 0 { lease.beginning.ttl_ms } else { increment_ms };
         let expires = now.plus_ms(increment_ms.max(limits::LEASE_MS_MIN)).min(lease.beginning.latest);
@@ -197,7 +208,7 @@ impl Desk<'_> {
         }
         let prefix = if let Which::Under(prefix) = which { prefix.as_str() } else { "" };
         if prefix.len() > limits::NAME_BYTES_MAX {
-            return Err(Rejection::invalid(format!("a prefix of leases has {} bytes at most", limits::NAME_BYTES_MAX)));
+            return Err(Rejection::invalid(format!("a lease prefix can have at most {} bytes", limits::NAME_BYTES_MAX)));
         }
         let are_own = matches!(which, Which::Of(principal) if *principal == self.token.principal);
         match prefix.split_once('/') {
@@ -251,24 +262,24 @@ pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -
             let lease = found(&environment, &name)?;
             // After that the leader removes the user: nobody may be told that he has it.
             if lease.phase != Phase::Making || now >= lease.made_by() {
-                return Err(moved(&name, "its end", "its beginning"));
+                return Err(moved(&name, "being revoked", "still being created"));
             }
             done(LeasesEvent::Made { environment, lease: name })
         }
         LeasesUpkeep::Abandon { environment, lease: name, why } => {
             if found(&environment, &name)?.phase == Phase::Ending {
-                return Err(moved(&name, "its end", "in force"));
+                return Err(moved(&name, "being revoked", "active"));
             }
             done(LeasesEvent::Expired { environment, lease: name, why: brief(&why) })
         }
         LeasesUpkeep::Expire { environment, lease: name } => {
-            let why = state.is_over(found(&environment, &name)?, now).ok_or_else(|| moved(&name, "in force", "over"))?;
+            let why = state.is_over(found(&environment, &name)?, now).ok_or_else(|| moved(&name, "active", "over"))?;
             done(LeasesEvent::Expired { environment, lease: name, why: why.to_owned() })
         }
         LeasesUpkeep::Fail { environment, lease: name, failures, why } => {
             let lease = found(&environment, &name)?;
             if lease.phase != Phase::Ending || lease.failures != failures {
-                return Err(moved(&name, "another try", "the one that failed"));
+                return Err(moved(&name, "in another removal attempt", "in the one that failed"));
             }
             let alert = (failures + 1 == limits::LEASE_TRIES_MAX).then(|| irrevocable(state, lease, &why)).flatten();
             let (mut events, answer) = done(LeasesEvent::Failed { environment, lease: name, why: brief(&why) })?;
@@ -277,7 +288,7 @@ pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -
         }
         LeasesUpkeep::End { environment, lease: name } => {
             if found(&environment, &name)?.phase != Phase::Ending {
-                return Err(moved(&name, "in force", "its end"));
+                return Err(moved(&name, "active", "being revoked"));
             }
             done(LeasesEvent::Ended { environment, lease: name })
         }
@@ -288,8 +299,8 @@ pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -
 fn irrevocable(state: &State, lease: &Lease, why: &str) -> Option<Event> {
     let (environment, connection) = (&lease.environment, &lease.beginning.connection);
     let text = format!(
-        "the lease {} in {environment} has ended, and its user {} is still in {connection}: {why} \
-         (manual: operate/alerts.md#a-lease-does-not-end)",
+        "the lease {} in {environment} has ended, but its user {} could not be removed from {connection}: {why} (manual: \
+         operate/alerts.md#a-lease-does-not-end)",
         lease.name, lease.beginning.user
     );
     notice::alert(state, AlertKind::Lease, Severity::Critical, &format!("{environment}:{connection}"), text)
@@ -301,13 +312,13 @@ impl State {
     pub fn is_over(&self, lease: &Lease, now: Stamp) -> Option<&'static str> {
         match lease.phase {
             Phase::Ending => return None,
-            Phase::Making if now >= lease.made_by() => return Some("nobody has said that its user was made"),
-            _ if now >= lease.beginning.expires => return Some("its time was up"),
+            Phase::Making if now >= lease.made_by() => return Some("the creation of its database user was never confirmed"),
+            _ if now >= lease.beginning.expires => return Some("it expired"),
             _ => {}
         }
         match self.token_by_accessor(&lease.beginning.token).filter(|token| token.is_valid_at(now)) {
-            None => Some("the token that asked for it has ended"),
-            Some(token) => self.is_disabled(token).then_some("who asked for it is disabled"),
+            None => Some("the token that requested it expired or was revoked"),
+            Some(token) => self.is_disabled(token).then_some("the principal that requested it is disabled"),
         }
     }
 

@@ -54,7 +54,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
 }
 
 fn needed(operation: Operation) -> Result<Capability, Rejection> {
-    operation.capability().ok_or_else(|| Rejection::invalid("only the cluster does this"))
+    operation.capability().ok_or_else(|| Rejection::invalid("only the cluster itself can perform this operation"))
 }
 
 impl Desk<'_> {

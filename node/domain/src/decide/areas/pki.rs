@@ -114,7 +114,9 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &PkiUpkeep) -> De
     let (known, now) = (known(state, environment, authority), context.stamp);
     match upkeep {
         PkiUpkeep::Keep { keys, .. } => keep(state, on, &known, keys),
-        PkiUpkeep::NextCrl { .. } if known.terms().crl_due() > now => Err(Rejection::invalid("the list is young enough")),
+        PkiUpkeep::NextCrl { .. } if known.terms().crl_due() > now => {
+            Err(Rejection::invalid("the revocation list does not need to be renewed yet"))
+        }
         PkiUpkeep::NextCrl { .. } => next_crl(on, &known, now),
         PkiUpkeep::Tidy { .. } => tidy(on, &known, limits::PKI_KEPT_MS, now),
     }
@@ -169,11 +171,13 @@ fn add(desk: &Desk<'_>, on: PkiTarget, known: &Authority, how: Adding, (keys, is
     }
     let most = limits::PKI_ISSUERS_MAX;
     if known.keys.len() + new_keys.len() > most || known.issuers.len() + new_issuers.len() > most {
-        return Err(Rejection::Limit(format!("an authority has {most} keys and {most} certificates of its own at most")));
+        return Err(Rejection::Limit(format!(
+            "a certificate authority can have at most {most} keys and {most} issuer certificates"
+        )));
     }
     let has_key = |issuer: &&Issuer| known.keys.contains_key(&issuer.key) || keys.iter().any(|key| key.id == issuer.key);
     if how == Adding::Signed && !issuers.iter().any(|issuer| has_key(&issuer)) {
-        return Err(Rejection::invalid("no key of this authority belongs to the certificate"));
+        return Err(Rejection::invalid("none of this certificate authority's keys matches the certificate"));
     }
     let mut put: Vec<PkiItem> = new_keys.into_iter().map(|key| PkiItem::Key(Arc::new(key.clone()))).collect();
     if let Adding::Root { .. } = how {
@@ -264,7 +268,7 @@ fn changed(known: &Authority, change: &PkiTermsChange, now: Stamp) -> Result<Pki
     }
     if let Some(ttl_ms) = change.crl_ttl_ms {
         if !(limits::CRL_MS_MIN..=limits::CRL_MS_MAX).contains(&ttl_ms) {
-            return Err(Rejection::invalid("a list of revoked certificates is good for a minute to a year"));
+            return Err(Rejection::invalid("a certificate revocation list must be valid for between a minute and a year"));
         }
         terms.crl_ttl_ms = ttl_ms;
     }
@@ -334,7 +338,7 @@ fn put_role(on: PkiTarget, known: &Authority, role: &PkiRole, now: Stamp) -> Dec
     role.check()?;
     let old = known.roles.get(&role.name);
     if old.is_none() && known.roles.len() >= limits::PKI_ROLES_MAX {
-        return Err(Rejection::Limit(format!("an authority has {} roles at most", limits::PKI_ROLES_MAX)));
+        return Err(Rejection::Limit(format!("a certificate authority can have at most {} roles", limits::PKI_ROLES_MAX)));
     }
     let version = old.map_or(0, |old| old.version) + 1;
     let role = PkiRole { version, updated: now, is_boundless: false, ..role.clone() };
@@ -385,7 +389,7 @@ fn keep(state: &State, on: PkiTarget, known: &Authority, keys: &[(PkiName, crate
         }
     }
     if put.is_empty() {
-        return Err(Rejection::invalid("no key of the authority stands as it did when it was sealed anew"));
+        return Err(Rejection::invalid("the certificate authority's keys changed while they were being re-encrypted"));
     }
     changes(on, put, Vec::new())
 }

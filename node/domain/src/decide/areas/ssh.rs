@@ -40,7 +40,10 @@ pub(super) fn decide(desk: &Desk<'_>, command: &SshCommand) -> Decided {
             role.check()?;
             let known = areas.role(environment, name);
             if known.is_none() && areas.roles(environment).count() >= limits::SSH_ROLES_MAX {
-                return Err(Rejection::Limit(format!("{environment} has {} roles for SSH already", limits::SSH_ROLES_MAX)));
+                return Err(Rejection::Limit(format!(
+                    "{environment} has reached the limit of {} SSH roles",
+                    limits::SSH_ROLES_MAX
+                )));
             }
             let version = known.map_or(1, |known| known.version + 1);
             done(SshEvent::RolePut { place, role: Arc::new(SshRole { version, ..SshRole::clone(role) }) })
@@ -93,22 +96,25 @@ impl Desk<'_> {
         let user = if wish.user.is_empty() { role.default_user.clone() } else { wish.user.clone() };
         if user.len() > limits::USER_BYTES_MAX || user.contains(char::is_control) {
             return Err(Rejection::invalid(format!(
-                "a user has {} bytes at most, and no control characters",
+                "a user name can have at most {} bytes, and no control characters",
                 limits::USER_BYTES_MAX
             )));
         }
         role.check_login(&user, wish.address)?;
         let ttl_ms = if wish.ttl_ms == 0 { limits::SSH_PASSWORD_MS_USUAL } else { wish.ttl_ms };
         if !(limits::LEASE_MS_MIN..=limits::SSH_PASSWORD_MS_MAX).contains(&ttl_ms) {
-            return Err(Rejection::invalid("a password that logs in once waits a second at least, and a day at most"));
+            return Err(Rejection::invalid("a one-time password must be valid for between a second and a day"));
         }
         if self.token.terms.uses_left == Some(1) {
-            return Err(Rejection::invalid("this was the last use of the token, and passwords end with the token that asked"));
+            return Err(Rejection::invalid(
+                "this was the last use of the token, so the one-time password would be revoked with it at once: use a token \
+                 with more uses",
+            ));
         }
         let accessor = Accessor::of(&wish.hash);
         let (all, own) = self.state.areas.ssh.count_passwords(&self.token.principal, now);
         if all >= limits::SSH_PASSWORDS_MAX || own >= limits::OWN_SSH_PASSWORDS_MAX {
-            return Err(Rejection::Limit("too many passwords wait for somebody to log in by them: revoke some".into()));
+            return Err(Rejection::Limit("too many unused one-time passwords exist: revoke some".into()));
         }
         if self.state.areas.ssh.password(&accessor).is_some() {
             return Err(Rejection::Exists { what: "password".into(), name: accessor.to_string() });
@@ -171,7 +177,7 @@ pub(in crate::decide) fn log_in_once(
         is_meant && state.token_by_accessor(&password.token).is_some_and(|token| state.is_good_at(token, now))
     });
     // The same words whatever is wrong.
-    let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has ended".into());
+    let unknown = || Rejection::NotLoggedIn("the password is unknown, was used before, or has expired".into());
     let password = found.ok_or_else(unknown)?;
     let place = Place::new(environment, &password.role, Part::Password)?;
     state.check_open_at(environment, place.subject.as_str())?;
@@ -182,7 +188,7 @@ pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &SshUpkeep) -> D
     let SshUpkeep::Keep { environment, name, sealed } = upkeep;
     let place = Place::new(environment, name, Part::Authority)?;
     if !known_authority(state, &place)?.key.sealed.seal.is_renewed_by(&sealed.seal) {
-        return Err(Rejection::invalid("the key of the authority is not the one that was sealed anew"));
+        return Err(Rejection::invalid("the certificate authority's key changed while it was being re-encrypted"));
     }
     check_sealed(sealed, &state.environment(environment)?.about.keys)?;
     done(SshEvent::AuthorityKept { place, sealed: sealed.clone() })
@@ -220,7 +226,7 @@ fn known_role<'a>(state: &'a State, place: &Place) -> Result<&'a Arc<SshRole>, R
 
 fn put_authority(state: &State, place: Place, authority: &Authority) -> Decided {
     if authority_beside(&place.name)? != place.name {
-        return Err(Rejection::invalid("an authority is called ca, in the folder of its roles"));
+        return Err(Rejection::invalid("an SSH certificate authority must be named ca, in the same folder as its roles"));
     }
     if known_authority(state, &place).is_ok() {
         // Whatever it signs is trusted by name: nobody replaces it by chance.
@@ -229,13 +235,19 @@ fn put_authority(state: &State, place: Place, authority: &Authority) -> Decided 
     }
     if state.areas.ssh.authorities(&place.environment).count() >= limits::SSH_AUTHORITIES_MAX {
         let most = limits::SSH_AUTHORITIES_MAX;
-        return Err(Rejection::Limit(format!("{} has {most} authorities for SSH already", place.environment)));
+        return Err(Rejection::Limit(format!(
+            "{} has reached the limit of {most} SSH certificate authorities",
+            place.environment
+        )));
     }
     if !authority.kind.signs() || authority.key.number != 1 {
-        return Err(Rejection::invalid("the key of an authority signs, and is its first"));
+        return Err(Rejection::invalid("the key of an SSH certificate authority must be a signing key at version 1"));
     }
     if authority.key.varying_bytes() > limits::TRANSIT_VERSION_BYTES_MAX {
-        return Err(Rejection::Limit(format!("the key of an authority is at most {} bytes", limits::TRANSIT_VERSION_BYTES_MAX)));
+        return Err(Rejection::Limit(format!(
+            "the key of a certificate authority can be at most {} bytes",
+            limits::TRANSIT_VERSION_BYTES_MAX
+        )));
     }
     check_sealed(&authority.key.sealed, &state.environment(&place.environment)?.about.keys)?;
     done(SshEvent::AuthorityPut { place, authority: Arc::new(authority.clone()) })

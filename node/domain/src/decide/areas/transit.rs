@@ -48,7 +48,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &TransitCommand) -> Decided {
         }
         TransitCommand::Use { environment, key, deed, version, texts } => {
             if !deed.is_use() {
-                return Err(Rejection::invalid("it changes the key, and is asked for by itself"));
+                return Err(Rejection::invalid("this operation changes the key and must be sent as a separate request"));
             }
             let on = permitted(desk, environment, key, *deed)?;
             make_use(desk.state, on, *version, *texts)
@@ -77,14 +77,14 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &TransitUpkeep) -
             let versions: Vec<_> = versions.iter().filter(|(number, sealed)| fits(*number, &sealed.seal)).cloned().collect();
             versions.iter().try_for_each(|(_, sealed)| check_sealed(sealed, keys))?;
             if versions.is_empty() {
-                return Err(Rejection::invalid("no version of the key stands as it did when it was sealed anew"));
+                return Err(Rejection::invalid("the key's versions changed while they were being re-encrypted"));
             }
             done(TransitEvent::Kept { on, versions })
         }
         TransitUpkeep::Rotate { environment, key, version } => {
             let on = Target::new(environment, key, Deed::Rotate)?;
             if known(state, &on)?.due().is_none_or(|due| due > context.stamp) {
-                return Err(Rejection::invalid("the newest version of the key is young enough"));
+                return Err(Rejection::invalid("the key is not due for rotation yet"));
             }
             rotate(state, on, version)
         }
@@ -92,7 +92,7 @@ pub(super) fn upkeep(state: &State, context: &Context, upkeep: &TransitUpkeep) -
             let on = Target::new(environment, key, Deed::Trim)?;
             let known = known(state, &on)?;
             if state.areas.transit.surplus(environment, key) != Some(*oldest) {
-                return Err(Rejection::invalid("the key has no versions that could go"));
+                return Err(Rejection::invalid("the key has no versions that can be trimmed"));
             }
             let terms = Terms { min_decryption: *oldest, min_encryption: *oldest, ..known.terms.clone() };
             let events = [TransitEvent::Configured { on: on.clone(), terms }, TransitEvent::Trimmed { on, oldest: *oldest }];
@@ -134,13 +134,13 @@ fn create(state: &State, on: Target, making: Making, terms: &Terms, versions: &[
         return Err(Rejection::Exists { what: "key".into(), name: format!("{} in {}", on.key, on.environment) });
     }
     if !exists && state.areas.transit.count(&on.environment) >= limits::TRANSIT_KEYS_MAX {
-        return Err(Rejection::Limit(format!("{} has {} keys already", on.environment, limits::TRANSIT_KEYS_MAX)));
+        return Err(Rejection::Limit(format!("{} has reached the limit of {} keys", on.environment, limits::TRANSIT_KEYS_MAX)));
     }
     check_terms(terms)?;
     let is_new = matches!(making, Making::Asked | Making::Needed);
     let numbers: Vec<u32> = versions.iter().map(|version| version.number).collect();
     if numbers.is_empty() || (is_new && numbers != [1]) || !numbers.is_sorted_by(|one, next| one < next) {
-        return Err(Rejection::invalid("a key begins with version 1, and its versions ascend"));
+        return Err(Rejection::invalid("key versions must start at 1 and be in ascending order"));
     }
     let newest = numbers.last().copied().unwrap_or(0);
     let has_room = newest <= limits::TRANSIT_VERSION_MAX;
@@ -161,7 +161,7 @@ fn rotate(state: &State, on: Target, version: &KeyVersion) -> Decided {
     let key = known(state, &on)?;
     if !key.may_rotate() {
         return Err(Rejection::invalid(
-            "the key comes from elsewhere, and was brought without allow_rotation: bring its next version",
+            "the key was imported without allow_rotation: import its next version instead of rotating it",
         ));
     }
     check_next(&on, key, version.number)?;
@@ -187,7 +187,10 @@ fn check_next(on: &Target, key: &TransitKey, number: u32) -> Result<(), Rejectio
 }
 
 fn too_many_versions() -> Rejection {
-    Rejection::Limit(format!("a key has at most {} versions: trim those that nothing needs", limits::TRANSIT_VERSIONS_MAX))
+    Rejection::Limit(format!(
+        "a key can have at most {} versions: trim the ones that are no longer needed",
+        limits::TRANSIT_VERSIONS_MAX
+    ))
 }
 
 fn check_version(state: &State, on: &Target, version: &KeyVersion) -> Result<(), Rejection> {

@@ -30,10 +30,10 @@ impl Desk<'_> {
         if counting.len() >= needed as usize {
             return Ok(());
         }
-        let mut found = format!("{} of {needed} approvals", counting.len());
+        let mut found = format!("waiting with {} of {needed} approvals", counting.len());
         if !lapsed.is_empty() {
             let who: Vec<_> = lapsed.into_iter().map(PrincipalName::as_str).collect();
-            found += &format!(" ({} approved it and may not any more)", who.join(", "));
+            found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));
         }
         Err(Rejection::Conflict { path: format!("promotion {}", plan.id), found, expected: "approved".into() })
     }
@@ -55,7 +55,13 @@ impl Desk<'_> {
         let asked_for_it =
             self.why_one_hand(asked, makers).map(|why| format!("{asked} asked for {what}, {who} approved it, and {why}"));
         let told = asked_for_it.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
-        notice::alert(self.state, kind, Severity::Warning, who.as_str(), format!("{told}: are they two people?"))
+        notice::alert(
+            self.state,
+            kind,
+            Severity::Warning,
+            who.as_str(),
+            format!("{told}: check that they are two different people"),
+        )
     }
 
     /// Why the caller may be the same person as `other`, to whose token `makers` led.
@@ -71,11 +77,11 @@ impl Desk<'_> {
         let names_of_other = all_names(other);
         let is_of_other = |token: &Token| names_of_other.contains(&token.principal) && !self.state.gives_root(token);
         if let Some(maker) = before.chain(noted).find(|maker| makers.contains(*maker)) {
-            Some(format!("{maker} made the tokens of both"))
+            Some(format!("{maker} created the tokens of both"))
         } else if self.state.is_vouched_for(self.token)
             && self.state.tokens().any(|token| is_of_other(token) && self.state.may_vouch(token))
         {
-            Some(format!("{other} may say who logs in as {}", self.token.principal))
+            Some(format!("{other} controls who can log in as {}", self.token.principal))
         } else {
             None
         }

@@ -29,7 +29,7 @@ impl Desk<'_> {
         let Look { environment, secret, version, to, kind } = *look;
         let mut rules = self.state.guard.rules.about(environment, to, kind);
         let Some(rule) = rules.find(|rule| rule.looks_into_values()) else { return Ok(None) };
-        let told = format!(", and rule {} for values looks into what stands there", rule.name);
+        let told = format!(", and the value rule {} inspects the value stored there", rule.name);
         self.permit(Capability::Read, environment, secret.path.clone()).map_err(|rejection| rejection.because(&told))?;
         Ok(Some(read(environment, secret, version)))
     }

@@ -72,7 +72,7 @@ impl Desk<'_> {
         wish.check()?;
         let outbox = &self.state.guard.outbox;
         if outbox.sink(&wish.name).is_none() && outbox.sinks_count() >= limits::SINKS_MAX {
-            return Err(Rejection::Limit(format!("there are {} sinks already: delete one", limits::SINKS_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} alert sinks is reached: delete one", limits::SINKS_MAX)));
         }
         let digest = *blake3::hash(&wish.sealed).as_bytes();
         Ok((vec![Event::Guard(GuardEvent::SinkPut { sink: Box::new(Sink::new(wish)), digest })], Answer::Done))
@@ -83,7 +83,7 @@ impl Desk<'_> {
         self.state.environment(&environment)?;
         change.check()?;
         let alone = (change.approvals == Some(0)).then(|| {
-            let text = format!("{} lets promotions to {environment} be applied without any approval", self.token.principal);
+            let text = format!("{} allowed promotions to {environment} to be applied without any approval", self.token.principal);
             // The environment alone is no subject: of two alerts with one subject only the first text is told.
             let subject = format!("promotions to {environment}");
             notice::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
@@ -113,7 +113,7 @@ pub(crate) fn upkeep(state: &State, _context: &Context, command: &GuardUpkeep) -
         }
         GuardUpkeep::Raise { kind, severity, subject, text } => {
             let raised = notice::alert(state, *kind, *severity, subject, text.as_str());
-            let counted_out = || Rejection::Limit(format!("an alert about {subject} counts up no more"));
+            let counted_out = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
             return Ok((vec![raised.ok_or_else(counted_out)?], Answer::Done));
         }
     };
@@ -122,5 +122,5 @@ pub(crate) fn upkeep(state: &State, _context: &Context, command: &GuardUpkeep) -
 
 fn check_owed(state: &State, alert: u64, sink: &SinkName) -> Result<(), Rejection> {
     let owed = state.guard.outbox.alert(alert).is_some_and(|alert| alert.owed.contains(sink));
-    if owed { Ok(()) } else { Err(Rejection::not_found("alert", format!("{alert} owed to {sink}"))) }
+    if owed { Ok(()) } else { Err(Rejection::not_found("alert", format!("{alert} pending for {sink}"))) }
 }

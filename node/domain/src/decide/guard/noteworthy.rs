@@ -15,8 +15,8 @@ use crate::rotation::{RotationEvent, RunStep};
 use crate::state::State;
 use crate::token::Token;
 
-const COPY_OF_OLD_SEAL: &str = "; put a node's seal.json aside anew, for the copy kept for restores opens by the old seal alone (manual: \
-    operate/alerts.md#the-copy-of-the-seal-is-old)";
+const COPY_OF_OLD_SEAL: &str = "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal (manual: \
+     operate/alerts.md#the-copy-of-the-seal-is-old)";
 
 /// The alert that goes with an event, decided on `state`.
 pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, event: &Event) -> Option<Event> {
@@ -26,7 +26,7 @@ pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, 
         Event::Rotation(event) => of_rotation(state, context, event).or_else(|| of_emergency(state, event)),
         Event::Repair(RepairEvent::Repair { node, part, step }) => of_repair(state, node, *part, step),
         Event::Identity(IdentityEvent::LoginFailed { user: Some(name), cause, .. }) if locks(state, context, name, *cause) => {
-            let text = format!("{name} failed to log in too often and is locked for a while");
+            let text = format!("{name} failed to log in too often and is temporarily locked out");
             alert(state, AlertKind::Lockout, Severity::Warning, &format!("user {name}"), text)
         }
         _ => None,
@@ -38,7 +38,7 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
     let who = token.map_or(FOUNDER, |token| token.principal.as_str());
     let (kind, severity, subject, text) = match event {
         KeysEvent::EnvironmentSealed { environment } => {
-            let text = format!("{who} sealed {environment}: nothing is read or written there until it is unsealed");
+            let text = format!("{who} sealed {environment}: its secrets cannot be read or written until it is unsealed");
             (AlertKind::Seal, Severity::Warning, format!("{environment} sealed"), text)
         }
         KeysEvent::EnvironmentUnsealed { environment } => {
@@ -48,13 +48,13 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
             (AlertKind::Seal, Severity::Warning, format!("{subject} sealed"), format!("{who} sealed {subject}"))
         }
         KeysEvent::RootMinted { subject } => {
-            let text = format!("somebody who opens the seal made a root token ({subject}): revoke it if nobody of you did");
+            let text = format!("a root token ({subject}) was generated with the unseal keys: revoke it if this was not expected");
             (AlertKind::Key, Severity::Critical, format!("root token {subject}"), text)
         }
         KeysEvent::NodeSealedAlone { subject, accessor, .. } => {
             let known = state.token_by_accessor(accessor).map(|token| token.principal.to_string());
             let by = known.unwrap_or_else(|| format!("the holder of token {accessor}"));
-            let text = format!("{by} sealed {subject} while no quorum could record it: it says so now");
+            let text = format!("{by} sealed {subject} while the cluster had no quorum, so this is recorded only now");
             (AlertKind::Seal, Severity::Warning, format!("{subject} sealed alone"), text)
         }
         KeysEvent::NodeUnsealed { subject, kind } => {
@@ -73,13 +73,13 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         }
         // The first one is no rotation: the cluster is founded with it.
         KeysEvent::SystemKeyAdded { version, .. } if *version > 1 => {
-            let text = format!("{who} rotated the key of the system to v{version}");
+            let text = format!("{who} rotated the system key to v{version}");
             (AlertKind::Key, Severity::Note, format!("the key of the system v{version}"), text)
         }
         KeysEvent::RootRotated { version, .. } if *version > state.keys.root() => {
             let text = format!(
-                "the root key was rotated to v{version}: put a node's seal.json aside anew, for the copy kept for restores opens no later \
-                 snapshot (manual: operate/alerts.md#the-copy-of-the-seal-is-old)"
+                "the root key was rotated to v{version}: back up a node's seal.json again, because the copy kept for restores \
+                 cannot decrypt newer snapshots (manual: operate/alerts.md#the-copy-of-the-seal-is-old)"
             );
             (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), text)
         }
@@ -100,7 +100,7 @@ fn of_recovery(state: &State, event: &RecoveryEvent) -> Option<Event> {
             alert(state, AlertKind::Snapshot, Severity::Critical, &format!("snapshots in {to}"), text)
         }
         RecoveryEvent::DrillReported(drill) if !drill.passed => {
-            let text = format!("a drill with the snapshots in {} failed: read its report", drill.from);
+            let text = format!("a restore drill with the snapshots in {} failed: read its report", drill.from);
             alert(state, AlertKind::Snapshot, Severity::Critical, &format!("drill with {}", drill.from), text)
         }
         // The records of a new timeline are written before anybody leads: whoever starts it raises the alert beside them.
@@ -113,7 +113,7 @@ fn of_repair(state: &State, node: &str, part: RepairPart, step: &RepairStep) -> 
     let part = part.word();
     match step {
         RepairStep::Began { found } => {
-            let text = format!("{node} found damage in its {part} and repairs it: {found}");
+            let text = format!("{node} found damage in its {part} and is repairing it: {found}");
             alert(state, AlertKind::Damage, Severity::Warning, &format!("{node} {part}"), text)
         }
         RepairStep::Failed { why } => {
@@ -144,17 +144,17 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
     let days = if now == 1 { "a day".to_owned() } else { format!("{now} days") };
     let what = match (run.is_finished(), severity) {
         (false, Severity::Critical) => {
-            format!("{path} in {environment} is {days} late, and readers keep the value that they have")
+            format!("the rotation of {path} in {environment} is {days} late; readers still get the current value")
         }
-        (false, _) => format!("{path} in {environment} did not change, and readers keep the value that they have"),
+        (false, _) => format!("the rotation of {path} in {environment} failed; readers still get the current value"),
         (true, Severity::Critical) => {
-            format!("the old value of {path} in {environment} should have ended {days} ago, and may still log in")
+            format!("the old value of {path} in {environment} should have been revoked {days} ago, and may still log in")
         }
-        (true, _) => format!("the old value of {path} in {environment} did not end, and may still log in"),
+        (true, _) => format!("the old value of {path} in {environment} could not be revoked, and may still log in"),
     };
     let text = format!(
-        "{what} (`holdfast rotate resume {path} -e {environment}` tries again at once): {why} \
-         (manual: operate/alerts.md#a-secret-does-not-change)"
+        "{what} (`holdfast rotate resume {path} -e {environment}` retries now): {why} (manual: \
+         operate/alerts.md#a-secret-does-not-change)"
     );
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
 }
@@ -178,8 +178,8 @@ fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
         _ => return None,
     };
     let text = format!(
-        "{path} in {environment} was to change in an emergency, and Holdfast has not changed it ({why}): unless somebody else has replaced it, \
-         run `holdfast rotate now {path} -e {environment} --emergency` with a reason"
+        "the emergency rotation of {path} in {environment} did not happen ({why}): unless the value was replaced in another \
+         way, run `holdfast rotate now {path} -e {environment} --emergency` with a reason"
     );
     alert(state, AlertKind::Rotation, Severity::Critical, &format!("{environment}:{path} emergency ended"), text)
 }

@@ -101,11 +101,11 @@ fn of_rejection(state: &State, token: Option<&Token>, rejection: &Rejection) -> 
     match rejection {
         Rejection::Violation { principal, subject, environment, .. } => {
             let concerns = format!("{principal} in {environment}");
-            let text = format!("{principal} asked for {subject} in {environment}, an environment that it has nothing to do with");
+            let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
             alert(state, AlertKind::Violation, Severity::Critical, &concerns, text)
         }
         Rejection::Throttled { what, .. } => {
-            let who = token.map_or("somebody without a valid token", |token| token.principal.as_str());
+            let who = token.map_or("an unauthenticated client", |token| token.principal.as_str());
             alert(state, AlertKind::Throttled, Severity::Warning, who, what.clone())
         }
         Rejection::AgainstRule { path, environment, rule, .. } => {
@@ -121,7 +121,7 @@ fn of_denials(state: &State, context: &Context, token: Option<&Token>, recent: &
     let who = match (token, context.address) {
         (Some(token), _) => token.principal.to_string(),
         (None, Some(address)) => format!("address {address}"),
-        (None, None) => "somebody without a valid token".to_owned(),
+        (None, None) => "an unauthenticated client".to_owned(),
     };
     if !recent.denied(&who, context.stamp, denials) {
         return None;
@@ -138,7 +138,7 @@ fn of_address(state: &State, principal: &PrincipalName, address: std::net::IpAdd
     }
     let mut events = vec![Event::Guard(GuardEvent::AddressSeen { principal: principal.clone(), address })];
     if known.is_some() {
-        let text = format!("{principal} came from {address} for the first time");
+        let text = format!("{principal} connected from {address} for the first time");
         events.extend(alert(state, AlertKind::NewAddress, Severity::Note, principal.as_str(), text));
     }
     events

@@ -23,7 +23,7 @@ impl Desk<'_> {
         self.check_own_plans(&from, &to, &items)?;
         if !self.state.guard.promotions.has_room(self.context.stamp) {
             return Err(Rejection::Limit(format!(
-                "there are {} open promotions already: apply, reject or cancel some",
+                "the limit of {} open promotions is reached: apply, reject or cancel some",
                 limits::PROMOTIONS_MAX
             )));
         }
@@ -115,7 +115,7 @@ impl Desk<'_> {
     pub(super) fn cancel_promotion(&self, id: u64) -> Decided {
         let plan = self.open_promotion(id)?;
         if plan.requested_by != self.token.principal {
-            return Err(self.promotion_denied(plan, "cancel", "only who asked for it may take it back; others reject it"));
+            return Err(self.promotion_denied(plan, "cancel", "only the requester can cancel a promotion; others can reject it"));
         }
         Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], Answer::Done))
     }
@@ -127,10 +127,10 @@ impl Desk<'_> {
         self.check_approved(&plan)?;
         self.check_fresh(&plan.from, &plan.to, &plan.items)?;
         if sealed.len() != plan.writing().count() {
-            return Err(Rejection::invalid("the node sealed another number of values than the plan has"));
+            return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
         }
         if sealed.iter().map(Sealed::payload_bytes).sum::<usize>() > limits::TRANSACTION_BYTES_MAX {
-            return Err(Rejection::Limit(format!("a promotion carries at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
+            return Err(Rejection::Limit(format!("a promotion can copy at most {} bytes", limits::TRANSACTION_BYTES_MAX)));
         }
         let (mut events, mut versions, mut sealed) = (Vec::new(), Vec::new(), sealed.into_iter());
         for item in &plan.items {
@@ -186,7 +186,9 @@ impl Desk<'_> {
             at: events.len(),
         })?;
         events.append(&mut added);
-        let Answer::Written { version, .. } = answer else { return Err(Rejection::invalid("a promotion writes versions")) };
+        let Answer::Written { version, .. } = answer else {
+            return Err(Rejection::invalid("a promotion can only write new versions"));
+        };
         Ok(version)
     }
 
@@ -282,14 +284,16 @@ impl crate::state::State {
 
 fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
     if from == to {
-        return Err(Rejection::invalid("a promotion goes from one environment to another: copy within one"));
+        return Err(Rejection::invalid(
+            "a promotion needs two different environments: within one environment, copy the secret instead",
+        ));
     }
     if items.is_empty() || items.len() > limits::PROMOTION_ITEMS_MAX {
-        return Err(Rejection::invalid(format!("a promotion maps 1 to {} secrets", limits::PROMOTION_ITEMS_MAX)));
+        return Err(Rejection::invalid(format!("a promotion must include 1 to {} secrets", limits::PROMOTION_ITEMS_MAX)));
     }
     let mut targets = BTreeSet::new();
     if let Some(twice) = items.iter().find(|item| !targets.insert(&item.to)) {
-        return Err(Rejection::invalid(format!("{} stands twice among the targets", twice.to)));
+        return Err(Rejection::invalid(format!("{} is listed twice as a target", twice.to)));
     }
     let fields = |item: &PromotionItem| {
         let difference = &item.difference;
@@ -299,7 +303,7 @@ fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionI
         })
     };
     if !items.iter().all(fields) {
-        return Err(Rejection::invalid("a difference names too many fields, or too long ones"));
+        return Err(Rejection::invalid("the promotion's diff lists too many fields, or field names that are too long"));
     }
     Ok(())
 }

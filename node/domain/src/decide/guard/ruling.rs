@@ -36,7 +36,7 @@ impl Desk<'_> {
         let rules = &self.state.guard.rules;
         let old = rules.rule(&rule.name);
         if old.is_none() && rules.count() >= limits::VALUE_RULES_MAX {
-            return Err(Rejection::Limit(format!("there are {} rules for values already", limits::VALUE_RULES_MAX)));
+            return Err(Rejection::Limit(format!("the limit of {} value rules is reached", limits::VALUE_RULES_MAX)));
         }
         let version = old.map_or(1, |old| old.version + 1);
         let rule = Box::new(ValueRule { version, updated: self.context.stamp, ..rule });

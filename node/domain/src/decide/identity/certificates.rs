@@ -47,7 +47,7 @@ impl Desk<'_> {
         // What follows the names is the same again at most, and what stands between.
         if count == 0 || count > most || role.names.len() > 2 * most + 1 || role.common_names.iter().any(too_long) {
             return Err(Rejection::invalid(format!(
-                "a certificate role matches 1 to {} names of at most {} bytes",
+                "a certificate role must match 1 to {} names of at most {} bytes",
                 limits::CERTIFICATE_NAMES_MAX,
                 limits::CERTIFICATE_NAME_BYTES_MAX
             )));

@@ -36,7 +36,7 @@ impl Desk<'_> {
     fn keep(&self, path: SecretPath, payload: Bytes) -> Decided {
         if payload.len() > limits::CUBBYHOLE_BYTES_MAX {
             return Err(Rejection::Limit(format!(
-                "a cubbyhole holds values of at most {} sealed bytes",
+                "a cubbyhole value can be at most {} bytes after encryption",
                 limits::CUBBYHOLE_BYTES_MAX
             )));
         }
@@ -53,7 +53,7 @@ impl Desk<'_> {
             return Err(Rejection::Limit(format!("the cubbyholes of {who} are full: delete something, or revoke tokens")));
         }
         if count + more > limits::CUBBYHOLES_MAX || bytes - freed + payload.len() > limits::ALL_CUBBYHOLE_BYTES_MAX {
-            return Err(Rejection::Limit("all cubbyholes together are full: have some tokens revoked".into()));
+            return Err(Rejection::Limit("the cluster's total cubbyhole storage is full: revoke tokens that use it".into()));
         }
         let (token, written) = (self.token.accessor, self.context.stamp);
         let digest = *blake3::hash(&payload).as_bytes();

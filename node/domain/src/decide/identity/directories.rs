@@ -14,7 +14,7 @@ use crate::token::Token;
 const USERNAME: &str = "username";
 
 pub(super) fn judge(state: &State, context: &Context, login: &DirectoryLogin) -> Result<Passed, NotYet> {
-    state.check_feature(DIRECTORIES_LEVEL, "a login by a directory").map_err(NotYet::Moved)?;
+    state.check_feature(DIRECTORIES_LEVEL, "LDAP login").map_err(NotYet::Moved)?;
     let (event, mut token) = super::issuers::judge(state, context, &login.person)?;
     let all = state.identity.issuer(&login.person.issuer).filter(|all| all.is_directory());
     let all = all.ok_or(NotYet::Failed(Failed { user: None, cause: FailedBy::Keys }))?;
@@ -26,7 +26,7 @@ pub(super) fn judge(state: &State, context: &Context, login: &DirectoryLogin) ->
     // None is left out: it may be the one that denies something.
     if token.policies.len() > limits::TOKEN_POLICIES_MAX || token.roles.len() > limits::TOKEN_ROLES_MAX {
         let most = limits::TOKEN_POLICIES_MAX;
-        return Err(NotYet::Moved(Rejection::Limit(format!("the groups of this person have more than {most} policies"))));
+        return Err(NotYet::Moved(Rejection::Limit(format!("this user's groups have more than {most} policies in total"))));
     }
     Ok((event, token))
 }

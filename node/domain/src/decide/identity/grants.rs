@@ -55,11 +55,13 @@ impl Grants {
 pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Vec<Event>, Rejection> {
     let mut events = swept(state, context);
     if state.tokens.len() - events.len() >= limits::TOKENS_MAX {
-        return Err(Rejection::Limit(format!("there are {} live tokens already: revoke some", limits::TOKENS_MAX)));
+        return Err(Rejection::Limit(format!("the limit of {} active tokens is reached: revoke some", limits::TOKENS_MAX)));
     }
     if token.login.is_of_its_own() && state.has_logins(&token.principal, limits::OWN_LOGINS_MAX, context.stamp) {
         let (who, most) = (&token.principal, limits::OWN_LOGINS_MAX);
-        return Err(Rejection::Limit(format!("{who} has {most} tokens of logins already: revoke some, or let them end")));
+        return Err(Rejection::Limit(format!(
+            "{who} has {most} tokens of logins already, which is the limit: revoke some, or wait until they expire"
+        )));
     }
     if state.tokens.contains_key(&token.hash) {
         return Err(Rejection::Exists { what: "token".into(), name: token.accessor.to_string() });
@@ -93,7 +95,10 @@ impl Desk<'_> {
             self.check_denials_stay(policies, roles, &self.held_by_vouched()?)?;
         }
         if grants.ttl_ms == 0 || grants.ttl_ms.max(grants.ttl_ms_max) > limits::LOGIN_TTL_MS_MAX {
-            return Err(Rejection::invalid(format!("a login lasts 1 to {} ms, renewals included", limits::LOGIN_TTL_MS_MAX)));
+            return Err(Rejection::invalid(format!(
+                "the TTL of a login must be 1 to {} ms, renewals included",
+                limits::LOGIN_TTL_MS_MAX
+            )));
         }
         self.check_places(&grants.networks, &grants.environments)?;
         self.check_login_networks(&grants.networks)
@@ -103,7 +108,7 @@ impl Desk<'_> {
     pub(in crate::decide) fn check_login_networks(&self, networks: &[IpNet]) -> Result<(), Rejection> {
         if !self.token.terms.networks.is_empty() && networks.is_empty() {
             return Err(Rejection::invalid(
-                "name networks within those of the token that asks: a login from anywhere is more than it has",
+                "the calling token is restricted to certain networks, so the login must be restricted to networks within them",
             ));
         }
         self.narrowed_networks(networks).map(drop)
@@ -125,7 +130,7 @@ impl Desk<'_> {
     pub(crate) fn terms_of(&self, wish: &TokenWish) -> Result<(Option<Stamp>, Terms), Rejection> {
         let (own, now) = (&self.token.terms, self.context.stamp);
         if own.uses_left.is_some() {
-            return Err(Rejection::invalid("a token whose uses are counted makes no others: use one that is not"));
+            return Err(Rejection::invalid("a token with a use limit cannot create tokens: use a token without one"));
         }
         if wish.orphan {
             self.check_orphans(wish.principal.as_str())?;
@@ -161,11 +166,13 @@ impl Desk<'_> {
         }
         if self.state.children_count(&self.token.accessor) >= limits::TOKEN_CHILDREN_MAX {
             let most = limits::TOKEN_CHILDREN_MAX;
-            return Err(Rejection::Limit(format!("this token has {most} live tokens of its own already: revoke some")));
+            return Err(Rejection::Limit(format!("this token has reached the limit of {most} active child tokens: revoke some")));
         }
         if self.state.lineage(self.token).count() >= limits::TOKEN_DEPTH_MAX {
             let most = limits::TOKEN_DEPTH_MAX;
-            return Err(Rejection::Limit(format!("tokens make tokens {most} deep at most: use one nearer to the first")));
+            return Err(Rejection::Limit(format!(
+                "child tokens can be nested at most {most} deep: use a token higher up the chain"
+            )));
         }
         Ok(())
     }
@@ -176,7 +183,7 @@ impl Desk<'_> {
             return Ok(if asked.is_empty() { own.clone() } else { asked.to_vec() });
         }
         match asked.iter().find(|network| !own.iter().any(|own| own.contains(*network))) {
-            Some(network) => Err(Rejection::invalid(format!("{network} is not within the networks of the token that asks"))),
+            Some(network) => Err(Rejection::invalid(format!("{network} is not within the networks of the calling token"))),
             None => Ok(asked.to_vec()),
         }
     }
@@ -188,7 +195,7 @@ impl Desk<'_> {
             return Ok(if asked.is_empty() { own.clone() } else { asked.to_vec() });
         }
         match asked.iter().find(|name| !own.contains(name)) {
-            Some(name) => Err(Rejection::invalid(format!("{name} is not among the environments of the token that asks"))),
+            Some(name) => Err(Rejection::invalid(format!("{name} is not among the environments of the calling token"))),
             None => Ok(asked.to_vec()),
         }
     }

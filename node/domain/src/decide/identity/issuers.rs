@@ -57,7 +57,7 @@ impl Desk<'_> {
         let long = |text: &str| text.is_empty() || text.len() > limits::TEXT_BYTES_MAX;
         if long(&issuer.url) || long(&issuer.audience) {
             return Err(Rejection::invalid(format!(
-                "an issuer has an address and an audience of 1 to {} bytes each",
+                "an issuer (identity provider) needs a URL and an audience of 1 to {} bytes each",
                 limits::TEXT_BYTES_MAX
             )));
         }
@@ -66,11 +66,11 @@ impl Desk<'_> {
             IssuerKeys::Url(url) => (url, limits::TEXT_BYTES_MAX),
         };
         if keys.is_empty() || keys.len() > most {
-            return Err(Rejection::invalid(format!("a key set, or its address, has 1 to {most} bytes")));
+            return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {most} bytes")));
         }
         let claims = &issuer.bound_claims;
         if claims.len() > limits::BOUND_CLAIMS_MAX || claims.iter().any(|(name, value)| long(name) || long(value)) {
-            return Err(Rejection::invalid(format!("an issuer binds at most {} claims", limits::BOUND_CLAIMS_MAX)));
+            return Err(Rejection::invalid(format!("an issuer can have at most {} bound claims", limits::BOUND_CLAIMS_MAX)));
         }
         self.check_source(&issuer)?;
         if self.state.identity.issuer(&issuer.name).is_none() {

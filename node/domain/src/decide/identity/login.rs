@@ -86,14 +86,14 @@ fn refusal(command: &LoginCommand) -> Rejection {
         LoginCommand::Password(_) => {
             "the name, the password or the code is wrong, or the user may not log in from here or at all; 5 failures within 15 minutes lock a user for 15 minutes"
         }
-        LoginCommand::Machine(_) => "the role id or the secret id is wrong, has ended, or does not count from here",
-        LoginCommand::Certificate(_) => "the certificate fits no role, or does not count from here",
-        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } => "the token of the issuer does not count here",
-        LoginCommand::Directory(_) => "the login by this directory does not count here",
+        LoginCommand::Machine(_) => "the role id or the secret id is wrong, has expired, or is not allowed from this address",
+        LoginCommand::Certificate(_) => "the certificate matches no role, or is not allowed from this address",
+        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } => "the identity provider's token was not accepted",
+        LoginCommand::Directory(_) => "the LDAP login was not accepted",
         LoginCommand::Unwrap { .. }
         | LoginCommand::LookupWrapped { .. }
         | LoginCommand::Flawed { .. }
-        | LoginCommand::SshPassword { .. } => "it is no login",
+        | LoginCommand::SshPassword { .. } => "the request is not a login",
     };
     Rejection::NotLoggedIn(words.to_owned())
 }

@@ -112,7 +112,8 @@ impl Desk<'_> {
         let own = identity.secret_ids_of(&name).filter(|secret| secret.expires.is_none_or(|end| now < end)).count();
         if own >= limits::SECRET_IDS_MAX || all >= limits::ALL_SECRET_IDS_MAX {
             return Err(Rejection::Limit(format!(
-                "machine {name} has {own} live secret ids, all machines {all}; at most {} and {}: revoke some",
+                "machine {name} has {own} active secret ids, and all machines together have {all}; the limits are {} and {}: \
+                 revoke some",
                 limits::SECRET_IDS_MAX,
                 limits::ALL_SECRET_IDS_MAX
             )));
@@ -146,10 +147,10 @@ impl Desk<'_> {
     /// They may only narrow what the machine says.
     fn check_secret_id_terms(&self, terms: &SecretIdTerms, machine: &Machine) -> Result<(), Rejection> {
         if !terms.is_empty() {
-            self.state.check_feature(CUBBYHOLE_LEVEL, "a secret id with terms of its own")?;
+            self.state.check_feature(CUBBYHOLE_LEVEL, "a secret id with its own restrictions")?;
         }
         if let Some(other) = terms.networks.iter().find(|network| !is_of(network, machine)) {
-            return Err(Rejection::invalid(format!("{other} is none of the networks of machine {}", machine.name)));
+            return Err(Rejection::invalid(format!("{other} is not within the networks of machine {}", machine.name)));
         }
         let is_long = |text: &String| text.len() > limits::CUSTOM_VALUE_BYTES_MAX;
         let metadata = &terms.metadata;

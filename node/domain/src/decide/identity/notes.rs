@@ -21,7 +21,7 @@ const DEFAULT: &str = "default";
 impl Desk<'_> {
     pub(super) fn create_noted_token(&self, noted: NotedWish) -> Decided {
         let NotedWish { wish, note } = noted;
-        self.state.check_feature(ENTITIES_LEVEL, "a token with a note")?;
+        self.state.check_feature(ENTITIES_LEVEL, "a token with metadata")?;
         check_metadata(&note)?;
         let (mut policies, roles) = (wish.policies.clone(), wish.roles.clone());
         let holder = note.holder.clone();
@@ -68,14 +68,14 @@ impl Desk<'_> {
     fn makers_to_note(&self, token: &Token) -> Result<Vec<PrincipalName>, Rejection> {
         let names: BTreeSet<_> = self.state.names_behind(token).into_iter().cloned().collect();
         if names.len() > limits::TOKEN_MAKERS_MAX {
-            return Err(Rejection::Limit("too many tokens led to this one: use one nearer to the first".into()));
+            return Err(Rejection::Limit("the chain of parent tokens is too long: use a token higher up the chain".into()));
         }
         Ok(names.into_iter().collect())
     }
 
     /// Ends a token, but not the tokens that it made. These go on without a parent.
     pub(super) fn revoke_alone(&self, accessor: Accessor) -> Decided {
-        self.state.check_feature(ENTITIES_LEVEL, "ending a token without those that it made")?;
+        self.state.check_feature(ENTITIES_LEVEL, "revoking a token without its child tokens")?;
         let token = self.token_at(accessor)?;
         let principal = token.principal.clone();
         if self.state.children_count(&accessor) == 0 {
@@ -84,7 +84,8 @@ impl Desk<'_> {
         self.check_orphans(principal.as_str())?;
         self.makers_to_note(token)?;
         if self.state.is_disabled(token) {
-            let why = "its entity is disabled, and the tokens that it made would count again: revoke it with them";
+            let why = "the token's entity is disabled, and orphaning its child tokens would make them valid again: revoke it together \
+                 with them";
             return Err(Rejection::invalid(why));
         }
         // The tokens that it made would have ended with it. Now they must not last longer than a new login would.
@@ -94,7 +95,7 @@ impl Desk<'_> {
             token.terms.parent == Some(accessor) && end.is_none_or(|end| end > latest)
         };
         if !self.holds_root() && self.state.tokens().any(outlasts_logins) {
-            let why = "a token that it made can last longer than a login: only a holder of the policy root lets that go on";
+            let why = "one of its child tokens can outlive a login: only a holder of the policy root may orphan that token";
             return Err(Rejection::invalid(why));
         }
         done(IdentityEvent::TokenRevokedAlone { accessor, principal })
@@ -123,7 +124,9 @@ impl Desk<'_> {
             capability: "orphan".into(),
             subject: subject.to_owned(),
             environment: "the system".into(),
-            why: "a token that outlives its own takes the policy root, or identities on token/create-orphan in vault".into(),
+            why:
+                "creating an orphan token requires the policy root, or the capability identities on token/create-orphan in vault"
+                    .into(),
         })
     }
 
@@ -151,7 +154,7 @@ impl Desk<'_> {
             capability: Capability::Tokens.word().into(),
             subject: self.token.accessor.to_string(),
             environment: "the system".into(),
-            why: "the token was made without the policy default".into(),
+            why: "the token was created without the policy default".into(),
         })
     }
 }
@@ -177,7 +180,7 @@ fn check_metadata(note: &TokenNote) -> Result<(), Rejection> {
         return Err(Rejection::Limit(format!("a token has at most {most} entries of metadata, of {most_bytes} bytes in all")));
     }
     if texts().any(|text| holds_token(text)) {
-        return Err(Rejection::invalid("what looks like a token stands in the metadata: leave it out"));
+        return Err(Rejection::invalid("the metadata contains what looks like a token: remove it"));
     }
     Ok(())
 }

@@ -25,7 +25,7 @@ impl Desk<'_> {
             capability: Capability::Tokens.word().into(),
             subject: accessor.to_string(),
             environment: "the system".into(),
-            why: "no rule allows it".into(),
+            why: crate::rejection::NO_RULE.into(),
         })?;
         found.ok_or_else(|| Rejection::not_found("token", accessor))
     }
@@ -40,7 +40,7 @@ impl Desk<'_> {
         let token = self.token_at(accessor.unwrap_or(self.token.accessor))?;
         let now = self.context.stamp;
         if token.terms.renewal_ms == 0 {
-            return Err(Rejection::invalid(format!("token {} cannot be renewed: make a new one", token.accessor)));
+            return Err(Rejection::invalid(format!("token {} cannot be renewed: create a new one", token.accessor)));
         }
         if !token.is_valid_at(now) {
             return Err(Rejection::not_found("token", token.accessor));

@@ -16,7 +16,7 @@ impl Desk<'_> {
         let UserWish { name, password, grants, requires_totp } = wish;
         self.permit_system(Capability::Identities, name.as_str())?;
         if [FOUNDER, ROOT].contains(&name.as_str()) {
-            return Err(Rejection::invalid(format!("the name {name} stands for somebody else in the journal: name another")));
+            return Err(Rejection::invalid(format!("the name {name} is reserved in the journal: choose another")));
         }
         self.check_giving(&grants, Some(&user_principal(&name)))?;
         self.check_room("user", self.state.identity.counts()[0], self.state.identity.user(&name).map(|user| &user.name))?;
@@ -43,7 +43,10 @@ impl Desk<'_> {
             return Err(Rejection::Exists { what: what.into(), name: name.to_string() });
         }
         if count >= limits::IDENTITIES_MAX {
-            return Err(Rejection::Limit(format!("there are {} of the kind {what} already", limits::IDENTITIES_MAX)));
+            return Err(Rejection::Limit(format!(
+                "the limit of {} entries of the kind {what} is reached",
+                limits::IDENTITIES_MAX
+            )));
         }
         Ok(())
     }
@@ -120,7 +123,7 @@ impl Desk<'_> {
         }
         if user.totp.is_some() && !self.token.mfa {
             return Err(Rejection::invalid(format!(
-                "{name} has a second factor already: show it when logging in, or have it removed"
+                "{name} has a second factor already: give its code when logging in, or have it removed"
             )));
         }
         if recovery.len() > limits::RECOVERY_CODES || sealed.len() > limits::TEXT_BYTES_MAX {
@@ -138,12 +141,12 @@ impl Desk<'_> {
         if pending.digest != digest {
             return Err(Rejection::Conflict {
                 path: format!("the second factor of {name}"),
-                found: "another".into(),
+                found: "a new one".into(),
                 expected: "the one that the code was checked against".into(),
             });
         }
         let step = pending.accepted(steps, self.context.stamp);
-        let step = step.ok_or_else(|| Rejection::invalid("the code is wrong, or not of this half minute: try the next one"))?;
+        let step = step.ok_or_else(|| Rejection::invalid("the code is wrong or has expired: try the next one"))?;
         done(IdentityEvent::TotpConfirmed { name, step })
     }
 

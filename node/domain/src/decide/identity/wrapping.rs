@@ -22,7 +22,7 @@ impl Desk<'_> {
         let freed: usize = ended.iter().map(|wrapped| wrapped.payload.len()).sum();
         if wish.payload.len() > limits::WRAPPED_BYTES_MAX || wish.about.len() > limits::TEXT_BYTES_MAX {
             return Err(Rejection::Limit(format!(
-                "what is wrapped has {} sealed bytes, at most {} are kept",
+                "the data to wrap has {} bytes after encryption; the limit is {}",
                 wish.payload.len(),
                 limits::WRAPPED_BYTES_MAX
             )));
@@ -31,15 +31,15 @@ impl Desk<'_> {
         let (own_count, own_bytes) = own.fold((0, 0), |(count, bytes), own| (count + 1, bytes + own.payload.len()));
         if own_count >= limits::OWN_WRAPPED_MAX || own_bytes + wish.payload.len() > limits::OWN_WRAPPED_BYTES_MAX {
             let who = &self.token.principal;
-            return Err(Rejection::Limit(format!(
-                "too much of {who} is wrapped and waits for its hand-over: have some unwrapped"
-            )));
+            return Err(Rejection::Limit(format!("{who} has too much wrapped data waiting to be unwrapped: unwrap some first")));
         }
         if count - ended.len() >= limits::WRAPPED_MAX || bytes - freed + wish.payload.len() > limits::ALL_WRAPPED_BYTES_MAX {
-            return Err(Rejection::Limit("too much is wrapped and waits for its hand-over: have some unwrapped".into()));
+            return Err(Rejection::Limit(
+                "the cluster holds too much wrapped data waiting to be unwrapped: unwrap some first".into(),
+            ));
         }
         if wish.ttl_ms == 0 || wish.ttl_ms > limits::WRAP_TTL_MS_MAX {
-            return Err(Rejection::invalid(format!("a wrapping waits 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
+            return Err(Rejection::invalid(format!("the TTL of a wrapping token must be 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
         }
         if identity.wrapped(&wish.hash).is_some() {
             return Err(Rejection::Exists { what: "wrapping".into(), name: Accessor::of(&wish.hash).to_string() });
@@ -79,8 +79,8 @@ fn ended_event(wrapped: &Wrapped) -> Event {
 fn waiting<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<&'a Wrapped, Rejection> {
     let wrapped = state.identity.wrapped(hash);
     let wrapped = wrapped.filter(|wrapped| context.stamp < wrapped.expires);
-    let wrapped = wrapped
-        .ok_or_else(|| Rejection::NotLoggedIn("the wrapping token is unknown, or its time is up: ask for another".into()))?;
+    let wrapped =
+        wrapped.ok_or_else(|| Rejection::NotLoggedIn("the wrapping token is unknown or has expired: ask for another".into()))?;
     if let Some(at) = wrapped.unwrapped {
         return Err(Rejection::UnwrappedBefore { at_ms: at.as_ms() });
     }
@@ -105,7 +105,7 @@ fn check_readable(state: &State, context: &Context, wrapped: &Wrapped) -> Result
     if standing == VersionState::Live && !expired {
         return Ok(());
     }
-    let hint = ": what was wrapped of it does not open".into();
+    let hint = ": wrapped data from it cannot be unwrapped".into();
     let state = if standing == VersionState::Live { "expired" } else { standing.word() };
     Err(Rejection::NotReadable { path: wrapped.about.clone(), version: of.version, state: state.into(), hint })
 }
@@ -129,7 +129,7 @@ pub(super) fn intercepted(state: &State, context: &Context, hash: &TokenHash) ->
     let wrapped =
         state.identity.wrapped(hash).filter(|wrapped| context.stamp < wrapped.expires && wrapped.unwrapped.is_some())?;
     let text = format!(
-        "what {} wrapped ({}) was asked for again after it had been unwrapped: one of the two is not whom it was meant for",
+        "the wrapping token that {} created ({}) was presented again after it had been unwrapped: it may have been intercepted",
         wrapped.created_by, wrapped.about
     );
     // By who wrapped it: whoever wraps without end, to have it asked for again, has one alert that counts up.

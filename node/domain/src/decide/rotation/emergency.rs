@@ -17,15 +17,18 @@ use std::sync::Arc;
 
 impl Desk<'_> {
     pub(super) fn set_emergency_approvals(&self, environment: EnvironmentName, approvals: u32) -> Decided {
-        self.state.check_feature(EMERGENCIES_LEVEL, "an approval of emergencies")?;
+        self.state.check_feature(EMERGENCIES_LEVEL, "approval of emergency rotations")?;
         self.permit_system(Capability::Governance, environment.as_str())?;
         self.state.environment(&environment)?;
         if approvals > limits::APPROVALS_MAX {
-            return Err(Rejection::invalid(format!("an emergency can need 0 to {} approvals", limits::APPROVALS_MAX)));
+            return Err(Rejection::invalid(format!(
+                "an emergency rotation can require 0 to {} approvals",
+                limits::APPROVALS_MAX
+            )));
         }
         let alone = (approvals == 0 && self.state.rotation.of(&environment).approvals > 0).then(|| {
             let who = &self.token.principal;
-            let text = format!("{who} lets one person alone have secrets of {environment} changed in an emergency");
+            let text = format!("{who} allowed emergency rotations in {environment} without a second person's approval");
             let subject = format!("emergencies in {environment}");
             notice::alert(self.state, AlertKind::Governance, Severity::Warning, &subject, text)
         });
@@ -66,8 +69,8 @@ impl Desk<'_> {
         };
         let Emergency { id, asked_by, .. } = &emergency;
         let text = format!(
-            "{asked_by} wants {} secrets of {environment} changed at once; another person says yes by `holdfast rotate approve {id} -e \
-             {environment}`: {reason}",
+            "{asked_by} requested an emergency rotation of {} secrets in {environment}; a second person can approve it with \
+             `holdfast rotate approve {id} -e {environment}`: {reason}",
             emergency.paths.len()
         );
         let subject = format!("emergency {id} in {environment}");
@@ -85,12 +88,13 @@ impl Desk<'_> {
         let all_names = self.state.areas.entities.all_logins_of(who);
         if waiting.iter().filter(|known| all_names.contains(&known.asked_by)).count() >= limits::OWN_EMERGENCIES_MAX {
             let most = limits::OWN_EMERGENCIES_MAX;
-            return Err(Rejection::Limit(format!(
-                "{who} has asked for {most} emergencies that wait for approval: take some back"
-            )));
+            return Err(Rejection::Limit(format!("{who} has {most} emergency rotations waiting for approval: cancel some")));
         }
         if waiting.len() >= limits::EMERGENCIES_MAX {
-            return Err(Rejection::Limit(format!("{} emergencies of {environment} wait for approval", limits::EMERGENCIES_MAX)));
+            return Err(Rejection::Limit(format!(
+                "{} emergency rotations in {environment} are already waiting for approval",
+                limits::EMERGENCIES_MAX
+            )));
         }
         Ok(())
     }
@@ -127,7 +131,7 @@ impl Desk<'_> {
             return Ok((approved.collect(), Answer::Done));
         }
         let Emergency { paths, reason, asked_by, .. } = &**emergency;
-        let reason = limits::cut(format!("asked for by {asked_by}: {reason}"), limits::TEXT_BYTES_MAX);
+        let reason = limits::cut(format!("requested by {asked_by}: {reason}"), limits::TEXT_BYTES_MAX);
         let (wanted, versions) = self.wanted(environment, paths, (reason.as_str(), true), Capability::Approve)?;
         let alert = self.tell_of_emergency(environment, &versions, &reason);
         Ok((approved.chain(wanted).chain(alert).collect(), Answer::Versions(versions)))
@@ -138,13 +142,16 @@ impl Desk<'_> {
     fn why_lapsed(&self, environment: &EnvironmentName, emergency: &Emergency) -> Option<String> {
         let (asked_by, paths) = (&emergency.asked_by, emergency.paths.iter().map(SecretPath::as_str).collect::<Vec<_>>());
         let could = self.state.could(asked_by, Capability::Update, (environment, &paths), self.context.stamp);
-        (!could).then(|| format!("{asked_by} asked for it, and may not change all of that any more: ask for it anew"))
+        (!could).then(|| {
+            format!("{asked_by} requested it, but no longer has permission to rotate all of those secrets: request it again")
+        })
     }
 
     /// The alert that secrets change at once.
     pub(super) fn tell_of_emergency(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
         let count = versions.iter().filter(|version| **version > 0).count();
-        let text = format!("{} has {count} secrets of {environment} changed at once: {reason}", self.token.principal);
+        let text =
+            format!("{} started an emergency rotation of {count} secrets in {environment}: {reason}", self.token.principal);
         notice::alert(self.state, AlertKind::Rotation, Severity::Critical, &format!("emergency in {environment}"), text)
     }
 

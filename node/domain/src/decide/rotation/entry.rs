@@ -46,7 +46,7 @@ impl Desk<'_> {
         if !is_changing && outside.is_none_or(|outside| outside.user.is_empty() && outside.second_user.is_empty()) {
             return Ok(());
         }
-        let told = |rejection: Rejection| rejection.because("; an outside system may be given what is written there");
+        let told = |rejection: Rejection| rejection.because("; a value written there may be sent to a rotation target");
         self.permit(Capability::Read, environment, path.clone()).map(drop).map_err(told)
     }
 }

@@ -38,7 +38,7 @@ impl Desk<'_> {
             RotationCommand::DeleteSchedule { environment, target } => {
                 self.permit_governing(&environment, target.prefix())?;
                 let known = self.state.rotation.of(&environment).schedules.get(&target);
-                known.ok_or_else(|| Rejection::not_found("schedule for", &target))?;
+                known.ok_or_else(|| Rejection::not_found("rotation schedule for", &target))?;
                 done(RotationEvent::ScheduleDeleted { environment, target })
             }
             RotationCommand::ListSchedules { environment } => self.list_governed(environment, Operation::ScheduleList),
@@ -115,7 +115,9 @@ impl Desk<'_> {
         self.permit_connection(&environment, &connection.name)?;
         connection.check()?;
         if [&connection.address, &connection.database].into_iter().any(|text| holds_token(text)) {
-            return Err(Rejection::invalid("what looks like a token stands in the address: it would stand in the journal"));
+            return Err(Rejection::invalid(
+                "the address contains what looks like a token, which would be recorded in the journal: remove it",
+            ));
         }
         let read = connection.admin.clone().map(|admin| self.read_one(environment.clone(), admin, None, 0)).transpose()?;
         // The password will go to an address that the caller chose. Where a check has logged in there, that read is on record already.
@@ -143,18 +145,18 @@ impl Desk<'_> {
         if let Some(schedule) = home.schedules.values().find(|schedule| uses(&schedule.outside)) {
             let used = Rejection::Conflict {
                 path: format!("connection {name}"),
-                found: format!("work for the schedule for {}", schedule.target),
-                expected: "free to go".into(),
+                found: format!("in use by the rotation schedule for {}", schedule.target),
+                expected: "unused".into(),
             };
             return Err(used);
         }
         if home.runs.values().any(|run| is_at_work_by(run, &name)) {
             let path = format!("connection {name}");
-            return Err(Rejection::Conflict { path, found: "work for a rotation".into(), expected: "free to go".into() });
+            return Err(Rejection::Conflict { path, found: "in use by a rotation".into(), expected: "unused".into() });
         }
         if let Some(found) = self.state.areas.leases.user_of(&environment, &name) {
             let path = format!("connection {name}");
-            return Err(Rejection::Conflict { path, found: format!("work for {found}"), expected: "free to go".into() });
+            return Err(Rejection::Conflict { path, found: format!("in use by {found}"), expected: "unused".into() });
         }
         done(RotationEvent::ConnectionDeleted { environment, name })
     }
@@ -207,7 +209,7 @@ impl Desk<'_> {
         if target_of(kind).is_none() || target_of(kind) == target_of(secret.about.kind) {
             return Ok(());
         }
-        let told = |rejection: Rejection| rejection.because("; a schedule replaces values of that type");
+        let told = |rejection: Rejection| rejection.because("; a rotation schedule replaces values of that type");
         self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(told)
     }
 
@@ -233,10 +235,13 @@ impl Desk<'_> {
     /// Each secret is answered by itself: with the version that it changes from, or 0 where it does not.
     fn rotate_now(&self, environment: &EnvironmentName, paths: Vec<SecretPath>, reason: &str, is_emergency: bool) -> Decided {
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
-            return Err(Rejection::invalid(format!("name 1 to {} secrets to change now", limits::ROTATE_NOW_MAX)));
+            return Err(Rejection::invalid(format!("name 1 to {} secrets to rotate now", limits::ROTATE_NOW_MAX)));
         }
         if reason.len() > limits::TEXT_BYTES_MAX || (is_emergency && reason.trim().is_empty()) {
-            return Err(Rejection::invalid(format!("an emergency needs a reason, of {} bytes at most", limits::TEXT_BYTES_MAX)));
+            return Err(Rejection::invalid(format!(
+                "an emergency rotation needs a reason of at most {} bytes",
+                limits::TEXT_BYTES_MAX
+            )));
         }
         let (mut events, versions) = self.wanted(environment, &paths, (reason, is_emergency), Capability::Update)?;
         if is_emergency && self.state.rotation.of(environment).approvals > 0 {
@@ -286,8 +291,8 @@ impl Desk<'_> {
         if !run.allows(&RunStep::Resumed) {
             return Err(Rejection::Conflict {
                 path: format!("the rotation of {path}"),
-                found: "work".into(),
-                expected: "a stop after a failure".into(),
+                found: "running".into(),
+                expected: "stopped after a failure".into(),
             });
         }
         let (secret, run) = (run.secret, run.id);
@@ -300,8 +305,8 @@ impl Desk<'_> {
         let is_known = self.state.members.level() >= KEEPING_LEVEL;
         let step = if is_known { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } };
         if !run.allows(&step) {
-            let found = if run.is_finished() { format!("v{} already", run.version) } else { "its end already".into() };
-            return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "under way".into() });
+            let found = if run.is_finished() { format!("v{} already", run.version) } else { "already finishing".into() };
+            return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "in progress".into() });
         }
         let (secret, run) = (run.secret, run.id);
         done(RotationEvent::RunStepped { environment, path, secret, run, step })
@@ -350,7 +355,7 @@ impl State {
     /// The end of a rotation whose value somebody has replaced since: what he asks for now is another one.
     fn overtaken(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
         let run = self.rotation.of(environment).runs.get(&secret.id)?;
-        let step = RunStep::GivenUp { why: format!("somebody put v{} meanwhile", secret.newest) };
+        let step = RunStep::GivenUp { why: format!("v{} was written during the rotation", secret.newest) };
         // Below that level a wish joins a rotation that is given up, and ends with it. So only one is given up here that goes at once.
         let may_end = run.phase == Phase::Waiting || self.members.level() >= KEEPING_LEVEL;
         let is_overtaken = may_end && run.beginning.from != secret.newest && run.allows(&step);
@@ -373,13 +378,13 @@ impl State {
         let secret = self.environment(environment)?.secret(path)?;
         secret.readable(None)?;
         let home = self.rotation.of(environment);
-        home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("schedule that says how to change", path))?;
+        home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
         let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;
         if !is_emergency && (home.is_urgent(secret.id) || home.runs.get(&secret.id).is_some_and(is_hurried)) {
             return Err(Rejection::Conflict {
                 path: path.to_string(),
-                found: "an emergency".into(),
-                expected: "ready for an ordinary change: that would keep the old value for longer".into(),
+                found: "in an emergency rotation".into(),
+                expected: "done with it first: a normal rotation would keep the old value valid for longer".into(),
             });
         }
         let run = home.runs.get(&secret.id).filter(|run| run.is_finished() && !is_emergency);
@@ -387,8 +392,8 @@ impl State {
             None => Ok(secret),
             Some(run) => Err(Rejection::Conflict {
                 path: path.to_string(),
-                found: format!("v{}, and the value before it goes on", run.version),
-                expected: "ready to change again: only an emergency ends that at once".into(),
+                found: format!("v{} with the previous value still in its grace period", run.version),
+                expected: "past the grace period: only an emergency rotation ends it early".into(),
             }),
         }
     }

@@ -23,11 +23,11 @@ impl Desk<'_> {
             Err(Rejection::Conflict {
                 path: secret.path.to_string(),
                 found: found.to_owned(),
-                expected: format!("free to move: {remedy}"),
+                expected: format!("unused before it can be moved: {remedy}"),
             })
         };
         if home.administered_by(&secret.path).next().is_some() {
-            return held("work for a connection", format!("copy it to {to}, and name that as the administrator"));
+            return held("in use by a connection", format!("copy it to {to}, and set that as the connection's admin secret"));
         }
         let Some(before) = home.schedule(secret).filter(|before| before.is_of_one() || before.outside.is_some()) else {
             return Ok(());
@@ -36,6 +36,6 @@ impl Desk<'_> {
         if after.is_some_and(|after| system(after) == system(before) && (after.is_of_one() || !before.is_of_one())) {
             return Ok(());
         }
-        held("work for a schedule", format!("first give {to} the same schedule, or delete this one"))
+        held("in use by a rotation schedule", format!("first give {to} the same schedule, or delete this one"))
     }
 }

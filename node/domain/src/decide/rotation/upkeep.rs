@@ -47,7 +47,7 @@ pub(in crate::decide) fn upkeep(state: &State, context: &Context, command: &Rota
             let bench = bench(environment, *secret)?;
             let wished = state.rotation.of(environment).wishes.contains_key(secret);
             if !wished {
-                return Err(Rejection::not_found("wish for", &bench.secret.path));
+                return Err(Rejection::not_found("rotation request for", &bench.secret.path));
             }
             let (environment, path, why) = (environment.clone(), bench.secret.path.clone(), brief(why));
             vec![Event::Rotation(RotationEvent::Unwanted { environment, path, secret: *secret, why })]
@@ -91,21 +91,21 @@ impl<'a> Bench<'a> {
         }
         let known = home.schedule_on_request(self.secret).map(|known| (&known.target, known.version));
         if known != Some((&schedule.0, schedule.1)) {
-            return Err(self.moved("another schedule", "the one that it was due by"));
+            return Err(self.moved("on another schedule", "on the one that made it due"));
         }
         if beginning.asked != home.wishes.get(&self.secret.id).map(|wish| wish.asked.clone()) {
-            return Err(self.moved("other wishes", "those that it begins for"));
+            return Err(self.moved("subject to other rotation requests", "subject to those that started this rotation"));
         }
         // Requested rotations have a higher limit, so that scheduled ones that keep failing cannot block an emergency.
         let most = limits::UNFINISHED_RUNS_MAX + if beginning.asked.is_some() { limits::ASKED_RUNS_MAX } else { 0 };
         if home.unfinished().len() >= most {
-            return Err(Rejection::Limit(format!("{most} rotations are under way there already")));
+            return Err(Rejection::Limit(format!("{most} rotations are already in progress there")));
         }
         if let Some(account) = &beginning.account {
             let connection = home.connections.get(&account.connection);
             let connection = connection.ok_or_else(|| Rejection::not_found("connection", &account.connection))?;
             if connection.is_paused {
-                return Err(self.moved(format!("connection {}, which is paused", connection.name), "one that is checked"));
+                return Err(self.moved(format!("on connection {}, which is paused", connection.name), "on a checked one"));
             }
         }
         let is_alone = beginning.account.is_none();
@@ -136,7 +136,7 @@ impl<'a> Bench<'a> {
 
     fn step(&self, run: &Run, step: &RunStep) -> Result<Vec<Event>, Rejection> {
         if !run.allows(step) {
-            return Err(self.moved("another step of its rotation", "where this one follows"));
+            return Err(self.moved("in another step of its rotation", "in the step before this one"));
         }
         let mut events = Vec::with_capacity(2);
         let step = match step {
@@ -161,7 +161,7 @@ impl<'a> Bench<'a> {
 
     fn finish(&self, run: &Run, given: Option<&Sealed>) -> Result<Vec<Event>, Rejection> {
         if !run.allows_finish() {
-            return Err(self.moved("another step of its rotation", "where readers get the new value"));
+            return Err(self.moved("in another step of its rotation", "ready to publish the new value"));
         }
         self.check_newest(run.beginning.from)?;
         match (&run.beginning.candidate, given) {
@@ -169,7 +169,7 @@ impl<'a> Bench<'a> {
             (Some(candidate), None) => Ok(vec![self.added(run.id, Sealed::clone(candidate), 0)]),
             (None, Some(sealed)) => self.version(run.id, sealed, 0),
             _ => Err(Rejection::invalid(
-                "readers get one new value: the one that waits, or one that no outside system has to accept",
+                "a rotation must publish exactly one new value: the pending one, or one that no rotation target has to accept",
             )),
         }
     }

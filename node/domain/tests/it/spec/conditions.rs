@@ -120,11 +120,11 @@ fn conditions_that_no_door_makes_are_refused() {
     let network = "10.0.0.0/8".parse().unwrap();
     given([])
         .when("root", put(Conditions { addresses: vec![network; limits::RULE_NETWORKS_MAX + 1], ..Conditions::default() }))
-        .then_refuses("a rule names at most 32 networks, not 33")
+        .then_refuses("a rule can have at most 32 networks, not 33")
         .when("root", put(Conditions { token_age_ms_max: Some(0), ..Conditions::default() }))
-        .then_refuses("no token is 0 ms old: leave the age out, or name one")
+        .then_refuses("a maximum token age of 0 matches no token: omit it, or give a larger one")
         .when("root", put(Conditions { hours: Some(Hours { days: 0, from_minute: 0, to_minute: 1 }), ..Conditions::default() }))
-        .then_refuses("hours name at least one day, and times from 00:00 to 24:00")
+        .then_refuses("hours need at least one day, and times from 00:00 to 24:00")
         .when("root", put(during("mon-fri/08:00-18:00")))
         .then_versions([1]);
 }
@@ -141,8 +141,8 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
         permit.map(|permit| permit.subject).map_err(|rejection| rejection.to_string())
     };
     assert_eq!(ask(Some("staging")), Ok("a".into()));
-    assert_eq!(ask(Some("production")).unwrap_err(), "ana may not list a in production: the token counts in staging only");
-    assert_eq!(ask(None).unwrap_err(), "ana may not list a in the system: the token counts in staging only");
+    assert_eq!(ask(Some("production")).unwrap_err(), "ana may not list a in production: the token is valid in staging only");
+    assert_eq!(ask(None).unwrap_err(), "ana may not list a in the system: the token is valid in staging only");
     let listing = |place: &str| world.state.authorize_listing(&asking, &environment(place), String::new()).is_ok();
     assert!(listing("staging") && !listing("production"));
     let shows = |place: &str| world.state.sight(&asking, &environment(place)).shows("a");

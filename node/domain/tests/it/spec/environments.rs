@@ -27,7 +27,7 @@ fn an_environment_is_made_once() {
 fn no_new_environment_takes_over_a_path_that_clients_of_vault_know() {
     let mut world = given([]);
     for name in ["auth", "cubbyhole", "database", "identity", "root", "sys"] {
-        let told = format!("clients of Vault know something else as {name}: choose another name");
+        let told = format!("the name {name} is reserved in the Vault API: choose another name");
         world = world.when("root", create_environment(name)).then_refuses(&told).world;
     }
     // An earlier release has made this one.
@@ -66,7 +66,7 @@ fn there_are_at_most_256_environments() {
     for at in 2..limits::ENVIRONMENTS_MAX {
         world = world.and(done(create_environment(format!("e{at}").leak())));
     }
-    world.when("root", create_environment("one-more")).then_refuses("there are 256 environments already");
+    world.when("root", create_environment("one-more")).then_refuses("the limit of 256 environments is reached");
 }
 
 #[test]

@@ -32,10 +32,10 @@ fn a_founding_makes_the_environments_the_policy_root_and_its_token() {
 fn a_cluster_is_founded_once() {
     given([])
         .when("root", found(founding_of(["other"], [9; 32])))
-        .then_refuses("a cluster is founded once")
+        .then_refuses("the cluster is already initialized")
         .recording(["cluster.found - - refused"])
         .when("nobody", found(founding_of([], [9; 32])))
-        .then_refuses("a cluster is founded once");
+        .then_refuses("the cluster is already initialized");
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn before_the_founding_nobody_is_known() {
 fn a_founding_names_no_environment_twice() {
     newborn()
         .when("root", found(founding_of(["production", "staging", "production"], [0; 32])))
-        .then_refuses("an environment stands twice in the founding");
+        .then_refuses("an environment is listed twice in the bootstrap data");
 }
 
 #[test]

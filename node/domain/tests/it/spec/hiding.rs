@@ -71,7 +71,7 @@ fn a_destroyed_version_is_gone_for_good() {
         .then_versions([1])
         .recording(["secret.destroy production a v1 done"])
         .when("root", read("a"))
-        .then_refuses("a v1 is destroyed: its value is gone for good")
+        .then_refuses("a v1 is destroyed: its value is permanently deleted")
         .when("root", undelete("a"))
         .then_refuses("a is at v1 (destroyed), not deleted")
         .when("root", delete("a"))

@@ -101,7 +101,7 @@ fn whoever_may_audit_some_paths_asks_nothing_about_principals() {
 #[test]
 fn a_look_at_the_journal_or_the_cluster_is_of_its_own_family() {
     use node_domain::operation::Operation;
-    const NO_LOOK: &str = "is not a question to the journal";
+    const NO_LOOK: &str = "is not a journal query";
     const NO_MEMBER: &str = "is not an operation of the cluster";
     // Before all members know the newest, records call them something older.
     for operation in Operation::ALL.iter().filter(|operation| operation.level() == 0) {
@@ -206,5 +206,5 @@ fn what_no_entry_of_the_log_holds_is_refused_before_it_is_decided() {
     };
     assert!(testing::check_size(observed(1000)).is_ok());
     let refused = testing::check_size(observed(limits::DECISION_BYTES_MAX)).unwrap_err();
-    assert!(refused.to_string().contains("ask for less at once"), "{refused}");
+    assert!(refused.to_string().contains("split it into smaller requests"), "{refused}");
 }

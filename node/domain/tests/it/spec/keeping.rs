@@ -29,7 +29,7 @@ fn putting_about(at: &'static str, about: AboutChange) -> Item {
 
 #[test]
 fn what_is_said_of_a_secret_that_stands_changes_by_metadata_alone() {
-    let told = "ana may not metadata a in production: no rule allows it; the value alone can be put";
+    let told = "ana may not metadata a in production: no rule allows it; you can still write the value alone";
     let changes = [described("mine"), tagged(&["mine"]), of_type(SecretType::Token), valid_for_ms(1), keeping(100)];
     for about in changes {
         given([added("a", 1), writes()])
@@ -62,7 +62,7 @@ fn a_new_secret_is_described_by_who_creates_it_and_saying_the_same_again_changes
 fn a_copy_over_a_secret_describes_it_anew_and_takes_the_right_to() {
     given([done(put_about("a", described("of a"))), added("b", 1), writes()])
         .when("ana", copy_if("a", "b", 1))
-        .then_denies("ana may not metadata b in production: no rule allows it; the value alone can be put")
+        .then_denies("ana may not metadata b in production: no rule allows it; you can still write the value alone")
         .when("ana", copy("a", "c"))
         .then_writes(1)
         .when("ana", copy_if("a", "c", 1))

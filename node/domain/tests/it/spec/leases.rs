@@ -178,7 +178,7 @@ fn a_role_is_made_by_whoever_governs_and_could_let_himself_in() {
         name: ConnectionName::parse("orders-db").unwrap(),
     };
     let asked = world.when("root", rotation::ask(gone));
-    asked.then_refuses("connection orders-db is at work for the role orders for credentials, not free to go");
+    asked.then_refuses("connection orders-db is at in use by the role orders for credentials, not unused");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn whoever_leads_a_connection_elsewhere_that_leases_use_could_let_himself_in() {
 #[test]
 fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_that() {
     let asked = given([with_role(None)]).when("root", ask(create_for_ms(4 * MINUTE_MS)));
-    let asked = asked.then_refuses("credentials of orders last 1 to 180 seconds, not 240");
+    let asked = asked.then_refuses("the TTL for credentials of orders must be 1 to 180 seconds, not 240");
     let world = asked.when("root", ask(create())).when("nobody", made()).then_is_done();
     let begun = newest(&world).begun;
     let world = world.and(later_ms(MINUTE_MS / 2)).when("root", renew(0)).then_is_done();
@@ -228,7 +228,7 @@ fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_t
     assert_eq!(newest(&world).beginning.expires, begun.plus_ms(3 * MINUTE_MS));
     let name = newest(&world).name;
     let asked = world.and(later_ms(3 * MINUTE_MS)).when("root", renew(0));
-    asked.then_refuses(&format!("lease {name} is at its end, not in force"));
+    asked.then_refuses(&format!("lease {name} is at its end, not active"));
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn a_lease_ends_when_its_time_is_up_or_its_token_ends_and_not_before() {
     let world = given([with_role(None), granted("ana", "read", "creds/*")]);
     let world = world.when("ana", ask(create())).when("nobody", made()).then_is_done();
     let name = newest(&world).name;
-    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at in force, not over"));
+    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at active, not over"));
     let late = asked.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
     assert_eq!(newest(&late).phase, Phase::Ending);
     let world = asked.when("root", revoke("ana")).when("nobody", expire()).then_is_done();
@@ -252,7 +252,9 @@ fn the_last_use_of_a_token_gives_no_credentials() {
     world.establish(Command::CreateToken(Box::new(TokenWish { uses_max: 1, ..wish })));
     world.hold("ana", hash);
     let asked = world.when("ana", ask(create()));
-    asked.then_refuses("this was the last use of the token, and credentials end with the token that asked");
+    asked.then_refuses(
+        "this was the last use of the token, so the credentials would be revoked with it at once: use a token with more uses",
+    );
 }
 
 /// What was sent to make it may arrive until then.
@@ -266,7 +268,7 @@ fn a_user_that_nobody_says_was_made_is_removed_when_it_is_clear_whether_it_was()
     assert_eq!(newest(&again).next_try, made_by, "whoever asks twice does not hurry it");
     let name = newest(&world).name;
     let asked = world.and(later_ms(limits::LEASE_MAKING_MS)).when("nobody", made());
-    let world = asked.then_refuses(&format!("lease {name} is at its end, not its beginning"));
+    let world = asked.then_refuses(&format!("lease {name} is at its end, not still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
 }

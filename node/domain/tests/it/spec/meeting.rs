@@ -15,7 +15,7 @@ use node_domain::policy::Asking;
 use node_domain::replay::Asked;
 use node_domain::{Answer, Command, Event, Rejection, limits};
 
-const SEALED: &str = "environment production is sealed: holdfast env unseal production";
+const SEALED: &str = "environment production is sealed: run holdfast env unseal production";
 
 /// A plan to carry these from staging to production, as they stand.
 fn plan(items: &'static [(&'static str, DifferenceKind)]) -> Request {
@@ -157,9 +157,9 @@ fn a_token_bound_to_environments_does_nothing_in_the_system_and_sees_no_plan_for
     let world = world.and(granted("ana", "tokens keys identities", "*")).and(bound_to_staging("ana"));
     world
         .when("ana", create_token("zoe", &["of-ana"]))
-        .then_denies("ana may not tokens zoe in the system: the token counts in staging only")
+        .then_denies("ana may not tokens zoe in the system: the token is valid in staging only")
         .when("ana", seal(HOME))
-        .then_denies("ana may not keys production in the system: the token counts in staging only")
+        .then_denies("ana may not keys production in the system: the token is valid in staging only")
         .when("ana", look_at(id))
         .then_refuses(&format!("promotion {id} does not exist"))
         .when("ana", guard(GuardCommand::CancelPromotion { id }))
@@ -276,7 +276,7 @@ fn seals_and_rotations_raise_alerts_in_the_name_of_who_asked() {
     );
     let texts: Vec<_> = asked.world.state.guard().outbox.alerts().map(|alert| alert.text.clone()).collect();
     assert_eq!(texts[0], "ana rotated the key of production to v2");
-    assert_eq!(texts[1], "ana sealed production: nothing is read or written there until it is unsealed");
+    assert_eq!(texts[1], "ana sealed production: its secrets cannot be read or written until it is unsealed");
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn the_number_of_a_node_that_left_is_never_used_again() {
     let world = given([]).when("nobody", see(&[(1, "a", true), (2, "b", true)])).then_is_done();
     let world = world.when("nobody", see(&[(1, "a", true)])).then_is_done();
     let asked = world.when("root", add(2));
-    let asked = asked.then_refuses("node 2 was a member and left: a number is never used again; 3 is free");
+    let asked = asked.then_refuses("node 2 was removed from the cluster, and node ids cannot be reused; 3 is free");
     asked.when("root", add(3)).then_is_done();
 }
 

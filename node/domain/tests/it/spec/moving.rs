@@ -149,7 +149,7 @@ fn who_expects_a_version_never_meets_another_secret_that_took_its_place() {
 fn a_secret_with_lower_numbers_is_not_moved_where_higher_ones_stood() {
     given([added("a", 1), added("a", 2), added("b", 1), added("c", 1), added("c", 2), added("c", 3), done(rename("a", "old"))])
         .when("root", rename("b", "a"))
-        .then_refuses("b is at v1, not above v2, where a had come to before: copy it there instead")
+        .then_refuses("b is at v1, not above v2, the last version that a had: copy it there instead")
         .recording(["secret.move production b refused"])
         .when("root", rename("c", "a"))
         .then_versions([3]);

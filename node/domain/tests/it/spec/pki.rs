@@ -357,7 +357,7 @@ fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
     let world = asked.when("root", ask(issuing(Signing::Authority, "0b", long(31)))).then_is_done();
     assert!(signed(&world, "0b").ends > web(&world).issuers[&name("root")].ends, "an authority may outlast who signs it");
     let late = world.and(later_ms(DAY_MS)).when("root", issue("0c", "a.example.org"));
-    late.then_refuses("the certificate took too long to make: ask again");
+    late.then_refuses("issuing the certificate took too long: try again");
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
         let (environment, authority) = place();
         upkeep(PkiUpkeep::NextCrl { environment, authority })
     };
-    let asked = world.when("nobody", turn()).then_refuses("the list is young enough");
+    let asked = world.when("nobody", turn()).then_refuses("the revocation list does not need to be renewed yet");
     let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", turn()).by("holdfast").then_is_done();
     assert_eq!(web(&world).terms().crl_number, after.crl_number + 1);
     world = world.and(later_ms(PKI_KEPT_MS));
@@ -405,7 +405,7 @@ fn an_authority_goes_over_to_another_root_and_signs_no_more_by_a_revoked_one() {
     let mut world = given([done(root()), done(put_role()), done(import())]);
     assert_eq!(web(&world).terms().issuer, "root", "the first one signs until somebody says otherwise");
     let asked = world.when("root", add(Adding::Signed, "unknown", Some("third")));
-    world = asked.then_refuses("no key of this authority belongs to the certificate").world;
+    world = asked.then_refuses("none of this certificate authority's keys matches the certificate").world;
     let rename = PkiAsk::ChangeIssuer { issuer: "other".into(), name: Some("next".into()), revokes: false };
     world = world.when("root", just(rename)).then_is_done();
     let change = PkiTermsChange { issuer: Some("next".into()), ..PkiTermsChange::default() };
@@ -413,7 +413,9 @@ fn an_authority_goes_over_to_another_root_and_signs_no_more_by_a_revoked_one() {
     assert_eq!(web(&world).issuer("default").unwrap().id, name("other"));
     let end = PkiAsk::ChangeIssuer { issuer: "root".into(), name: None, revokes: true };
     world = world.when("root", just(end)).then_is_done();
-    let asked = world.when("root", issue("0b", "a.example.org")).then_refuses("the issuer is revoked, or its key is not here");
+    let asked = world
+        .when("root", issue("0b", "a.example.org"))
+        .then_refuses("the issuer is revoked, or its private key is not stored in Holdfast");
     world = asked.when("root", just(PkiAsk::Delete(Unwanted::Issuers))).then_is_done();
     assert!(web(&world).keys.is_empty() && web(&world).issuer("").is_none() && !web(&world).roles.is_empty());
     world = world.when("root", just(PkiAsk::Delete(Unwanted::Everything))).then_is_done();
@@ -432,7 +434,9 @@ fn keys_of_authorities_are_brought_under_the_newest_key_of_their_environment() {
     let asked = world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
     let world = asked.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
-    world.when("nobody", upkeep(kept)).then_refuses("no key of the authority stands as it did when it was sealed anew");
+    world
+        .when("nobody", upkeep(kept))
+        .then_refuses("the certificate authority's keys changed while they were being re-encrypted");
 }
 
 #[test]

@@ -109,10 +109,16 @@ fn whoever_may_list_policies_leaves_a_record() {
 fn nobody_but_root_changes_a_policy_that_he_holds_himself() {
     given([granted("ana", "policies read", "*"), done(put_policy("other", vec![]))])
         .when("ana", put_policy("of-ana", vec![rule("read create update", "*")]))
-        .then_denies("ana may not write policy of-ana in the system: whoever holds it does not change it, unless he holds root")
+        .then_denies(
+            "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
+             policy root",
+        )
         .recording(["policy.put - of-ana denied"])
         .when("ana", delete_policy("of-ana"))
-        .then_denies("ana may not write policy of-ana in the system: whoever holds it does not change it, unless he holds root")
+        .then_denies(
+            "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
+             policy root",
+        )
         .when("ana", put_policy("other", vec![rule("read", "*")]))
         .then_versions([2])
         .and(holds_token("ana", &["of-ana", "other", "root"], 0))
@@ -129,7 +135,9 @@ fn a_policy_held_through_a_role_is_held() {
         holds_roles("ana", &["of-ana"], &["dba"]),
     ])
     .when("ana", put_policy("db", vec![rule("destroy", "*")]))
-    .then_denies("ana may not write policy db in the system: whoever holds it does not change it, unless he holds root")
+    .then_denies(
+        "ana may not write policy db in the system: you cannot change a policy that you hold, unless you hold the policy root",
+    )
     .when("ana", read_policy("db"))
     .then_is_done();
 }
@@ -170,7 +178,7 @@ fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_
     let outside = ask(Some("192.168.1.1"));
     assert!(matches!(&outside.verdict, Verdict::Allowed(ground) if ground.at == 0));
     let why = outside.considered[1].unmet.unwrap().to_string();
-    assert_eq!(why, "the address 192.168.1.1 is in none of its networks");
+    assert_eq!(why, "the address 192.168.1.1 is not in the rule's networks");
     assert!(matches!(ask(None).verdict, Verdict::Denied(_)), "a denying rule counts in doubt");
 }
 
@@ -179,7 +187,7 @@ fn a_question_about_somebody_who_is_not_there_has_no_answer() {
     let world = given([]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
     let ask = |whom| question(whom, "a").answer(&world.state, own).unwrap_err().to_string();
-    assert_eq!(ask(Whom::Principal(principal("zoe"))), "live token of zoe does not exist");
+    assert_eq!(ask(Whom::Principal(principal("zoe"))), "active token of zoe does not exist");
     assert_eq!(ask(Whom::Holder { policies: vec![policy("p")], roles: vec![] }), "policy p does not exist");
     assert_eq!(ask(Whom::Holder { policies: vec![], roles: vec![role("r")] }), "role r does not exist");
 }

@@ -24,7 +24,7 @@ fn a_token_that_was_pasted_somewhere_stands_in_no_record() {
         .then_refuses("[a token]")
         .recording(["secret.put production [a token] refused"]);
     for request in [put(PASTED), put_if_absent(PASTED), copy("app/db", PASTED), rename("app/db", PASTED)] {
-        let told = "what looks like a token stands in the name: choose another, and revoke the token if it is one";
+        let told = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
         asked = asked.when("root", request).then_refuses(told);
         assert!(!format!("{:?}", asked.decision).contains("00010203"), "{:?}", asked.decision);
     }

@@ -75,10 +75,10 @@ fn the_same_secret_may_be_read_twice_in_one_call() {
 fn one_call_reads_1_to_256_secrets() {
     given([added("a", 1)])
         .when("root", read_many(vec![]))
-        .then_refuses("read 1 to 256 secrets at once")
+        .then_refuses("a request can read 1 to 256 secrets")
         .recording(["secret.read production - refused"])
         .when("root", read_many(vec![("a", None); limits::READ_MANY_MAX + 1]))
-        .then_refuses("read 1 to 256 secrets at once")
+        .then_refuses("a request can read 1 to 256 secrets")
         .recording(["secret.read production a refused"])
         .when("root", read_many(vec![("a", None); limits::READ_MANY_MAX]))
         .then_is_done();

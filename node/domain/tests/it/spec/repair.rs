@@ -55,7 +55,7 @@ fn a_check_of_the_state_names_a_record_that_is_there() {
     let world = world.when("nobody", check(now)).by("holdfast").then_is_done();
     assert_eq!(world.state.digest(), digest, "a check changes nothing");
     let later = world.state.revision().0 + 1;
-    world.when("nobody", check(later)).then_refuses(&format!("record {later} is not there yet"));
+    world.when("nobody", check(later)).then_refuses(&format!("record {later} does not exist yet"));
 }
 
 /// Names every variant: a new one does not compile until it stands here.

@@ -125,9 +125,13 @@ fn nobody_but_root_changes_a_role_that_he_holds_or_puts_root_into_one() {
         holds_roles("ana", &["of-ana"], &["mine"]),
     ])
     .when("ana", put_role("mine", &[]))
-    .then_denies("ana may not write role mine in the system: whoever holds it does not change it, unless he holds root")
+    .then_denies(
+        "ana may not write role mine in the system: you cannot change a policy that you hold, unless you hold the policy root",
+    )
     .when("ana", delete_role("mine"))
-    .then_denies("ana may not write role mine in the system: whoever holds it does not change it, unless he holds root")
+    .then_denies(
+        "ana may not write role mine in the system: you cannot change a policy that you hold, unless you hold the policy root",
+    )
     .when("ana", put_role("other", &["root"]))
     .then_denies("ana may not write role other in the system: only a holder of the policy root may put it into a role")
     .when("ana", put_role("other", &["p"]))
@@ -159,7 +163,7 @@ fn the_holder_of_a_role_may_read_it_and_give_it_on() {
     .when("root", create_token_with("bob", &[], &["none"]))
     .then_refuses("role none does not exist")
     .when("root", create_token_with("bob", &[], &[]))
-    .then_refuses("a token has 1 to 256 policies, or a role");
+    .then_refuses("a token needs 1 to 256 policies, or a role");
 }
 
 #[test]
@@ -199,7 +203,7 @@ fn policies_and_tokens_together_are_not_everything() {
     world = world.when("ana", create_token_with("eve", &[], &["mine"])).then_denies(told).world;
     // What her own tokens hold she does not change by another of them, made in whatever name.
     world.token_with_roles("ana", "eve", vec![policy("of-ana")], vec![role("clerk")], 0);
-    let why = "a token of the same name, or one that made this one or was made by it, holds it: somebody else changes it";
+    let why = "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
     world.token_with_roles("ana", "eve2", vec![policy("of-ana")], vec![], 0);
     world = world
         .when("eve2", put_role("clerk", &["everything"]))
@@ -222,7 +226,10 @@ fn policies_and_tokens_together_are_not_everything() {
     world.token_with_roles("ana", "carol", vec![policy("of-ana")], vec![role("aside")], 0);
     world
         .when("carol", put_role("aside", &["everything"]))
-        .then_denies("carol may not write role aside in the system: whoever holds it does not change it, unless he holds root")
+        .then_denies(
+            "carol may not write role aside in the system: you cannot change a policy that you hold, unless you hold the policy \
+             root",
+        )
         .when("root", put_role("aside", &["everything"]))
         .then_is_done();
 }

@@ -247,7 +247,7 @@ fn an_authority_is_not_replaced_by_chance_and_signs_for_the_roles_beside_it() {
     let asked = world.when("root", sign()).then_refuses("SSH authority ca in production does not exist");
     let asked = asked.when("root", put_authority("team/ca")).then_refuses("SSH authority team/ca in production exists already");
     let asked = asked.when("root", put_authority("other"));
-    let asked = asked.then_refuses("an authority is called ca, in the folder of its roles");
+    let asked = asked.then_refuses("an SSH certificate authority must be named ca, in the same folder as its roles");
     let delete = ask(|_| SshCommand::DeleteAuthority { environment: environment(HOME), name: path("team/ca") });
     let world = asked.when("root", delete).then_is_done();
     world.when("root", put_authority("team/ca")).then_is_done();
@@ -268,7 +268,7 @@ fn whoever_makes_a_role_may_change_the_authority_beside_it() {
 
 #[test]
 fn a_password_logs_in_once_and_ends_with_the_token_that_asked() {
-    let unknown = "the password is unknown, was used before, or has ended";
+    let unknown = "the password is unknown, was used before, or has expired";
     let world = given([done(put_door()), granted("ana", "update", "ssh/creds/door")]);
     let asked = world.when("ana", create_password());
     let mut world = asked.recording(["ssh-password.create production ssh/creds/door done"]).then_is_done();
@@ -303,7 +303,7 @@ fn whoever_asked_for_a_password_takes_it_back_without_any_right() {
     let asked = world.when("bob", revoke_passwords());
     let asked = asked.then_denies("bob may not delete ssh/creds/door in production: no rule allows it");
     let asked = asked.when("ana", revoke_passwords()).then_versions([1]);
-    asked.when("nobody", log_in_once()).then_denies("the password is unknown, was used before, or has ended");
+    asked.when("nobody", log_in_once()).then_denies("the password is unknown, was used before, or has expired");
 }
 
 #[test]
@@ -319,7 +319,7 @@ fn the_key_of_an_authority_follows_the_keys_of_its_environment() {
     let asked = world.when("nobody", keep()).recording(["key.rewrap production ssh/config/ca done"]);
     world = asked.then_is_done();
     let asked = world.when("nobody", keep());
-    asked.then_refuses("the key of the authority is not the one that was sealed anew");
+    asked.then_refuses("the certificate authority's key changed while it was being re-encrypted");
 }
 
 fn password() -> LoginOnce {

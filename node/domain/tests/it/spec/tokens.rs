@@ -20,7 +20,7 @@ fn a_token_is_made_for_a_principal_with_policies_that_are_there() {
         .then_refuses("policy writers does not exist")
         .recording(["token.create - bob refused"])
         .when("root", create_token("bob", &[]))
-        .then_refuses("a token has 1 to 256 policies, or a role");
+        .then_refuses("a token needs 1 to 256 policies, or a role");
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn a_token_has_at_most_256_policies() {
     };
     given([])
         .when("root", with(limits::TOKEN_POLICIES_MAX + 1))
-        .then_refuses("a token has 1 to 256 policies, or a role")
+        .then_refuses("a token needs 1 to 256 policies, or a role")
         .when("root", with(limits::TOKEN_POLICIES_MAX))
         .then_is_done();
 }
@@ -87,8 +87,8 @@ fn nobody_leaves_out_the_policy_that_denies_him_what_he_gives() {
         let lead = [granted("lead", "read tokens", "*"), granted("aside", "read", "other/*")];
         given(lead).and(denied("night", "read", "db/*")).and(holds_token("lea", &["of-lead", "of-aside", "of-night"], 0))
     };
-    let told = "lea may not grant fewer denials than of-night in the system: policy of-night denies lea some of what this gives: \
-                give that policy, too";
+    let told = "lea may not grant fewer denials than of-night in the system: policy of-night denies lea part of what this would grant: \
+         grant that policy, too";
     facts().when("lea", create_token("lea", &["of-lead"])).then_denies(told);
     facts().when("lea", create_token("lea", &["of-lead", "of-night"])).then_is_done();
     facts().when("lea", create_token("lea", &["of-aside"])).then_is_done();
@@ -116,7 +116,7 @@ fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
         ("tokens", "token/create", "ci-*"),
     ] {
         let told = asked(capability, allowed, taken).rejection().to_string();
-        assert!(told.contains("policy of-night denies lea some of what this gives"), "{allowed} without {taken}: {told}");
+        assert!(told.contains("policy of-night denies lea part of what this would grant"), "{allowed} without {taken}: {told}");
     }
     for (capability, allowed, taken) in [
         ("governance", "~databases/config/orders-db", "payroll-db"),
@@ -236,10 +236,10 @@ fn listing_tokens_needs_the_capability_on_all_of_them() {
 fn nobody_is_called_like_the_cluster_itself() {
     given([granted("ana", "tokens", "*")])
         .when("root", create_token("holdfast", &["root"]))
-        .then_refuses("the principal holdfast is the cluster itself: name another")
+        .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
         .recording(["token.create - holdfast refused"])
         .when("ana", create_token("holdfast", &["of-ana"]))
-        .then_refuses("the principal holdfast is the cluster itself: name another")
+        .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
         .and(granted("bob", "tokens", "ci-*"))
         .when("bob", create_token("holdfast", &["of-bob"]))
         .then_denies("bob may not tokens holdfast in the system: no rule allows it");
@@ -249,10 +249,10 @@ fn nobody_is_called_like_the_cluster_itself() {
 fn only_who_holds_the_policy_root_names_somebody_root() {
     given([granted("ana", "tokens", "*"), holds_token("bob", &["root"], 0)])
         .when("ana", create_token("root", &["of-ana"]))
-        .then_denies("ana may not tokens root in the system: only a holder of the policy root may make a token for root")
+        .then_denies("ana may not tokens root in the system: only a holder of the policy root may create a token for root")
         .recording(["token.create - root denied"])
         .when("bob", create_token("root", &["of-ana"]))
-        .then_refuses("a token with the name root has the policy root: choose another name")
+        .then_refuses("a token with the name root must have the policy root: choose another name")
         .when("bob", create_token("root", &["root"]))
         .recording(["token.create - root done"])
         .by("bob");
@@ -325,6 +325,6 @@ fn a_token_for_which_there_is_no_room_is_refused_unless_some_have_ended() {
         decide(&full, &context, Command::CreateToken(Box::new(TokenWish::plain(hash, principal, policies, 0))))
             .map(|(events, _)| events.len())
     };
-    assert_eq!(make(59_999).unwrap_err().to_string(), "there are 1000000 live tokens already: revoke some");
+    assert_eq!(make(59_999).unwrap_err().to_string(), "the limit of 1000000 active tokens is reached: revoke some");
     assert_eq!(make(60_000), Ok(2));
 }

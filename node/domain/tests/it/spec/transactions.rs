@@ -75,12 +75,12 @@ fn a_transaction_has_1_to_128_items_and_names_no_path_twice() {
     let puts = |count: usize| transact(paths[..count].iter().map(|at| putting(at, None)).collect());
     given([])
         .when("root", transact(vec![]))
-        .then_refuses("a transaction has 1 to 128 items")
+        .then_refuses("a transaction must have 1 to 128 items")
         .recording(["secret.transact production - refused"])
         .when("root", puts(limits::TRANSACTION_ITEMS_MAX + 1))
-        .then_refuses("a transaction has 1 to 128 items")
+        .then_refuses("a transaction must have 1 to 128 items")
         .when("root", transact(vec![putting("a", None), checking("b", None), deleting("a")]))
-        .then_refuses("a stands twice in the transaction")
+        .then_refuses("a appears twice in the transaction")
         .when("root", puts(limits::TRANSACTION_ITEMS_MAX))
         .then_is_done();
 }
@@ -99,7 +99,7 @@ fn a_transaction_carries_a_bounded_weight_of_values() {
     let heavies = |count: usize| transact((0..count).map(|at| heavy(format!("a{at}").leak())).collect());
     given([])
         .when("root", heavies(too_many))
-        .then_refuses(&format!("a transaction carries at most {} bytes", limits::TRANSACTION_BYTES_MAX))
+        .then_refuses(&format!("a transaction can contain at most {} bytes", limits::TRANSACTION_BYTES_MAX))
         .when("root", heavies(too_many - 1))
         .then_is_done();
 }

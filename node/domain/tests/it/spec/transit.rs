@@ -161,7 +161,9 @@ fn a_backup_takes_the_place_of_a_key_only_where_that_is_said() {
     let asked = asked.then_refuses("key cards in production exists already");
     let world = asked.when("root", create_as("cards", Making::Replaced, open())).then_is_done();
     assert!(world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().terms.exportable);
-    world.when("root", create("cards/rotate", aes())).then_refuses("no key is called rotate: that names what is done with one");
+    world
+        .when("root", create("cards/rotate", aes()))
+        .then_refuses("a key cannot be named rotate: that word is reserved for a key operation");
 }
 
 #[test]
@@ -192,12 +194,12 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
         upkeep(TransitUpkeep::Rotate { environment: environment(HOME), key: path("cards"), version })
     };
     let early = turn(&mut world, 2);
-    let mut world = world.when("nobody", early).then_refuses("the newest version of the key is young enough").world;
+    let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
     let due = turn(&mut world, 2);
     let asked = world.and(later_ms(DAY_MS)).when("nobody", due).by("holdfast");
     let mut world = asked.recording(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
-    assert_eq!(sealed_by_first(&world), Some("a key that encrypts for others"));
+    assert_eq!(sealed_by_first(&world), Some("a transit key"));
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
     let anew = |version: &Arc<KeyVersion>| {
         let (seal, payload) = (&version.sealed.seal, version.sealed.payload.clone().unwrap());
@@ -208,7 +210,7 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
     world =
         world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production transit/keys/cards done"]).then_is_done();
     assert_eq!(sealed_by_first(&world), None);
-    world.when("nobody", upkeep(kept)).then_refuses("no version of the key stands as it did when it was sealed anew");
+    world.when("nobody", upkeep(kept)).then_refuses("the key's versions changed while they were being re-encrypted");
 }
 
 #[test]
@@ -230,7 +232,7 @@ fn a_key_from_elsewhere_gets_versions_from_there_and_the_secret_half_that_it_lac
         })
     };
     let world = given([members::all_understand(ENTITIES_LEVEL)]).when("root", import).then_is_done();
-    let own = "the key comes from elsewhere, and was brought without allow_rotation: bring its next version";
+    let own = "the key was imported without allow_rotation: import its next version instead of rotating it";
     let asked = world.when("root", ask(rotate(2))).then_refuses(own).when("root", next(1, false));
     let world = asked.then_is_done().when("root", next(2, true)).then_is_done();
     assert_eq!(numbers(&world), [1, 2]);

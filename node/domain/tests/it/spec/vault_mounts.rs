@@ -8,7 +8,7 @@ use node_domain::areas::transit::Making;
 use node_domain::command::Selection;
 use node_domain::policy::Rule;
 
-const ELSEWHERE: &str = "only a holder of the policy root gives it the folder or the path of something else";
+const ELSEWHERE: &str = "only a holder of the policy root may give it a folder or path that is already in use";
 
 /// A mount of secrets with versions.
 fn mounted(at: &'static str, folder: &'static str) -> [Fact; 2] {
@@ -150,8 +150,8 @@ fn in_place_of_the_secrets_of_an_environment_somebody_mounts_who_may_read_and_wr
     }
     // Whoever looks after mounts takes it away, and does not bring it back.
     let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/"), ("off", "true")])).then_is_done();
-    let told = "ana may not write mount secret in the system: clients of Vault find the secrets of production there, and you may \
-                not read and write all of them";
+    let told = "ana may not write mount secret in the system: that path exposes the secrets of production to Vault clients, and you \
+         may not read and write all of them";
     let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/")])).then_denies(told);
     world.when("carl", say("mounts/secret", [("at", "kv/secret/")])).then_is_done();
 }
@@ -164,7 +164,9 @@ fn below_the_name_of_an_environment_somebody_mounts_who_may_read_and_write_that_
     let world = with(world, entries.map(|at| added_in(VAULT, at, 1)));
     let notes = || say("mounts/staging/notes", [("at", "kv/staging/notes/")]);
     let told = |who: &str, mount: &str, environment: &str| {
-        let why = format!("clients of Vault find the secrets of {environment} there, and you may not read and write all of them");
+        let why = format!(
+            "that path exposes the secrets of {environment} to Vault clients, and you may not read and write all of them"
+        );
         format!("{who} may not write mount {mount} in the system: {why}")
     };
     world
@@ -185,7 +187,10 @@ fn no_environment_is_made_where_a_mount_would_take_what_clients_of_vault_write_t
     let world =
         mounts.into_iter().fold(given([done(create_environment(VAULT))]), |world, (at, folder)| with(world, mounted(at, folder)));
     let told = |name: &str, mount: &str| {
-        format!("what clients of Vault write to {name} would go to the mount {mount}/: disable it, or choose another name")
+        format!(
+            "in the Vault API, writes to {name} would go to the existing mount {mount}/: disable that mount, or choose another \
+             name"
+        )
     };
     let world = world.when("root", create_environment("crew")).then_refuses(&told("crew", "crew/secret"));
     let world = world.when("root", create_environment("late")).then_refuses(&told("late", "late"));
@@ -271,7 +276,8 @@ fn nobody_says_in_the_name_of_root_where_this_cluster_signs() {
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), may);
     let asked = world.when("eve", say("oidc/config", [("issuer", "https://vault.example.org")]));
     asked.then_denies(
-        "eve may not write setting oidc/config in the system: it counts in the name of whoever wrote it: write it anew",
+        "eve may not write setting oidc/config in the system: this entry is valid only on behalf of its author: write it again \
+         instead",
     );
 }
 
@@ -288,8 +294,8 @@ fn beside_logins(at: &'static str) -> World {
 #[test]
 fn no_way_to_log_in_gets_the_names_of_another() {
     for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
-        let why = "its names would be those of another one: choose another path";
-        let told = format!("eve may not write way to log in {} in the system: {why}", &at["logins/".len()..]);
+        let why = "its user and role names would collide with those of another auth method: choose another path";
+        let told = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
         beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
     }
     let below = [added_in(VAULT, "logins/kubernetes/prod", 1), done(say("logins/kubernetes/prod", [("type", "kubernetes")]))];
@@ -302,18 +308,19 @@ fn no_way_to_log_in_gets_the_names_of_another() {
 #[test]
 fn no_directory_is_mounted_where_users_show_their_passwords() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
-        let why = "users show their passwords there: choose another path";
-        let told = format!("eve may not write way to log in {} in the system: {why}", &at["logins/".len()..]);
+        let why = "that path is used for password logins: choose another path";
+        let told = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
         let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
         asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
     }
     let of_namespace =
         [added_in(VAULT, "logins/production/staff", 1), done(say("logins/production/staff", [("type", "userpass")]))];
     let asked = with(beside_logins("logins/staff"), of_namespace).when("eve", say("logins/staff", [("type", "ldap")]));
-    assert!(asked.rejection().to_string().ends_with("users show their passwords there: choose another path"));
+    assert!(asked.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
     let asked = beside_logins("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
     asked.then_denies(
-        "eve may not write way to log in jwt in the system: clients know that path as another type: choose another path",
+        "eve may not write way to log in jwt in the system: Vault clients expect another type of auth method at that path: \
+         choose another path",
     );
     beside_logins("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
 }
@@ -326,7 +333,7 @@ fn a_way_to_log_in_of_a_namespace_covers_one_of_the_cluster_by_the_right_over_th
     let enable = || say(AT, [("type", "ldap")]);
     world.clone().when("eve", enable()).then_is_done();
     let told =
-        "eve may not identities ldap in the system: no rule allows it; people of production log in at ldap/: choose another path";
+        "eve may not identities ldap in the system: no rule allows it; users of production log in at ldap/: choose another path";
     let enabled = with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(say("logins/ldap", [("type", "ldap")]))]);
     enabled.when("eve", enable()).then_denies(told);
     let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(told);
@@ -340,5 +347,5 @@ fn a_transaction_writes_one_mount() {
         Command::Transact { environment: environment(VAULT), items }
     });
     let asked = beside_logins("logins/other").when("eve", both);
-    asked.then_denies("eve may not write setting logins/a.b in the system: a transaction writes one mount at most");
+    asked.then_denies("eve may not write setting logins/a.b in the system: a transaction can write at most one mount");
 }

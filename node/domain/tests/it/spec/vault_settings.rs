@@ -24,17 +24,17 @@ fn whoever_may_write_secrets_alone_writes_no_role_and_no_policy_for_clients_of_v
     world
         .when("dev", put_in(VAULT, "roles-elsewhere/jwt/ci-web"))
         .then_denies(
-            "dev may not write roles-elsewhere/jwt/ci-web in vault: no rule allows it; it takes identities on \"ci-web\", too",
+            "dev may not write roles-elsewhere/jwt/ci-web in vault: no rule allows it; it also requires identities on \"ci-web\"",
         )
         .when("dev", put_in(VAULT, "policies/app"))
-        .then_denies("dev may not write policies/app in vault: no rule allows it; it takes policies on \"app\", too")
+        .then_denies("dev may not write policies/app in vault: no rule allows it; it also requires policies on \"app\"")
         .when("dev", put_in(VAULT, "kv/app/db"))
         .then_is_done()
         .when("ana", put_in(VAULT, "roles-elsewhere/jwt/ci-web"))
         .then_is_done()
         .when("ana", put_in(VAULT, "roles-elsewhere/jwt/admin"))
         .then_denies(
-            "ana may not write roles-elsewhere/jwt/admin in vault: no rule allows it; it takes identities on \"admin\", too",
+            "ana may not write roles-elsewhere/jwt/admin in vault: no rule allows it; it also requires identities on \"admin\"",
         );
 }
 
@@ -84,7 +84,8 @@ fn giving_payments() -> [Fact; 7] {
 fn what_comes_into_force_in_the_name_of_others_is_written_by_who_could_give_it_himself() {
     let ana = granted("ana", "create update policies identities", "*");
     let world = giving_payments().into_iter().fold(given([done(create_environment(VAULT)), ana]), World::and);
-    let held = "ana may not write policy of-ana in the system: whoever holds it does not change it, unless he holds root";
+    let held = "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the policy \
+         root";
     let asked = world.when("ana", put_in(VAULT, "policies/of-ana")).then_denies(held);
     let world = asked.when("ana", put_in(VAULT, "policies/payments")).then_is_done();
     let mut world = world.and(added_in(VAULT, "role-ids/of-ci", 1)).and(done(say("role-ids/of-ci", [("machine", "ci")])));
@@ -112,7 +113,8 @@ fn nobody_but_root_leads_a_mount_to_what_others_have_in_theirs() {
     let ana = [added_in(VAULT, "mounts/bare", 1), granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let world = facts.into_iter().flatten().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
     let mut world = world.when("ana", say("mounts/ops", [("at", "kv/ops/"), ("version", "2")])).then_is_done();
-    let told = "ana may not write mount ops in the system: only a holder of the policy root gives it the folder or the path of something else";
+    let told = "ana may not write mount ops in the system: only a holder of the policy root may give it a folder or path that is \
+         already in use";
     for elsewhere in [
         [("at", "kv/finance/"), ("version", "2")],
         [("at", "kv/ops/"), ("type", "transit")],
@@ -185,7 +187,8 @@ fn nobody_but_root_says_more_of_what_counts_in_the_name_of_another() {
         added_in(VAULT, "policies/app", 1),
         added_in(VAULT, "kv/app", 1),
     ]);
-    let told = "ana may not write setting policies/app in the system: it counts in the name of whoever wrote it: write it anew";
+    let told = "ana may not write setting policies/app in the system: this entry is valid only on behalf of its author: write it again \
+         instead";
     let in_staging = || say("policies/app", [("namespace", "staging")]);
     let world = world.when("ana", in_staging()).then_denies(told).when("ana", say("kv/app", [("a", "b")])).then_is_done();
     let world = world.when("ana", put_in(VAULT, "policies/app")).then_is_done().when("ana", in_staging()).then_is_done();
@@ -325,7 +328,7 @@ fn what_others_wrote_to_give_rights_is_brought_back_or_moved_by_root_alone() {
         done(delete("kv/app")),
     ]);
     let told = |at: &str| {
-        let why = "only a holder of the policy root brings back or moves it: write it anew";
+        let why = "only a holder of the policy root may restore or move this entry: write it again instead";
         format!("ana may not write setting {at} in the system: {why}")
     };
     let world = world
@@ -358,7 +361,7 @@ fn whoever_may_write_secrets_alone_signs_no_identity_token() {
     for deed in [Deed::Sign, Deed::Backup, Deed::ExportSigningKey] {
         let asked = world.when("dev", uses_key("identity/default/RS256", deed));
         let words = asked.rejection().to_string();
-        assert!(words.ends_with("it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{words}");
+        assert!(words.ends_with("; it also requires identities on \"entity/oidc/keys/default/RS256\""), "{words}");
         // There is no such key: he may ask for it.
         let asked = asked.when("ana", uses_key("identity/default/RS256", deed));
         assert!(!asked.rejection().is_denial(), "{}", asked.rejection());

@@ -70,7 +70,7 @@ fn a_patch_adds_a_version_only_where_there_is_a_secret() {
 
 #[test]
 fn a_patch_names_the_version_that_it_was_merged_from() {
-    const WORDS: &str = "a patch expects the version that it was merged from";
+    const WORDS: &str = "a patch must specify the version that it is based on";
     given([added("a", 1)])
         .when("root", patch_expecting("a", None))
         .then_refuses(WORDS)
@@ -93,7 +93,7 @@ fn what_is_hidden_or_gone_is_not_patched() {
         .then_refuses("a v1 is deleted: undelete it, or name another version")
         .and(done(destroy("a")))
         .when("root", patch("a"))
-        .then_refuses("a v1 is destroyed: its value is gone for good")
+        .then_refuses("a v1 is destroyed: its value is permanently deleted")
         .and(added("a", 2))
         .when("root", patch("a"))
         .then_writes(3);
@@ -269,7 +269,7 @@ fn a_rollback_needs_a_readable_version_and_the_expected_newest() {
         .then_refuses("a v1 is deleted: undelete it, or name another version")
         .and(done(destroy_those("a", these(&[1]))))
         .when("root", rollback("a", 1))
-        .then_refuses("a v1 is destroyed: its value is gone for good")
+        .then_refuses("a v1 is destroyed: its value is permanently deleted")
         .recording(["secret.rollback production a refused"]);
 }
 
@@ -295,11 +295,11 @@ fn a_rollback_takes_only_the_bytes_of_the_version_it_names() {
 #[test]
 fn metadata_changes_without_a_new_version() {
     let world = given([added("a", 1)])
-        .when("root", set_metadata("a", described("what it is for")))
+        .when("root", set_metadata("a", described("what the token is for")))
         .recording(["secret.set-metadata production a done"])
         .then_is_done();
     let secret = world.secret("a");
-    assert_eq!((secret.about.description.as_str(), secret.newest), ("what it is for", 1));
+    assert_eq!((secret.about.description.as_str(), secret.newest), ("what the token is for", 1));
     assert!(secret.updated > secret.created);
 }
 
@@ -361,16 +361,16 @@ fn a_value_is_at_most_a_mebibyte() {
         .when("root", put_sealed("a", |_| sized(limits::VALUE_BYTES_MAX, limits::SEALED_BYTES_MAX)))
         .then_writes(1)
         .when("root", put_sealed("a", |_| sized(limits::VALUE_BYTES_MAX + 1, 100)))
-        .then_refuses("a value is at most 1048576 bytes")
+        .then_refuses("a value can be at most 1048576 bytes")
         .when("root", put_sealed("a", |_| sized(1, limits::SEALED_BYTES_MAX + 1)))
-        .then_refuses("a value is at most 1048576 bytes");
+        .then_refuses("a value can be at most 1048576 bytes");
 }
 
 #[test]
 fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
     given([])
         .when("root", put_sealed("a", |world| node_domain::sealed::Sealed { payload: None, ..world.seal("x") }))
-        .then_refuses("the sealed value is not whole")
+        .then_refuses("the encrypted value is truncated")
         .when(
             "root",
             put_sealed("a", |world| {
@@ -378,7 +378,7 @@ fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
                 node_domain::sealed::Sealed { payload: other, ..world.seal("x") }
             }),
         )
-        .then_refuses("the sealed value is not whole")
+        .then_refuses("the encrypted value is truncated")
         .when(
             "root",
             put_sealed("a", |world| {
@@ -386,5 +386,5 @@ fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
                 node_domain::sealed::Sealed::new(2, [1; 16], 1, false, payload)
             }),
         )
-        .then_refuses("the value is sealed by a key that the environment does not have");
+        .then_refuses("the value is encrypted with a key that the environment does not have");
 }

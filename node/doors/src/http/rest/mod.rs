@@ -100,7 +100,7 @@ async fn answer(
     let mut message = DynamicMessage::new(call.method.input());
     if operation.body == Body::None {
         if !body::read(body).await?.is_empty() {
-            return Err(Refused::invalid("this request takes no body: what it says belongs behind the ? of its address"));
+            return Err(Refused::invalid("this request takes no body: pass its parameters in the query string"));
         }
     } else {
         let text = document(&parts.headers, body).await?;
@@ -157,7 +157,7 @@ async fn document(headers: &HeaderMap, body: axum::body::Body) -> Result<String,
     let bytes: Vec<u8> = body::read(body).await?.into();
     // PowerShell and Notepad put a mark before what they save.
     let text = if has_mark(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
-    text.ok_or_else(|| Refused::invalid("the body is no JSON: it is not UTF-8"))
+    text.ok_or_else(|| Refused::invalid("the body is not valid JSON: it is not UTF-8"))
 }
 
 /// The message that a body is about: that of the call, or one in it.
@@ -182,7 +182,7 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
         read_name(of, name, text).map_err(Refused::invalid)?;
     }
     if operation.path.starts_with(table::OWN_TOKEN) && message.has_field_by_name("accessor") {
-        return Err(Refused::invalid("accessor: the address says which token it is"));
+        return Err(Refused::invalid("accessor: the URL path already identifies the token"));
     }
     let mut seen = BTreeSet::new();
     let query = parts.uri.query().unwrap_or_default();
@@ -192,10 +192,10 @@ async fn read_parameters(operation: &Operation, parts: &mut Parts, message: &mut
     for (name, text) in url::form_urlencoded::parse(query.as_bytes()) {
         let is_single = message.descriptor().fields().any(|field| form::name(&field) == name && !field.is_list());
         if operation.body != Body::None {
-            return Err(Refused::invalid(format!("{name:?} belongs into the body")));
+            return Err(Refused::invalid(format!("{name:?} must be sent in the request body")));
         }
         if operation.settles(&name) || is_single && !seen.insert(name.to_string()) {
-            return Err(Refused::invalid(format!("{name}: the address says it already")));
+            return Err(Refused::invalid(format!("{name}: it is already given in the URL path")));
         }
         reading::parameter(message, &name, &text).map_err(Refused::invalid)?;
     }
@@ -208,7 +208,7 @@ fn read_name(message: &mut DynamicMessage, name: &str, text: &str) -> Result<(),
     reading::parameter(message, name, text)?;
     match of_body {
         Some(other) if message.get_field_by_name(name).as_deref() != Some(&other) => {
-            Err(format!("{name} is {text:?} in the address, and something else in the body"))
+            Err(format!("{name} is {text:?} in the URL, but has a different value in the body"))
         }
         _ => Ok(()),
     }
@@ -256,16 +256,19 @@ mod tests {
     #[test]
     fn a_wrong_body_is_refused_by_name_without_its_values() {
         let refusals = [
-            ("{", "the body is no JSON"),
-            ("[]", "an object is wanted"),
-            (r#"{"valeu": "hunter2"}"#, "\"valeu\" is not known here, but environment, path, value, expect, metadata"),
+            ("{", "the body is not valid JSON"),
+            ("[]", "expected an object"),
+            (
+                r#"{"valeu": "hunter2"}"#,
+                "unknown parameter \"valeu\"; expected one of: environment, path, value, expect, metadata",
+            ),
             (r#"{"expect": {"version": "hunter2"}}"#, "expect: version: a whole number is wanted"),
-            (r#"{"expect": {"version": 1, "absent": true}}"#, "expect: absent and version exclude each other"),
+            (r#"{"expect": {"version": 1, "absent": true}}"#, "expect: absent and version cannot be used together"),
             (r#"{"value": "a", "value": "b"}"#, "\"value\" stands there twice"),
             (r#"{"value": {"a": "hunter2", "a": 1}}"#, "value: \"a\" stands there twice"),
-            (r#"{"value": null}"#, "value: null is nothing"),
-            (r#"{"value": "hunter2\udcff"}"#, "the body has half of a character"),
-            (r#"{"metadata": {"tags": "hunter2"}}"#, "metadata: tags: a list is wanted"),
+            (r#"{"value": null}"#, "value: null is not allowed"),
+            (r#"{"value": "hunter2\udcff"}"#, "the body contains an unpaired surrogate,"),
+            (r#"{"metadata": {"tags": "hunter2"}}"#, "metadata: tags: expected a list"),
         ];
         for (body, why) in refusals {
             let refused = read("Secrets.Put", body).unwrap_err();
@@ -317,18 +320,18 @@ mod tests {
     async fn what_a_request_says_in_the_wrong_place_is_refused_and_not_ignored() {
         let secret = "/api/v1/environments/development/secrets/a";
         let refusals = [
-            (Request::delete(format!("{secret}?environment=production")), "", "environment: the address says it already"),
-            (Request::get(format!("{secret}?version=1&version=2")), "", "version: the address says it already"),
-            (Request::delete("/api/v1/tokens/self?accessor=b"), "", "accessor: the address says"),
-            (Request::post("/api/v1/tokens/self/renew"), r#"{"accessor": "b"}"#, "accessor: the address says"),
+            (Request::delete(format!("{secret}?environment=production")), "", "environment: it is already given in the URL path"),
+            (Request::get(format!("{secret}?version=1&version=2")), "", "version: it is already given in the URL path"),
+            (Request::delete("/api/v1/tokens/self?accessor=b"), "", "accessor: the URL path already identifies the"),
+            (Request::post("/api/v1/tokens/self/renew"), r#"{"accessor": "b"}"#, "accessor: the URL path already identifies the"),
             (Request::delete(secret), r#"{"versions": [7]}"#, "this request takes no body"),
-            (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request takes no if-match"),
-            (Request::put("/api/v1/policies/b").header("if-none-match", "\"3\""), "{}", "this request takes no if-match"),
-            (Request::delete(secret).header("if-match", "\"3\""), "", "this request takes no if-match"),
+            (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request does not support if-match"),
+            (Request::put("/api/v1/policies/b").header("if-none-match", "\"3\""), "{}", "this request does not support if-match"),
+            (Request::delete(secret).header("if-match", "\"3\""), "", "this request does not support if-match"),
             (Request::put(secret).header("if-match", "*"), "{}", "if-match takes one version"),
             (Request::get("/api/v1/environments/development/watch").header("last-event-id", "x"), "", "last-event-id takes"),
-            (Request::put("/api/v1/policies/b"), r#"{"name": "c"}"#, "name is \"b\" in the address"),
-            (Request::post("/api/v1/wrappings"), r#"{"contents": 5}"#, "contents: text or an object is wanted"),
+            (Request::put("/api/v1/policies/b"), r#"{"name": "c"}"#, "name is \"b\" in the URL"),
+            (Request::post("/api/v1/wrappings"), r#"{"contents": 5}"#, "contents: expected a string or an object"),
         ];
         for (request, body, why) in refusals {
             let (code, refused) = asked(request, body).await;

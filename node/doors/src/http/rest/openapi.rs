@@ -30,7 +30,7 @@ fn description() -> Value {
         "info": {
             "title": "Holdfast",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "Secrets, and who may read them. Names, addresses and members that a release has had stay.",
+            "description": "The Holdfast REST API for secrets and access control. Released names, paths and fields stay compatible.",
         },
         "security": [{ "token": [] }],
         "paths": paths,
@@ -61,9 +61,9 @@ fn described(operation: &Operation, method: &MethodDescriptor) -> Value {
         "description": said,
         "parameters": parameters(operation, &method.input()),
         "responses": {
-            "200": { "description": "It was done.", "content": content(method) },
+            "200": { "description": "The request succeeded.", "content": content(method) },
             "default": {
-                "description": "It was not done, or nobody knows.",
+                "description": "The request failed, or its outcome is unknown.",
                 "content": { "application/problem+json": { "schema": reference("Problem") } },
             },
         },
@@ -123,10 +123,15 @@ fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
     let has = |field| input.get_field_by_name(field).is_some();
     let (is_change, has_condition) = (operation.method != Method::GET, has("expect"));
     let all = [
-        (is_change, "Idempotency-Key", "^.*$", "Names the request: sent again, a change is made once and answered again."),
-        (has_condition, "If-Match", r#"^"*\+?[0-9]+"*$"#, "The change is made only while this version is the newest."),
-        (has_condition, "If-None-Match", r"^\*$", "With `*`, the change is made only where there is nothing yet."),
-        (has(stream::AFTER), "Last-Event-ID", "^[0-9]*$", "The stream goes on after the event with this id."),
+        (
+            is_change,
+            "Idempotency-Key",
+            "^.*$",
+            "Idempotency key: a request that is retried with the same key is applied once and gets the same response.",
+        ),
+        (has_condition, "If-Match", r#"^"*\+?[0-9]+"*$"#, "Apply the change only if this is the current version."),
+        (has_condition, "If-None-Match", r"^\*$", "With `*`, apply the change only if the resource does not exist yet."),
+        (has(stream::AFTER), "Last-Event-ID", "^[0-9]*$", "Resume the stream after the event with this id."),
     ];
     let described = |(_, name, pattern, what)| json!({ "name": name, "in": "header", "description": what, "schema": { "type": "string", "pattern": pattern } });
     all.into_iter().filter(|(is_taken, ..)| *is_taken).map(described).collect()
@@ -139,7 +144,7 @@ fn reference(name: &str) -> Value {
 fn schema(message: &MessageDescriptor) -> Value {
     match message.full_name() {
         VALUE => json!({
-            "description": format!("Text; an object of fields; or, where it is neither, {{\"{BYTES}\": …}}."),
+            "description": format!("A string, an object of fields, or {{\"{BYTES}\": …}} for binary data."),
             "type": ["string", "object"],
             "additionalProperties": true,
         }),
@@ -220,15 +225,15 @@ fn one(kind: &Kind, form: Form) -> Value {
 fn problem() -> Value {
     json!({
         "type": "object",
-        "description": "A request that failed, by RFC 9457.",
+        "description": "An error response, as defined by RFC 9457.",
         "required": ["title", "status", "detail", "reason"],
         "properties": {
             "title": { "type": "string" },
             "status": { "type": "integer" },
-            "detail": { "type": "string", "description": "For people; it may change." },
-            "reason": { "type": "string", "description": "For programs: one word, which stays." },
+            "detail": { "type": "string", "description": "A human-readable explanation; its wording may change." },
+            "reason": { "type": "string", "description": "A stable, machine-readable error code." },
             "hint": { "type": "string", "description": "What to do about it." },
-            "outcome": { "type": "string", "description": "`unknown` where the change may have been made, or may yet be." },
+            "outcome": { "type": "string", "description": "`unknown` if the change may have been applied, or may still be." },
             "retry_after_ms": { "type": "integer" },
         },
     })

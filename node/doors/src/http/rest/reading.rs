@@ -19,12 +19,10 @@ type Read<T> = Result<T, String>;
 /// What is wrong with it, for people.
 pub(super) fn document(text: &str, into: &mut DynamicMessage) -> Read<()> {
     if let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(text) {
-        return Err(format!("the body is no JSON: {error}"));
+        return Err(format!("the body is not valid JSON: {error}"));
     }
     if has_half_character(text) {
-        return Err(
-            "the body has half of a character, such as \\ud800: write bytes that are no text as {\"$base64\": …}".to_owned()
-        );
+        return Err("the body contains an unpaired surrogate, such as \\ud800: write binary data as {\"$base64\": …}".to_owned());
     }
     message(text, into)
 }
@@ -42,9 +40,9 @@ pub(super) fn parameter(message: &mut DynamicMessage, name: &str, text: &str) ->
     let value = |kind: &Kind| scalar(kind, form::form(&field), &as_json(kind, form::form(&field), text));
     let value = match (field.kind(), key) {
         (Kind::Message(entry), Some(_)) if field.is_map() => value(&entry.map_entry_value_field().kind()),
-        (Kind::Message(_), _) => Err("it is an object, and no parameter".to_owned()),
+        (Kind::Message(_), _) => Err("it is an object and cannot be a query parameter".to_owned()),
         (kind, None) => value(&kind),
-        (_, Some(_)) => Err("it has no members".to_owned()),
+        (_, Some(_)) => Err("it has no nested fields".to_owned()),
     };
     let value = value.map_err(|why| format!("{name}: {why}"))?;
     match (message.get_field_mut(&field), key) {
@@ -60,7 +58,7 @@ pub(super) fn find(message: &MessageDescriptor, name: &str) -> Read<FieldDescrip
     message.fields().find(|field| form::name(field) == name).ok_or_else(|| {
         let known: Vec<String> = message.fields().map(|field| form::name(&field).to_owned()).collect();
         let known = if known.is_empty() { "nothing".to_owned() } else { known.join(", ") };
-        format!("{name:?} is not known here, but {known}")
+        format!("unknown parameter {name:?}; expected one of: {known}")
     })
 }
 
@@ -72,10 +70,10 @@ fn as_json(kind: &Kind, form: Form, text: &str) -> String {
 
 /// The members of an object, each there once.
 fn object(text: &str) -> Read<Vec<(String, &str)>> {
-    let members = members(text).ok_or("an object is wanted")?;
+    let members = members(text).ok_or("expected an object")?;
     let mut names: Vec<&str> = members.iter().map(|(name, _)| name.as_str()).collect();
     names.sort_unstable();
-    match names.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| format!("{:?} stands there twice", pair[0])) {
+    match names.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| format!("{:?} appears twice", pair[0])) {
         Some(why) => Err(why),
         None => Ok(members),
     }
@@ -86,10 +84,10 @@ fn message(text: &str, into: &mut DynamicMessage) -> Read<()> {
     for (name, text) in object(text)? {
         let field = find(&descriptor, &name)?;
         if text == "null" {
-            return Err(format!("{name}: null is nothing: leave it out, or write \"\" for no text"));
+            return Err(format!("{name}: null is not allowed: omit the field, or write \"\" for an empty string"));
         }
         if let Some(other) = field.containing_oneof().and_then(|one| one.fields().find(|other| into.has_field(other))) {
-            return Err(format!("{name} and {} exclude each other", form::name(&other)));
+            return Err(format!("{name} and {} cannot be used together", form::name(&other)));
         }
         let value = value(&field, text).map_err(|why| format!("{name}: {why}"))?;
         into.set_field(&field, value);
@@ -106,9 +104,9 @@ fn value(field: &FieldDescriptor, text: &str) -> Read<Value> {
             object(text)?.into_iter().map(read).collect::<Read<HashMap<_, _>>>().map(Value::Map)
         }
         _ if field.is_list() => {
-            let items = elements(text).ok_or("a list is wanted")?;
+            let items = elements(text).ok_or("expected a list")?;
             if items.len() > ITEMS_MAX {
-                return Err(format!("a list has at most {ITEMS_MAX} items"));
+                return Err(format!("a list can have at most {ITEMS_MAX} items"));
             }
             items.into_iter().map(|text| scalar(&kind, form, text)).collect::<Read<Vec<_>>>().map(Value::List)
         }
@@ -122,7 +120,7 @@ fn whole(text: &str) -> &str {
 }
 
 fn scalar(kind: &Kind, form: Form, text: &str) -> Read<Value> {
-    let wanted = |what: &str| format!("{what} is wanted");
+    let wanted = |what: &str| format!("expected {what}");
     let words = || serde_json::from_str::<String>(text).ok();
     match kind {
         Kind::Message(of) => inner(of, text).map(Value::Message),
@@ -142,9 +140,9 @@ fn scalar(kind: &Kind, form: Form, text: &str) -> Read<Value> {
             let word = words().ok_or_else(|| wanted("a word"))?;
             let found = of.values().find(|value| form::enum_word(&prefix, value.name()) == word);
             let known = || of.values().map(|value| form::enum_word(&prefix, value.name())).collect::<Vec<_>>().join(", ");
-            found.map(|value| Value::EnumNumber(value.number())).ok_or_else(|| format!("one of these is wanted: {}", known()))
+            found.map(|value| Value::EnumNumber(value.number())).ok_or_else(|| format!("expected one of: {}", known()))
         }
-        _ => Err("no document has it".to_owned()),
+        _ => Err("this field type is not supported in JSON".to_owned()),
     }
 }
 
@@ -156,13 +154,13 @@ fn moment(text: &str, per_second: i64) -> Option<u64> {
 fn bytes(form: Form, text: &str) -> Read<Vec<u8>> {
     if form == Form::Text {
         // A number or a list says too little of what is meant.
-        return if text.starts_with(['"', '{']) { text_or_bytes(text) } else { Err("text or an object is wanted".to_owned()) };
+        return if text.starts_with(['"', '{']) { text_or_bytes(text) } else { Err("expected a string or an object".to_owned()) };
     }
-    let words = serde_json::from_str::<String>(text).map_err(|_| "text is wanted")?;
+    let words = serde_json::from_str::<String>(text).map_err(|_| "expected a string")?;
     match form {
-        Form::Uuid => uuid::Uuid::try_parse(&words).map(|id| id.into_bytes().to_vec()).map_err(|_| "a UUID is wanted".to_owned()),
-        Form::Hex => storage_crypto::hex::decode(&words).map_err(|_| "hexadecimal digits are wanted".to_owned()),
-        _ => STANDARD.decode(&words).map_err(|_| "base64 is wanted".to_owned()),
+        Form::Uuid => uuid::Uuid::try_parse(&words).map(|id| id.into_bytes().to_vec()).map_err(|_| "expected a UUID".to_owned()),
+        Form::Hex => storage_crypto::hex::decode(&words).map_err(|_| "expected hexadecimal digits".to_owned()),
+        _ => STANDARD.decode(&words).map_err(|_| "expected base64".to_owned()),
     }
 }
 
@@ -187,7 +185,7 @@ fn secret(text: &str, into: &mut DynamicMessage) -> Read<()> {
         Some(members) if !is_bytes(&members) => {
             let descriptor = into.descriptor();
             let kind = find(&descriptor, "fields")?.kind();
-            let fields_of = kind.as_message().ok_or("fields are an object")?;
+            let fields_of = kind.as_message().ok_or("fields must be an object")?;
             let mut inner = DynamicMessage::new(fields_of.clone());
             inner.set_field_by_name("json", fields(object(text)?));
             into.set_field_by_name("fields", Value::Message(inner));
@@ -209,7 +207,7 @@ fn is_bytes(members: &[(String, &str)]) -> bool {
 fn text_or_bytes(text: &str) -> Read<Vec<u8>> {
     match members(text) {
         Some(members) if is_bytes(&members) => bytes(Form::Base64, members[0].1),
-        None if text.starts_with('"') => Ok(serde_json::from_str::<String>(text).map_err(|_| "text is wanted")?.into_bytes()),
+        None if text.starts_with('"') => Ok(serde_json::from_str::<String>(text).map_err(|_| "expected a string")?.into_bytes()),
         _ => Ok(compact(text).into_bytes()),
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut Dynamic
         return Ok(Condition::None);
     }
     if [IF_MATCH, IF_NONE_MATCH].iter().any(|name| headers.get_all(name).iter().count() > 1) {
-        return Err(Refused::invalid("if-match and if-none-match say one thing each"));
+        return Err(Refused::invalid("if-match and if-none-match each take a single value"));
     }
     let takes_one = message.get_field_by_name("expect").is_some();
     let (name, value) = match (text(IF_MATCH), text(IF_NONE_MATCH)) {
@@ -39,14 +39,12 @@ pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut Dynamic
             ("version", Value::U64(version.map_err(|_| Refused::invalid("if-match takes one version, such as \"3\""))?))
         }
         _ if !takes_one => {
-            return Err(Refused::invalid(
-                "this request takes no if-match and no if-none-match: they would not be held against anything",
-            ));
+            return Err(Refused::invalid("this request does not support if-match or if-none-match"));
         }
         _ => return Err(Refused::invalid("a change takes if-match: \"VERSION\", or if-none-match: *")),
     };
     if message.has_field_by_name("expect") {
-        return Err(Refused::invalid("say what you expect in a header or in the body, not in both"));
+        return Err(Refused::invalid("give the expected version either in a header or in the body, not in both"));
     }
     if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
         expectation.set_field_by_name(name, value);

@@ -74,13 +74,15 @@ pub(super) const VERSIONED: Table = &[
 /// What to tell whoever gives this operation together with others of the same right: the operation whose path names it, and the sentence.
 pub(super) fn comes_along(operation: &str, word: &str) -> (&'static str, &'static str) {
     match (operation, word) {
-        ("metadata/", "read") => ("metadata/", "who may list sees when versions were written, too"),
-        ("metadata/", "list") => ("metadata/", "who may read this lists names, too"),
-        ("metadata/", "delete") => ("metadata/", "who may change this and destroy versions removes secrets, too"),
-        ("metadata/", "create") => ("metadata/", "who may change or delete this creates it, too"),
-        ("metadata/", _) => ("metadata/", "who may create or delete this changes it, too"),
-        ("destroy/", _) => ("metadata/", "who may delete this destroys single versions, too"),
-        _ => ("data/", "who may delete brings versions back, too"),
+        ("metadata/", "read") => ("metadata/", "list permission also reveals when versions were written"),
+        ("metadata/", "list") => ("metadata/", "read permission on this path also allows listing names"),
+        ("metadata/", "delete") => {
+            ("metadata/", "permission to change this path and destroy versions also allows removing secrets")
+        }
+        ("metadata/", "create") => ("metadata/", "permission to change or delete this path also allows creating it"),
+        ("metadata/", _) => ("metadata/", "permission to create or delete this path also allows changing it"),
+        ("destroy/", _) => ("metadata/", "permission to delete this path also allows destroying single versions"),
+        _ => ("data/", "permission to delete also allows undeleting versions"),
     }
 }
 

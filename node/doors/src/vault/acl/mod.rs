@@ -147,14 +147,14 @@ pub(super) fn warnings(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_cl
     let awaited = lines.iter().filter(|(pattern, _)| !is_about_something(pattern, mounts));
     told.extend(awaited.map(|(pattern, words)| {
         let what = if words.contains("deny") {
-            "takes nothing away until something is there"
+            "denies nothing until something is mounted there"
         } else {
-            "gives nothing until something is mounted there"
+            "grants nothing until something is mounted there"
         };
         format!("path {pattern:?} {what}")
     }));
     let idle = lines.iter().filter(|line| is_about_something(line.0, mounts) && denies_nothing(*line, mounts, is_of_cluster));
-    told.extend(idle.map(|(pattern, _)| format!("path {pattern:?} takes nothing away: nothing is asked about it here")));
+    told.extend(idle.map(|(pattern, _)| format!("path {pattern:?} denies nothing: Holdfast checks no permission on this path")));
     if is_of_cluster {
         told.extend(namespaces::without_effect(lines, mounts));
         told.extend(namespaces::closed_folders(&closed));
@@ -196,7 +196,7 @@ fn besides_text(lines: &Lines, mount: &Mount) -> BTreeSet<String> {
 fn administrators(lines: &Lines, mount: &Mount) -> Option<String> {
     let start = format!("{}config/", mount.path);
     let changes = lines.iter().any(|(pattern, words)| words.contains("update") && below(pattern, &start).is_some());
-    changes.then(|| format!("\"{start}\": who may change a connection reads the password of its administrator, too"))
+    changes.then(|| format!("\"{start}\": permission to change a connection also allows reading its admin password"))
 }
 
 /// Patterns for the names in a folder, for each folder that the policy allows to list by its exact path.
@@ -297,7 +297,9 @@ mod tests {
 
     #[test]
     fn whoever_writes_a_policy_about_all_secrets_is_told_what_else_it_gives() {
-        assert!(warned(&path("secret/data/*", "read"))[0].contains("new users of databases, and the end of others (creds/)"));
+        assert!(
+            warned(&path("secret/data/*", "read"))[0].contains("creating and revoking dynamic database credentials (creds/)")
+        );
         let everything = path("*", "create read update delete list sudo");
         assert_eq!(
             [warned(&path("secret/data/app/*", "read")), warned(&path("old/*", "read")), warned(&everything)],
@@ -321,7 +323,7 @@ mod tests {
     #[test]
     fn what_could_only_be_an_exception_from_a_denial_is_refused() {
         for (text, named) in [
-            (path("secret/data/*", "deny") + &path("secret/data/app/*", "read"), "a denial wins"),
+            (path("secret/data/*", "deny") + &path("secret/data/app/*", "read"), "a denial always wins"),
             ((0..257).map(|number| path(&format!("secret/data/{number}"), "read")).collect(), "at most 256 paths"),
         ] {
             let refused = translated(&text).unwrap_err();
@@ -332,10 +334,14 @@ mod tests {
     #[test]
     fn a_part_of_a_right_gives_the_right_and_whoever_writes_it_is_told() {
         for (text, rules, told) in [
-            (path("secret/metadata/app/*", "list"), &["allow production:app/*:list"][..], "sees when versions were written"),
-            (path("secret/data/app/*", "create delete"), &["allow production:app/*:create,delete"], "brings versions back"),
-            (path("secret/metadata/app/", "list"), &["allow production:app/+:list"], "sees when versions were written"),
-            (path("secret/metadata/app/*", "read"), &["allow production:app/*:list"], "lists names"),
+            (path("secret/metadata/app/*", "list"), &["allow production:app/*:list"][..], "reveals when versions were written"),
+            (
+                path("secret/data/app/*", "create delete"),
+                &["allow production:app/*:create,delete"],
+                "also allows undeleting versions",
+            ),
+            (path("secret/metadata/app/", "list"), &["allow production:app/+:list"], "reveals when versions were written"),
+            (path("secret/metadata/app/*", "read"), &["allow production:app/*:list"], "allows listing names"),
         ] {
             assert_eq!(translated(&text).unwrap(), rules);
             assert!(warned(&text)[0].contains(told), "{text}");
@@ -356,11 +362,11 @@ mod tests {
     #[test]
     fn what_has_no_equal_gives_nothing_and_whoever_writes_it_is_told() {
         for (text, told) in [
-            (path("auth/approle/role/ci", "read"), "gives nothing"),
-            (path("sys/mounts/*", "create update"), "gives nothing"),
-            (path("identity/entity/id/*", "read list"), "gives nothing"),
-            (path("sys/policies/acl/*", "deny"), "takes away nothing"),
-            (path("secret/config", "deny"), "takes nothing away"),
+            (path("auth/approle/role/ci", "read"), "grants nothing"),
+            (path("sys/mounts/*", "create update"), "grants nothing"),
+            (path("identity/entity/id/*", "read list"), "grants nothing"),
+            (path("sys/policies/acl/*", "deny"), "does not deny what"),
+            (path("secret/config", "deny"), "denies nothing"),
             (path("new/*", "read"), "until something is mounted there"),
         ] {
             assert_eq!(translated(&text).unwrap(), Vec::<String>::new());
@@ -402,7 +408,7 @@ mod tests {
             path("identity/*", everything) + &path("identity/oidc/role/*", "deny"),
         ] {
             let refused = translated(&text).unwrap_err();
-            assert!(refused.contains("no equal in Holdfast"), "{text}: {refused}");
+            assert!(refused.contains("is not supported by Holdfast"), "{text}: {refused}");
         }
     }
 
@@ -420,7 +426,7 @@ mod tests {
             "deny production:transit/keys/*:list",
         ];
         assert_eq!(translated(&text).unwrap(), rules);
-        assert!(warned(&text).iter().any(|told| told.contains("ssh/sign/web\" gives nothing: ")));
+        assert!(warned(&text).iter().any(|told| told.contains("ssh/sign/web\" grants nothing: ")));
     }
 
     #[test]
@@ -541,7 +547,7 @@ mod tests {
             ]
         );
         let known = [(mount.path.clone(), mount)].into();
-        assert!(warnings(&parse(&text).unwrap(), &known, true)[0].contains("password of its administrator"));
+        assert!(warnings(&parse(&text).unwrap(), &known, true)[0].contains("reading its admin password"));
         let (_, rules) = of_engine("database", &path("pay/creds/+", "deny"));
         assert_eq!(rules, ["creds/pay.* create,delete,destroy,list,metadata,read,update"]);
     }

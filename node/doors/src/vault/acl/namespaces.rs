@@ -88,7 +88,7 @@ pub(super) fn closed_folders(denials: &[v1::Rule]) -> Vec<String> {
     for rule in denials.iter().filter(|rule| !rule.path.starts_with('~')) {
         folders.entry(&rule.environment).or_default().push(rule.path.trim_end_matches('*'));
     }
-    let why = "the policy denies keys and logins, which have these folders";
+    let why = "the policy denies the keys and auth methods that are stored in these folders";
     let told = folders.into_iter();
     told.map(|(name, folders)| format!("secrets of {name} below {} are denied, too: {why}", folders.join(", "))).collect()
 }
@@ -98,6 +98,6 @@ pub(super) fn without_effect(lines: &Lines, mounts: &BTreeMap<String, Mount>) ->
     let known: Vec<Mount> = known(mounts).iter().flat_map(|name| Mount::of_namespace(name)).collect();
     let allowing = lines.iter().filter(|(_, words)| !words.is_empty() && !words.contains("deny"));
     let lost = allowing.filter(|(pattern, _)| known.iter().any(|mount| pattern.starts_with(&mount.path)));
-    let remedy = "name secrets as in \"staging/data/app/*\", and keys and logins in a policy of that namespace";
-    lost.map(|(pattern, _)| format!("path {pattern:?} gives nothing: {remedy}")).collect()
+    let remedy = "write secret paths as in \"staging/data/app/*\", and put key and auth paths in a policy of that namespace";
+    lost.map(|(pattern, _)| format!("path {pattern:?} grants nothing: {remedy}")).collect()
 }

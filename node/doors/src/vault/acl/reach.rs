@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 /// Folders of an environment in which something other than secrets stands, what that is, and the capabilities that give it.
 const FOLDERS: [(&str, &str, &[&str]); 7] = [
-    ("connections/", "passwords of administrators of databases", &["read"]),
-    ("creds/", "new users of databases, and the end of others", &["read", "delete"]),
-    ("static-creds/", "passwords of users of databases", &["read"]),
-    ("transit/", "keys that decrypt and sign", &["read", "create", "update", "destroy"]),
+    ("connections/", "database admin passwords", &["read"]),
+    ("creds/", "creating and revoking dynamic database credentials", &["read", "delete"]),
+    ("static-creds/", "database user passwords", &["read"]),
+    ("transit/", "transit keys", &["read", "create", "update", "destroy"]),
     ("pki/", "certificates", &["update", "delete", "destroy"]),
-    ("ssh/", "logins by SSH", &["update", "delete", "destroy"]),
-    ("~databases/config/", "addresses of databases", &["read"]),
+    ("ssh/", "SSH credentials", &["update", "delete", "destroy"]),
+    ("~databases/config/", "database connections", &["read"]),
 ];
 
 /// What to tell whoever writes a policy: one text for each pattern about `secrets` that reaches more. `named` is what the policy says of those
@@ -24,7 +24,7 @@ pub(super) fn warnings(secrets: &[v1::Rule], named: &[v1::Rule]) -> Vec<String> 
         let reached = FOLDERS.into_iter().filter(|(folder, _, giving)| is_reached((secrets, named), rule, (folder, giving)));
         let reached: Vec<String> = reached.map(|(folder, what, _)| format!("{what} ({folder})")).collect();
         let (path, environment) = (&rule.path, &rule.environment);
-        let remedy = "name folders that have secrets alone, such as \"secret/data/app/*\"";
+        let remedy = "use folders that contain only secrets, such as \"secret/data/app/*\"";
         (!reached.is_empty()).then(|| format!("{path:?} in {environment} also reaches {}: {remedy}", reached.join(", ")))
     });
     // One environment can have several mounts.

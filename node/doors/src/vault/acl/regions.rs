@@ -74,7 +74,10 @@ fn regions(lines: &Lines, mount: &Mount, table: Table) -> Result<BTreeMap<String
         // The exact path of a folder can only be listed. Where that is allowed, it is translated by itself.
         let is_within = named.iter().any(|wider| wider != region && covers(wider, region));
         if is_within && !operations.iter().any(|operation| says(lines, mount, (*operation, "list"), region)) {
-            return Err(format!("path \"{}…{region}\": a folder by itself has no equal in Holdfast: end it with *", mount.path));
+            return Err(format!(
+                "path \"{}…{region}\": a rule for a folder alone is not supported by Holdfast: end the path with *",
+                mount.path
+            ));
         }
     }
     for folder in denied_folders(lines, mount, table) {
@@ -115,7 +118,7 @@ pub(super) fn of_mount(lines: &Lines, mount: &Mount, table: Table) -> Result<Vec
                 denied.extend(more.rights.difference(&own.rights));
             } else if !covers(region, other) && !own.agrees_with(more) && meet(other, region) {
                 return Err(format!(
-                    "\"{other}\" and \"{region}\" overlap in {} and allow different things: this has no equal in Holdfast",
+                    "\"{other}\" and \"{region}\" overlap in {} and allow different things: this is not supported by Holdfast",
                     mount.path
                 ));
             }
@@ -124,7 +127,7 @@ pub(super) fn of_mount(lines: &Lines, mount: &Mount, table: Table) -> Result<Vec
             said.iter().find(|(inner, more)| *inner != region && covers(region, inner) && !more.rights.is_disjoint(&denied));
         if let Some((inner, _)) = exception {
             return Err(format!(
-                "{}: \"{inner}\" allows what \"{region}\" takes away: in Holdfast a denial wins, so this has no equal",
+                "{}: \"{inner}\" allows what \"{region}\" denies: in Holdfast a denial always wins, so this is not supported",
                 mount.path
             ));
         }

@@ -75,7 +75,7 @@ impl<'a> Reader<'a> {
     /// A value, with the blanks around it.
     fn value(&mut self, depth: usize) -> Result<Value, String> {
         if depth > DEPTH_MAX {
-            return Err(format!("blocks and lists are more than {DEPTH_MAX} deep"));
+            return Err(format!("blocks and lists are nested more than {DEPTH_MAX} deep"));
         }
         self.skip_blanks()?;
         let value = if self.takes("{") {
@@ -102,7 +102,7 @@ impl<'a> Reader<'a> {
             let (mut labels, value) = self.item(depth)?;
             let name = labels.remove(0);
             if fields.contains_key(&name) {
-                return Err(format!("{name:?} stands there twice"));
+                return Err(format!("{name:?} appears twice"));
             }
             fields.insert(name, nested(labels, value));
         }
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
         let (mut bytes, mut braces) = (Vec::new(), 0_usize);
         loop {
             let before = self.rest;
-            let next = before.chars().next().filter(|next| *next != '\n' || braces > 0).ok_or("a string has no end")?;
+            let next = before.chars().next().filter(|next| *next != '\n' || braces > 0).ok_or("unterminated string")?;
             self.rest = &before[next.len_utf8()..];
             match next {
                 '"' if braces == 0 => return String::from_utf8(bytes).map_err(|_| "a string is not UTF-8".to_owned()),
@@ -172,7 +172,7 @@ impl<'a> Reader<'a> {
 
     /// What follows `<<`. The text keeps its indentation: a heredoc is only valid where its text has no effect.
     fn heredoc(&mut self) -> Result<String, String> {
-        let (opening, body) = self.rest.split_once('\n').ok_or("a heredoc has no end")?;
+        let (opening, body) = self.rest.split_once('\n').ok_or("unterminated heredoc")?;
         let anchor = opening.strip_prefix('-').unwrap_or(opening);
         if anchor.is_empty() || !anchor.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
             return Err("expected a word and a line break after `<<`".to_owned());
@@ -187,7 +187,7 @@ impl<'a> Reader<'a> {
             }
             length += line.len();
         }
-        Err("a heredoc has no end".to_owned())
+        Err("unterminated heredoc".to_owned())
     }
 
     fn word(&mut self) -> &'a str {
@@ -204,7 +204,7 @@ impl<'a> Reader<'a> {
             if self.takes("#") || self.takes("//") {
                 self.rest = self.rest.split_once('\n').map_or("", |(_, rest)| rest);
             } else if self.takes("/*") {
-                self.rest = self.rest.split_once("*/").ok_or("a comment has no end")?.1;
+                self.rest = self.rest.split_once("*/").ok_or("unterminated comment")?.1;
             } else {
                 return Ok(());
             }

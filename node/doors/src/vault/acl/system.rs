@@ -127,13 +127,15 @@ pub(super) fn without_effect(lines: &Lines, is_of_cluster: bool) -> Vec<String> 
         "allow create, read, update, delete and list on \"sys/policies/acl/*\" or \"identity/*\", or these and sudo on \
          \"auth/*\" or \"sys/*\""
     } else {
-        "what it allows in the system is for the whole cluster: write such a policy without a namespace"
+        "its system permissions apply to the whole cluster: write such a policy without a namespace"
     };
     let lost = |(pattern, words): (&String, &BTreeSet<String>)| {
         if words.contains("deny") {
-            return Some(format!("path {pattern:?} takes away nothing that another policy gives: a rule of Holdfast does"));
+            return Some(format!(
+                "path {pattern:?} does not deny what another policy grants: use a native Holdfast deny rule for that"
+            ));
         }
-        (!gives(pattern, words)).then(|| format!("path {pattern:?} gives nothing: {remedy}"))
+        (!gives(pattern, words)).then(|| format!("path {pattern:?} grants nothing: {remedy}"))
     };
     lines.iter().filter(|(pattern, _)| is_of_system(pattern) && !is_free(pattern)).filter_map(lost).collect()
 }
@@ -160,7 +162,7 @@ pub(super) fn of_system(lines: &Lines) -> Result<Vec<v1::Rule>, String> {
         let is_whole = |area: &Area| area.is_full(words) && given.iter().any(|one| one.start == area.start);
         if AREAS.iter().find(is_within).is_some_and(|area| !is_whole(area)) {
             return Err(format!(
-                "path {pattern:?}: this exception has no equal in Holdfast: take it out, or do not allow the whole of \
+                "path {pattern:?}: this exception is not supported by Holdfast: take it out, or do not allow the whole of \
                  \"identity/*\", \"auth/*\" or \"sys/*\""
             ));
         }

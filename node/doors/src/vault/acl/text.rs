@@ -14,11 +14,11 @@ pub(in crate::vault) type Lines = BTreeMap<String, BTreeSet<String>>;
 pub(in crate::vault) fn parse(text: &str) -> Result<Lines, String> {
     let mut lines = Lines::new();
     for part in parts(text)? {
-        for (name, value) in part.as_object().ok_or("a policy is blocks of `path`")? {
+        for (name, value) in part.as_object().ok_or("a policy must consist of `path` blocks")? {
             match name.as_str() {
                 "path" => read_paths(value, &mut lines)?,
                 "name" => {}
-                _ => return Err(format!("{name:?} has no equal in Holdfast")),
+                _ => return Err(format!("{name:?} is not supported by Holdfast")),
             }
         }
     }
@@ -79,7 +79,7 @@ impl<'de> Visitor<'de> for Blocks {
         let mut all = Map::new();
         while let Some((name, Unique(value))) = fields.next_entry::<String, Unique>()? {
             if all.contains_key(&name) {
-                return Err(A::Error::custom(format!("{name:?} stands there twice")));
+                return Err(A::Error::custom(format!("{name:?} appears twice")));
             }
             all.insert(name, value);
         }
@@ -93,22 +93,22 @@ fn each(value: &Value) -> Result<Vec<&Map<String, Value>>, String> {
         Value::Array(all) => all.iter().map(Value::as_object).collect(),
         value => value.as_object().map(|one| vec![one]),
     };
-    blocks.ok_or_else(|| "what is said of a path stands in a block".to_owned())
+    blocks.ok_or_else(|| "the settings of a path must be in a block".to_owned())
 }
 
 fn read_paths(value: &Value, lines: &mut Lines) -> Result<(), String> {
     for paths in each(value)? {
         for (pattern, blocks) in paths {
             if pattern.contains("{{") {
-                return Err(format!("path {pattern:?}: templates have no equal in Holdfast"));
+                return Err(format!("path {pattern:?}: templates are not supported by Holdfast"));
             }
             let pattern = pattern.trim_start_matches('/');
             if pattern.trim_end_matches('*').contains('*') || pattern.ends_with("**") || pattern.ends_with("+*") {
-                return Err(format!("path {pattern:?}: a * stands at the end only"));
+                return Err(format!("path {pattern:?}: * is allowed only at the end"));
             }
             if !says_how_names_begin(pattern) {
                 return Err(format!(
-                    "path {pattern:?}: no rule of Holdfast is about all names that begin so: name more of them, or their folder"
+                    "path {pattern:?}: Holdfast cannot match this partial name: write a longer prefix, or the whole folder"
                 ));
             }
             for block in each(blocks).map_err(|why| format!("path {pattern:?}: {why}"))? {
@@ -157,7 +157,7 @@ fn capabilities(block: &Map<String, Value>) -> Result<BTreeSet<String>, String> 
                 given.extend(words.iter().map(ToString::to_string));
             }
             ("comment", _) => {}
-            _ => return Err(format!("{name} has no equal in Holdfast")),
+            _ => return Err(format!("{name} is not supported by Holdfast")),
         }
     }
     Ok(given)
@@ -187,9 +187,9 @@ mod tests {
             (r#"path "a" { capabilities = ["fly"] }"#, "invalid capability \"fly\""),
             (r#"path "a" { capabilities = ["read"] max_wrapping_ttl = "1h" }"#, "max_wrapping_ttl"),
             (r#"path "a/{{identity.entity.id}}" { capabilities = ["read"] }"#, "templates"),
-            (r#"path "a*b" { capabilities = ["read"] }"#, "at the end only"),
-            (r#"path "secret/data/.*" { capabilities = ["deny"] }"#, "names that begin so"),
-            (r#"path "secret/data/a~2*" { capabilities = ["deny"] }"#, "names that begin so"),
+            (r#"path "a*b" { capabilities = ["read"] }"#, "only at the end"),
+            (r#"path "secret/data/.*" { capabilities = ["deny"] }"#, "cannot match this partial name"),
+            (r#"path "secret/data/a~2*" { capabilities = ["deny"] }"#, "cannot match this partial name"),
             (r#"{"path": {"a": "deny"}}"#, "in a block"),
             (r#"{"path": "a"}"#, "in a block"),
             (r#"{"path": {"a": {"policy": "deny"}}, "path": {"b": {"policy": "read"}}}"#, "\"path\" stands there twice"),

@@ -70,9 +70,7 @@ pub(super) fn named_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal
 /// Refuses a maximum number of requests for each token. Only tokens of machines and users can have one.
 pub(super) fn check_uncounted(call: &Call) -> Result<(), Refusal> {
     if call.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
-        return Err(Refusal::bad(
-            "token_num_uses is for roles of approle and users: let the token end soon instead, by token_max_ttl",
-        ));
+        return Err(Refusal::bad("token_num_uses is supported only for AppRole and userpass: use a short token_max_ttl instead"));
     }
     Ok(())
 }
@@ -93,7 +91,7 @@ pub(super) fn renewed_each(grants: &mut v1::Grants, period_ms: u64) {
 /// The answer to whoever has written a role or user.
 pub(super) fn written(call: &Call) -> Result<Answer, Refusal> {
     let has_period = period_ms(call)?.is_some_and(|ms| ms > 0);
-    let warning = has_period.then(|| "tokens with a period end after 32 days, too: whoever holds one logs in again".to_owned());
+    let warning = has_period.then(|| "periodic tokens also expire after 32 days: the client must then log in again".to_owned());
     Ok(Answer::done(warning.into_iter().collect()))
 }
 

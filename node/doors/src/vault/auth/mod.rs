@@ -284,7 +284,7 @@ pub(super) fn spell_policies(vault: &Vault, call: &mut Call) {
 
 /// Roles and users of the whole cluster have no namespace: a change in one would reach into all others.
 fn only_without_namespace(call: &Call) -> Result<(), Refusal> {
-    let inside = "this way to log in is of the whole cluster: change it without a namespace, or enable one in the namespace";
+    let inside = "this auth method belongs to the whole cluster: change it without a namespace, or enable one in the namespace";
     if call.namespace.is_some() { Err(Refusal::bad(inside)) } else { Ok(()) }
 }
 

@@ -26,8 +26,7 @@ use zeroize::Zeroizing;
 const OWN_BYTES_MAX: usize = 256;
 
 /// What whoever chooses the text of a token is told.
-const GUESSABLE: &str =
-    "whoever guesses this text has the token, and wrong tries lock nothing: without an id it gets a random one";
+const GUESSABLE: &str = "a custom token ID can be guessed, and wrong guesses cause no lockout: omit id to get a random token";
 
 const LONGEST_MS: u64 = LEASE_SECONDS * 1000;
 
@@ -37,11 +36,11 @@ fn own_text(call: &Call, shortest: usize) -> Result<Option<Zeroizing<String>>, R
     let Some(text) = call.nonempty_text("id")?.map(Zeroizing::new) else { return Ok(None) };
     if !(shortest..=OWN_BYTES_MAX).contains(&text.len()) || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Refusal::bad(format!(
-            "a token ID has {shortest} to {OWN_BYTES_MAX} letters, digits and signs, and no spaces"
+            "a token ID must have {shortest} to {OWN_BYTES_MAX} printable characters, and no spaces"
         )));
     }
     if text.starts_with(TOKEN_PREFIX) {
-        return Err(Refusal::bad(format!("only random tokens begin with {TOKEN_PREFIX}")));
+        return Err(Refusal::bad(format!("a custom token ID must not begin with {TOKEN_PREFIX}")));
     }
     Ok(Some(text))
 }
@@ -214,7 +213,7 @@ async fn note(vault: &Vault, call: &Call, role: &Role, is_batch: bool) -> Result
     if metadata.is_empty() && !is_bare && !is_batch && alias.is_none() {
         return Ok(None);
     }
-    vault.check_entities("tokens have metadata, an alias, a type, or no default policy").await?;
+    vault.check_entities("tokens can have metadata, an alias, a type, or no default policy").await?;
     let holder = match alias {
         Some(alias) => Some(holder(vault, call, role, &alias).await?),
         None => None,
@@ -237,7 +236,9 @@ async fn holder(vault: &Vault, call: &Call, role: &Role, alias: &str) -> Result<
     if let Some(name) = holder.as_str().strip_prefix("token/").filter(|_| is_new) {
         vault.check_may(call, "tokens", "", name).await.map_err(|mut refusal| {
             if refusal.code == StatusCode::FORBIDDEN {
-                refusal.errors.push(format!("a token with the alias {name:?} takes the right to make tokens in that name"));
+                refusal
+                    .errors
+                    .push(format!("a token with the alias {name:?} requires permission to create tokens for that name"));
             }
             refusal
         })?;

@@ -146,7 +146,7 @@ pub(in crate::vault) async fn find(call: &Call, accessor: &str) -> Result<v1::To
     let asked = v1::LookupTokenRequest { accessor: accessor.to_owned() };
     let found = client!(call.asker(), tokens_client::TokensClient).lookup(asked).await?.into_inner();
     let has_ended = found.expires_at_ms > 0 && found.expires_at_ms <= call.now.as_ms();
-    if has_ended { Err(Status::not_found("the token has ended")) } else { Ok(found) }
+    if has_ended { Err(Status::not_found("the token has expired or was revoked")) } else { Ok(found) }
 }
 
 fn unknown(status: Status, words: &str) -> Refusal {
@@ -238,7 +238,7 @@ async fn revoke_alone(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     if vault.door.view().state.children_count(&accessor) == 0 {
         return revoke(call, found.accessor).await;
     }
-    vault.check_entities("a token ends alone").await?;
+    vault.check_entities("a token can be revoked without its children").await?;
     let asked = vault.asked_by(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
     let (caller, asked) = vault.door.receive_change(asked, Operation::TokenRevoke);
     let command = Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor }));

@@ -169,7 +169,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     }
     let lacking = put?;
     keep_said(call, environment, name, is_new, said).await?;
-    let warning = (!lacking.is_empty()).then(|| format!("the administrator lacks rights: {}", lacking.join("; ")));
+    let warning = (!lacking.is_empty()).then(|| format!("the admin user lacks privileges: {}", lacking.join("; ")));
     Ok(Answer::done(warning.into_iter().collect()))
 }
 
@@ -178,7 +178,7 @@ async fn put_back(call: &Call, environment: &str, path: String, version: u64) {
     let expect = Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) });
     let back = v1::RollbackRequest { environment: environment.to_owned(), path, to_version: version - 1, expect };
     if let Err(status) = client!(call.asker(), secrets_client::SecretsClient).rollback(back).await {
-        tracing::warn!(%status, "the password of a connection that was refused is still kept");
+        tracing::warn!(%status, "the admin password of a rejected connection could not be removed");
     }
 }
 

@@ -24,14 +24,16 @@ const LOOK: Duration = Duration::from_millis(100);
 pub(in crate::vault) fn check_path(path: &str, known: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
     let own = format!("{}.", to_holdfast(path).replace('/', "."));
     if IdentityName::parse(&own).is_err() {
-        return Err(Refusal::bad("the path of a mount of databases has at most 39 letters, digits and signs of -_.@/"));
+        return Err(Refusal::bad("the path of a database mount can have at most 39 letters, digits and -_.@/"));
     }
     let meets = |other: &&Mount| {
         let other = other.names_begin();
         other.starts_with(&own) || own.starts_with(&other)
     };
     match known.values().filter(|mount| mount.is_made() && mount.engine() == Some(DATABASE)).find(meets) {
-        Some(other) => Err(Refusal::bad(format!("names in {} begin as they would there: choose another path", other.path))),
+        Some(other) => {
+            Err(Refusal::bad(format!("names in {} would collide with the names in this mount: choose another path", other.path)))
+        }
         None => Ok(()),
     }
 }

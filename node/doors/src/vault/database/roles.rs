@@ -43,8 +43,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let rights_of = if statements.is_empty() {
         known.rights_of
     } else {
-        let why = "creation_statements: Holdfast makes the user by itself, so nothing else stands there than CREATE USER or CREATE ROLE \
-                   with a password and an end, and GRANT … TO \"{{name}}\"";
+        let why = "creation_statements: Holdfast creates the user itself, so only CREATE USER or CREATE ROLE with a password and an \
+             expiry, and GRANT … TO \"{{name}}\" are allowed";
         rights_of(&statements).or_else(|| granted(&statements)).ok_or_else(|| Refusal::bad(why).recorded())?
     };
     let db_name = call.text("db_name")?.unwrap_or(known.connection);
@@ -63,7 +63,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?;
     let (view, home) = (vault.door.view(), EnvironmentName::parse(environment));
     let is_there = home.is_ok_and(|home| view.state.rotation().of(&home).connections.contains_key(connection.as_str()));
-    let awaited = (!is_there).then(|| format!("the role gives nothing until there is a connection {db_name:?}"));
+    let awaited = (!is_there).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
     Ok(Answer::done(awaited.into_iter().collect()))
 }
 

@@ -131,7 +131,7 @@ impl Book<'_> {
 
     /// Named texts: an object, or `name=text` once or more, as the command line sends them.
     pub(super) fn pairs(&self, field: &str) -> Result<Option<BTreeMap<String, String>>, Refusal> {
-        let wrong = || Refusal::bad(format!("failed to parse {field}: it is an object of texts"));
+        let wrong = || Refusal::bad(format!("failed to parse {field}: expected an object of strings"));
         let text = |value: &Value| match value {
             Value::String(text) => Ok(text.clone()),
             Value::Null | Value::Array(_) | Value::Object(_) => Err(wrong()),
@@ -170,7 +170,7 @@ fn entities(command: EntitiesCommand) -> Command {
 }
 
 fn busy() -> Refusal {
-    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["others change this all the time: try again".into()]).recorded()
+    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec!["too many concurrent changes to this entry: try again".into()]).recorded()
 }
 
 /// A denial that does not say what it is about: the client may have named an id alone.

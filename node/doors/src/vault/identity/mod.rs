@@ -21,14 +21,16 @@ use book::Book;
 
 /// Parts of Vault's `identity/` that have no equal, and what there is instead.
 const WITHOUT_EQUAL: [(&str, &str); 3] = [
-    ("mfa", "a second factor belongs to a user: `holdfast user totp`"),
-    ("persona", "it is called entity-alias"),
-    ("alias", "it is called entity-alias"),
+    ("mfa", "two-factor login is configured per user: run `holdfast user totp`"),
+    ("persona", "use identity/entity-alias"),
+    ("alias", "use identity/entity-alias"),
 ];
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
     if call.namespace.is_some() && !is_open(rest) {
-        return Err(Refusal::bad("a namespace has no entities and groups of its own here: ask without one"));
+        return Err(Refusal::bad(
+            "namespaces have no entities or groups of their own in Holdfast: send the request without a namespace",
+        ));
     }
     vault.risen().await;
     let book = Book { vault, call };
@@ -44,7 +46,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         (["entity-alias", rest @ ..], _) => aliases::answer(&book, rest, false).await,
         (["group-alias", rest @ ..], _) => aliases::answer(&book, rest, true).await,
         ([area, ..], _) => match WITHOUT_EQUAL.iter().find(|(name, _)| name == area) {
-            Some((name, instead)) => Err(Refusal::bad(format!("identity/{name} has no equal in Holdfast: {instead}"))),
+            Some((name, instead)) => Err(Refusal::bad(format!("identity/{name} is not supported by Holdfast: {instead}"))),
             None => Err(Refusal::unsupported_path()),
         },
         _ => Err(Refusal::unsupported_path()),

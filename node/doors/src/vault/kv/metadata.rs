@@ -41,7 +41,7 @@ fn custom(call: &Call, before: BTreeMap<String, String>) -> Result<BTreeMap<Stri
             }
             Value::String(text) => text.clone(),
             Value::Number(_) | Value::Bool(_) => value.to_string(),
-            _ => return Err(Refusal::bad(format!("custom_metadata validation failed: {name:?} is no text"))),
+            _ => return Err(Refusal::bad(format!("custom_metadata validation failed: {name:?} is not a string"))),
         };
         custom.insert(name.clone(), text);
     }
@@ -51,7 +51,7 @@ fn custom(call: &Call, before: BTreeMap<String, String>) -> Result<BTreeMap<Stri
 pub(super) async fn write(target: &Target<'_>) -> Result<Answer, Refusal> {
     let call = target.call;
     if call.field("metadata_cas").is_some() || call.is_on("metadata_cas_required")? {
-        return Err(Refusal::bad("metadata_cas and metadata_cas_required have no equal in Holdfast"));
+        return Err(Refusal::bad("metadata_cas and metadata_cas_required are not supported by Holdfast"));
     }
     let max_versions = call.number_u32("max_versions")?;
     let (ttl_ms, cas_required) = (call.duration_ms("delete_version_after")?, call.flag("cas_required")?);

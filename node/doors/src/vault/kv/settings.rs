@@ -69,7 +69,7 @@ pub(super) async fn read(vault: &Vault, call: &Call, place: &Place) -> Result<An
 
 pub(super) async fn write(vault: &Vault, call: &Call, place: &Place) -> Result<Answer, Refusal> {
     if call.is_on("metadata_cas_required")? {
-        return Err(Refusal::bad("metadata_cas_required has no equal in Holdfast"));
+        return Err(Refusal::bad("metadata_cas_required is not supported by Holdfast"));
     }
     let known = vault.settings(place);
     let max_versions = call.number("max_versions")?.unwrap_or(known.max_versions.into());

@@ -334,7 +334,7 @@ fn merge_fields(
     depth: usize,
 ) -> Result<Map<String, Value>, Refusal> {
     if depth == 0 {
-        return Err(Refusal::bad(format!("a patch goes at most {DEPTH_MAX} levels deep")));
+        return Err(Refusal::bad(format!("a patch can be nested at most {DEPTH_MAX} levels deep")));
     }
     for (name, value) in change {
         let before = fields.remove(name).unwrap_or_default();

@@ -50,7 +50,7 @@ pub(super) async fn change(target: &Target<'_>, change: Change) -> Result<Answer
         }
         ask(target, change, versions).await?;
     }
-    let why = "others change this secret all the time: try again".to_owned();
+    let why = "too many concurrent changes to this secret: try again".to_owned();
     Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why]).recorded())
 }
 

@@ -15,7 +15,7 @@ pub(super) async fn generate(desk: &Desk<'_>, kind: &str, intermediate: bool) ->
         "exported" => (true, String::new()),
         "internal" => (false, String::new()),
         "existing" => (false, call.nonempty_text("key_ref")?.unwrap_or_else(|| "default".to_owned())),
-        "kms" => return Err(Refusal::bad("there are no keys of other services here")),
+        "kms" => return Err(Refusal::bad("externally managed keys are not supported")),
         _ => {
             return Err(Refusal::bad(
                 "the \"exported\" path parameter must be \"internal\", \"existing\", exported\" or \"kms\"",
@@ -61,7 +61,7 @@ pub(super) async fn generate(desk: &Desk<'_>, kind: &str, intermediate: bool) ->
 /// How many authorities there may be below; -1 is any number.
 pub(super) fn path_length(call: &Call) -> Result<Option<u32>, Refusal> {
     let said = call.nonempty_text("max_path_length")?.filter(|text| text != "-1");
-    said.map(|text| text.parse().map_err(|_| Refusal::bad("max_path_length is no number"))).transpose()
+    said.map(|text| text.parse().map_err(|_| Refusal::bad("max_path_length must be a number"))).transpose()
 }
 
 fn requested(made: &v1::CreatePkiResponse, format: Format) -> Map<String, Value> {
@@ -132,7 +132,7 @@ pub(super) async fn add_key_alone(desk: &Desk<'_>, kind: Option<&str>) -> Result
         return Ok(Answer::data(json!({ "key_id": key.id.as_str(), "key_name": key.name, "key_type": family })));
     };
     if !["internal", "exported"].contains(&kind) {
-        return Err(Refusal::bad("keys are made by keys/generate/internal or keys/generate/exported"));
+        return Err(Refusal::bad("to create a key, use keys/generate/internal or keys/generate/exported"));
     }
     let asked = v1::CreatePkiRequest {
         environment,

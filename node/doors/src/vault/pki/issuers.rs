@@ -75,7 +75,7 @@ pub(super) async fn write(desk: &Desk<'_>, reference: &str) -> Result<Answer, Re
         "" => None,
         "err" => Some(false),
         "truncate" => Some(true),
-        "permit" => return Err(Refusal::bad("no certificate outlives who has signed it: use truncate")),
+        "permit" => return Err(Refusal::bad("a certificate cannot outlive its issuer: use truncate")),
         _ => {
             let why = "Unknown value for field `leaf_not_after_behavior`. Possible values are `err`, `truncate`, and `permit`.";
             return Err(Refusal::bad(why));

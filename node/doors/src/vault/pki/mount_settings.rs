@@ -136,8 +136,8 @@ impl Desk<'_> {
         }
         let asked = v1::ConfigurePkiRequest { issuer: Some(issuer.to_owned()), ..self.change() };
         Some(match self.service().configure(asked).await {
-            Ok(_) => format!("the new issuer signs from now on where none is named: {FOLLOWS} is set"),
-            Err(refused) => format!("the new issuer does not sign yet where none is named: {}", refused.message()),
+            Ok(_) => format!("the new issuer is now the default issuer, because {FOLLOWS} is set"),
+            Err(refused) => format!("the new issuer could not be made the default issuer: {}", refused.message()),
         })
     }
 }

@@ -107,11 +107,11 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
         }
     }
     if call.text("not_after_bound")?.is_some_and(|bound| !["", "permit"].contains(&bound.as_str())) {
-        return Err(Refusal::bad("not_after_bound is not supported: max_ttl is the limit of every end"));
+        return Err(Refusal::bad("not_after_bound is not supported: max_ttl limits the expiry of every certificate"));
     }
     if call.texts("cn_validations")?.is_some_and(|kinds| !kinds.iter().all(|kind| ["email", "hostname"].contains(&kind.as_str())))
     {
-        return Err(Refusal::bad("cn_validations: a common name is held against the role like every other name"));
+        return Err(Refusal::bad("cn_validations: the common name is always validated against the role, like every other name"));
     }
     if call.texts("cn_validations")?.is_some_and(|kinds| kinds.len() == 1) {
         return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains"));

@@ -90,7 +90,7 @@ pub(super) fn subject(call: &Call) -> Result<std::collections::BTreeMap<String, 
     for part in LISTS {
         let texts = call.texts(part)?.unwrap_or_default();
         if texts.len() > 1 {
-            return Err(Refusal::bad(format!("{part}: a certificate has one here, not {}", texts.len())));
+            return Err(Refusal::bad(format!("{part}: a certificate can have only one value, not {}", texts.len())));
         }
         subject.extend(texts.into_iter().map(|text| (part.to_owned(), text)));
     }
@@ -112,7 +112,9 @@ pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish,
     let call = desk.call;
     if let Some(id) = call.texts("user_ids")?.unwrap_or_default().first() {
         // Clients look for these words.
-        return Err(Refusal::bad(format!("user_id {id} is not allowed by this role: no certificate has user ids here")));
+        return Err(Refusal::bad(format!(
+            "user_id {id} is not allowed by this role: Holdfast does not support user ids in certificates"
+        )));
     }
     for unknown in ["other_sans", "skid", "policy_identifiers", "ext_key_usage_oids", "not_before"] {
         if call.texts(unknown)?.is_some_and(|texts| !texts.is_empty()) {
@@ -131,7 +133,7 @@ pub(super) fn wish(desk: &Desk<'_>, is_own: bool) -> Result<v1::CertificateWish,
         None => 0,
         Some(text) => {
             let time = text.parse::<jiff::Timestamp>().ok().and_then(|time| u64::try_from(time.as_millisecond()).ok());
-            time.ok_or_else(|| Refusal::bad("not_after is no time: write 2027-01-31T12:00:00Z"))?
+            time.ok_or_else(|| Refusal::bad("not_after is not a valid time: write it like 2027-01-31T12:00:00Z"))?
         }
     };
     Ok(v1::CertificateWish {

@@ -130,7 +130,7 @@ fn certificate_terms(desk: &Desk<'_>) -> Result<v1::SshCertificateTerms, Refusal
     let call = desk.call;
     for name in TEMPLATES {
         if call.is_on(name)? {
-            return Err(Refusal::bad(format!("{name} has no equal in Holdfast: write a role for each of those whom it is for")));
+            return Err(Refusal::bad(format!("{name} is not supported by Holdfast: create a separate role for each user")));
         }
     }
     let texts = |name: &str| Ok::<_, Refusal>(call.texts(name)?.unwrap_or_default());
@@ -159,7 +159,8 @@ fn certificate_terms(desk: &Desk<'_>) -> Result<v1::SshCertificateTerms, Refusal
 
 /// `{"rsa": [2048, 4096], "ec": 256}`.
 fn key_sizes(call: &Call) -> Result<Vec<v1::SshKeySize>, Refusal> {
-    let wrong = |name: &str| Refusal::bad(format!("error processing allowed_user_key_lengths: {name:?} has lengths in bits"));
+    let wrong =
+        |name: &str| Refusal::bad(format!("error processing allowed_user_key_lengths: {name:?} must list key lengths in bits"));
     let mut sizes = Vec::new();
     for (name, lengths) in call.object("allowed_user_key_lengths")?.into_iter().flatten() {
         let lengths = match lengths {

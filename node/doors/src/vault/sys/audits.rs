@@ -55,8 +55,8 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     let kind = call.text("type")?.unwrap_or_default();
     if ELSEWHERE.contains(&kind.as_str()) {
         return Err(Refusal::bad(format!(
-            "unknown backend type: {kind:?}: nodes write no requests there. All are on the journal: enable a device of type {JOURNAL:?} to \
-             mark where a reader begins, and read from there with `holdfast audit tail --follow --from-seq`"
+            "unknown backend type: {kind:?}: Holdfast records all requests in its journal (audit log) instead. Enable a device \
+             of type {JOURNAL:?} to mark a starting point, and read from there with `holdfast audit tail --follow --from-seq`"
         )));
     }
     if kind != JOURNAL {
@@ -68,7 +68,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     call.uses_within("options", &["from"]);
     let from = call.object("options")?.and_then(|options| options.get("from")).map(|from| {
         let from = from.as_u64().or(from.as_str().and_then(|text| text.parse().ok()));
-        from.ok_or_else(|| Refusal::bad("options.from is the number of a record"))
+        from.ok_or_else(|| Refusal::bad("options.from must be a record number"))
     });
     let next = vault.door.view().state.revision().0 + 1;
     let about = entry([
@@ -89,8 +89,8 @@ pub(super) async fn hash(vault: &Vault, call: &Call, path: &str) -> Result<Answe
     let input = call.nonempty_text("input")?;
     let input = input.ok_or_else(|| Refusal::bad("the \"input\" parameter is empty").recorded())?;
     if !input.starts_with(TOKEN_PREFIX) {
-        let why =
-            "the journal holds no values and no hashes of them: it names tokens by their accessors, and the input is no token";
+        let why = "the journal contains no secret values or hashes of them: only tokens can be hashed, to their accessors, and the \
+             input is not a token";
         return Err(Refusal::bad(why).recorded());
     }
     let accessor = Accessor::of(&vault.door.sealing.token_hash(&input));

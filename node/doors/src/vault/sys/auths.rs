@@ -42,7 +42,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         return Ok(Answer::open(all(vault, call)));
     }
     if call.verb != Verb::Read {
-        super::mounts::only_at_root(call, "ways to log in")?;
+        super::mounts::only_at_root(call, "auth methods")?;
     }
     if let Some(path) = path.strip_suffix("/tune") {
         return tune(vault, call, path).await;
@@ -90,7 +90,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     }
     if kind != path && vault.door.view().state.identity().has_names_of_mount(&kind, path) {
         let start = start_of_names(path);
-        let why = format!("there are names that begin with {start:?}, which would belong to {path}/: choose another path");
+        let why = format!("existing names begin with {start:?} and would collide with {path}/: choose another path");
         return Err(Refusal::bad(why));
     }
     vault.shelve(call, SHELF, path, tuned(call, entry([("type", kind)]))?, "").await?;

@@ -43,7 +43,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         ("lookup", Verb::Write) => look_up(vault, call, &lease(named)?).await,
         ("renew", Verb::Write) => {
             vault.recognize(call).await?;
-            Err(Refusal::bad("auth/token/renew renews a token, and there is no other lease of this name").recorded())
+            Err(Refusal::bad("no lease has this id; to renew a token, use auth/token/renew").recorded())
         }
         ("revoke", Verb::Write) => {
             let lease = lease(named)?;

@@ -21,12 +21,12 @@ use proto::v1;
 
 /// Parts of Vault's system that have no equal, and what there is instead.
 const WITHOUT_EQUAL: [(&str, &str); 6] = [
-    ("config", "settings of the server stand in holdfast.toml"),
+    ("config", "the server's settings are in holdfast.toml"),
     ("ha-status", "`holdfast cluster status` and `vault operator raft list-peers` show the members"),
     ("metrics", "each node serves metrics for Prometheus at /metrics"),
-    ("mfa", "a second factor belongs to a user: `holdfast user totp`"),
+    ("mfa", "two-factor login is configured per user: run `holdfast user totp`"),
     ("plugins", "there are no plugins, and the engines kv, transit, ssh, pki and database are built in"),
-    ("replication", "every node holds everything: `holdfast cluster status`"),
+    ("replication", "every node holds a full replica: see `holdfast cluster status`"),
 ];
 
 /// Refuses settings of a mount that come as a text: a version that is not found in them would be taken for the usual one.
@@ -108,7 +108,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
 /// Refuses a part of the system that Holdfast does not have, and names what it has instead.
 fn without_equal(area: &str) -> Refusal {
     match WITHOUT_EQUAL.iter().find(|(name, _)| *name == area) {
-        Some((name, instead)) => Refusal::bad(format!("sys/{name} has no equal in Holdfast: {instead}")),
+        Some((name, instead)) => Refusal::bad(format!("sys/{name} is not supported by Holdfast: {instead}")),
         None => Refusal::unsupported_path(),
     }
 }
@@ -136,6 +136,6 @@ async fn namespaces(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Re
             let found = known.iter().find(|environment| environment.name == name);
             found.map(|found| Answer::data(told(&found.name))).ok_or_else(Refusal::missing)
         }
-        _ => Err(Refusal::bad("an environment is not taken away again")),
+        _ => Err(Refusal::bad("an environment cannot be deleted")),
     }
 }

@@ -158,7 +158,8 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     }
     let mut about = entry([("type", engine(&kind).unwrap_or_default().to_owned()), ("version", version.to_owned())]);
     let folder = vault.door.view().state.folder_for(&to_holdfast(path), &about);
-    let why = "policies or connections are left of a mount with such names: write these policies again, or choose another path";
+    let why = "policies or connections of an earlier mount with this name still exist: write those policies again, or choose another \
+         path";
     about.insert(FOLDER.to_owned(), folder.ok_or_else(|| Refusal::bad(why))?);
     vault.shelve(call, SHELF, path, tuned(call, about)?, "").await?;
     Ok(Answer::Nothing)
@@ -220,7 +221,7 @@ fn check_own(path: &str, whole: &str, everywhere: &BTreeMap<String, Mount>) -> R
 }
 
 pub(super) fn only_at_root(call: &Call, what: &str) -> Result<(), Refusal> {
-    let inside = || Refusal::bad(format!("{what} of the whole cluster are changed without a namespace"));
+    let inside = || Refusal::bad(format!("cluster-wide {what} must be changed without a namespace"));
     if call.namespace.is_some() { Err(inside()) } else { Ok(()) }
 }
 
@@ -296,7 +297,7 @@ fn version(call: &Call, is_versioned: bool) -> Result<Option<&'static str>, Refu
         (Some("2"), _) => Ok(Some("2")),
         (Some("1"), false) => Ok(Some("1")),
         (Some("1"), true) => Err(Refusal::bad("cannot downgrade mount from version 2")),
-        (Some(other), _) => Err(Refusal::bad(format!("{other:?} is no version of the kv engine: there are 1 and 2"))),
+        (Some(other), _) => Err(Refusal::bad(format!("unknown kv engine version {other:?}: use 1 or 2"))),
     }
 }
 
@@ -329,7 +330,10 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Answer, Refusa
     vault.shelve(call, SHELF, &from, mount.about.clone(), "").await?;
     // Policies that only deny something there do not matter: nobody gets more when their rules go with the secrets.
     if let Some(policy) = policies_about(vault, mount, |rule| !rule.deny).first() {
-        let why = format!("policy {policy:?} is about \"{from}/\" and would go with its secrets: take that out of it first");
+        let why = format!(
+            "policy {policy:?} refers to \"{from}/\" and would follow its secrets to the new path: remove that path from the \
+             policy first"
+        );
         return Err(Refusal::bad(why).recorded());
     }
     let migration_id = uuid::Uuid::new_v4().to_string();

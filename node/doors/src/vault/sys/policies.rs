@@ -54,9 +54,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, name: &str, is_new: bool)
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Read, _) => read(vault, call, &name, is_new).await,
         (Verb::Write, "root") => Err(Refusal::bad("cannot update \"root\" policy")),
-        (Verb::Write, "default") => {
-            Err(Refusal::bad("the default policy is what every token may in Holdfast, and cannot be changed"))
-        }
+        (Verb::Write, "default") => Err(Refusal::bad("the default policy is built into Holdfast and cannot be changed")),
         (Verb::Write, _) => write(vault, call, &call.whole(&name)).await,
         (Verb::Delete, "root" | "default") => Err(Refusal::bad(format!("cannot delete {name:?} policy"))),
         (Verb::Delete, _) => delete(vault, call, &call.whole(&name)).await,
@@ -195,7 +193,7 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     call.refuse_any(&["cas_required"], "Policies are written without check-and-set")?;
     for named in ["ttl", "expiration", "cas"] {
         if call.nonempty_text(named)?.is_some() {
-            return Err(Refusal::bad(format!("{named} of a policy has no equal in Holdfast")));
+            return Err(Refusal::bad(format!("{named} of a policy is not supported by Holdfast")));
         }
     }
     let sent = call.text("policy")?.or(call.text("rules")?).filter(|text| !text.is_empty());
@@ -208,7 +206,7 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     let call = &in_its_namespace(vault, call, name)?;
     if call.namespace.is_some() {
         // A node of an earlier release would take its paths for those of the cluster.
-        vault.check_entities("a namespace has policies of its own").await?;
+        vault.check_entities("namespaces can have their own policies").await?;
     }
     // What is denied everywhere counts before this text gives something. That goes for the text before it, too: this one may be refused.
     put_again(vault, call, outdated(vault)).await;
@@ -231,7 +229,7 @@ fn in_its_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refu
     let is_of_cluster = own.is_none() && known.is_some_and(|policy| !policy.rules.is_empty());
     match &call.namespace {
         Some(namespace) if is_of_cluster || namespace == HOME => {
-            let why = format!("policy {name:?} is of the whole cluster: write it without a namespace, or choose another name");
+            let why = format!("policy {name:?} is cluster-wide: write it without a namespace, or choose another name");
             Err(Refusal::bad(why).recorded())
         }
         namespace => Ok(call.within(own.or(namespace.clone()))),
@@ -244,7 +242,7 @@ fn check_mounts(vault: &Vault, call: &Call, lines: &acl::Lines, mounts: &BTreeMa
     for mount in acl::given(lines, mounts, call.namespace.is_none()) {
         let same: Vec<&str> = everywhere.values().filter(|other| other.meets(mount)).map(|other| other.path.as_str()).collect();
         if same.len() > 1 {
-            let why = format!("{} hold the same: disable all but the one that should", same.join(" and "));
+            let why = format!("{} contain the same data: disable all but one of them", same.join(" and "));
             return Err(Refusal::bad(why).recorded());
         }
     }
@@ -292,7 +290,7 @@ async fn put(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<S
             done => return done,
         }
     }
-    let why = "others write this policy all the time: try again".to_owned();
+    let why = "too many concurrent changes to this policy: try again".to_owned();
     Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why]).recorded())
 }
 

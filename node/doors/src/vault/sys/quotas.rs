@@ -64,9 +64,7 @@ fn shown(name: &str, quota: &Quota) -> Value {
 async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     only_at_root(call, "quotas")?;
     if call.is_on("enable_rate_limit_response_headers")? {
-        return Err(Refusal::bad(
-            "answers have no headers about quotas: one that is refused says in Retry-After how long to wait",
-        ));
+        return Err(Refusal::bad("rate limit headers are not supported: a throttled response has a Retry-After header"));
     }
     let before = vault.quotas();
     let is_recorded = call.flag("enable_rate_limit_audit_logging")?.unwrap_or(before.settings.is_recorded);
@@ -83,7 +81,7 @@ async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> 
     let role = call.text("role")?.unwrap_or_default();
     let is_login = path.starts_with("auth/") && path.ends_with('/') && path != "auth/token/";
     if !(role.is_empty() || is_login) {
-        return Err(Refusal::bad(format!("a quota for a role is about a way to log in, and {path:?} is none")));
+        return Err(Refusal::bad(format!("a quota for a role needs the path of an auth method, and {path:?} is not one")));
     }
     let quota = Quota {
         rate: rate.ok_or_else(|| Refusal::bad("'rate' is invalid"))?,

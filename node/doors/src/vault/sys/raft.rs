@@ -15,7 +15,8 @@ pub(super) async fn answer(call: &Call, path: &str) -> Result<Answer, Refusal> {
         }
         ("raft/snapshot", Verb::Read) => super::snapshots::save(call).await,
         ("raft/snapshot" | "raft/snapshot-force", Verb::Write) => Err(Refusal::bad(
-            "this API restores no snapshot: `holdfast snapshot restore` brings back secrets, and `holdfastd restore` a lost cluster",
+            "the Vault API cannot restore snapshots: use `holdfast snapshot restore` for secrets, or `holdfastd restore` for a \
+             lost cluster",
         )),
         ("raft/remove-peer", Verb::Write) => {
             let node_id = call.number("server_id")?.ok_or_else(|| Refusal::bad("no server id provided"))?;
@@ -23,9 +24,9 @@ pub(super) async fn answer(call: &Call, path: &str) -> Result<Answer, Refusal> {
             client!(call.asker(), cluster_client::ClusterClient).remove(asked).await?;
             Ok(Answer::Nothing)
         }
-        ("raft/join", _) => Err(Refusal::bad("a new node gets its files by `holdfast cluster invite`, and joins with them")),
+        ("raft/join", _) => Err(Refusal::bad("to add a node, create a join ticket with `holdfast cluster invite`")),
         (path, _) if path.starts_with("raft/autopilot") => {
-            Err(Refusal::bad("there is no autopilot: `holdfast cluster health` says how every node is"))
+            Err(Refusal::bad("autopilot is not supported: `holdfast cluster health` shows the health of every node"))
         }
         _ => Err(Refusal::unsupported_path()),
     }

@@ -116,7 +116,8 @@ fn health(call: &Call, seal: &v1::SealStatusResponse, is_ready: Option<bool>) ->
         _ => ("sealedcode", 503),
     };
     let code = call.number(name)?.and_then(|code| u16::try_from(code).ok()).unwrap_or(default);
-    let code = StatusCode::from_u16(code).map_err(|_| Refusal::bad(format!("bad request: {name} is no status")))?;
+    let code =
+        StatusCode::from_u16(code).map_err(|_| Refusal::bad(format!("bad request: {name} is not a valid HTTP status code")))?;
     let mut told = shown(seal);
     for (name, value) in [
         ("standby", json!(is_ready != Some(true))),
@@ -187,7 +188,8 @@ async fn unseal(call: &Call) -> Result<Answer, Refusal> {
         _ => asked.share = key,
     }
     match client!(call.asker(), seal_client::SealClient).unseal(asked).await {
-        Err(refusal) if !is_given_again(refusal.message()) => return Err(refusal.into()),
+        // Vault accepts a repeated share without an error. It costs an attempt all the same.
+        Err(refusal) if !node_core::status::is_case(&refusal, node_core::status::REPEATED_SHARE) => return Err(refusal.into()),
         _ => {}
     }
     // Clients go on as soon as they are told that it is unsealed: it has to be then.
@@ -195,21 +197,9 @@ async fn unseal(call: &Call) -> Result<Answer, Refusal> {
     Ok(Answer::Bare(StatusCode::OK, shown(&status)))
 }
 
-/// Whether a share was refused because it counts already. Vault takes it without an error. It costs an attempt all the same.
-fn is_given_again(refusal: &str) -> bool {
-    refusal.contains(" was given already: ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use storage_crypto::ShareError;
-
-    #[test]
-    fn a_share_that_is_given_again_is_told_from_a_wrong_one() {
-        assert!(is_given_again(&ShareError::Duplicate { index: 1, have: 1, need: 3 }.to_string()));
-        assert!(!is_given_again(&ShareError::WrongKey.to_string()));
-    }
 
     #[test]
     fn a_seal_that_one_key_opens_is_one_share_to_clients() {

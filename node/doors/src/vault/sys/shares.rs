@@ -85,8 +85,8 @@ async fn is_known(vault: &Vault, call: &Call) -> Result<bool, Refusal> {
         Ok(_) => Ok(true),
         Err(refusal) if refusal.code == StatusCode::FORBIDDEN && vault.takes_strangers_shares => Ok(false),
         Err(refusal) if refusal.code == StatusCode::FORBIDDEN => {
-            let why = "permission denied: show a token, or let strangers in (setting vault.unauthenticated_shares); without either, \
-                       `holdfast operator root` makes a root token";
+            let why = "permission denied: provide a token, or allow unauthenticated clients (setting vault.unauthenticated_shares); \
+                 otherwise, generate a root token with `holdfast operator root`";
             Err(Refusal::new(StatusCode::FORBIDDEN, vec![why.to_owned()]).recorded())
         }
         Err(refusal) => Err(refusal),

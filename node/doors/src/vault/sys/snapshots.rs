@@ -85,7 +85,10 @@ impl Archive {
                 Ok(self.pack(&header))
             }
             Part::Chunk(bytes) => {
-                self.left = self.left.checked_sub(bytes.len() as u64).ok_or_else(|| io::Error::other("the snapshot grew"))?;
+                self.left = self
+                    .left
+                    .checked_sub(bytes.len() as u64)
+                    .ok_or_else(|| io::Error::other("the snapshot is larger than announced"))?;
                 self.digest.update(&bytes);
                 Ok(self.pack(&bytes))
             }
@@ -103,7 +106,7 @@ impl Archive {
 
     fn end(&mut self) -> Result<Vec<u8>, io::Error> {
         if self.left > 0 || self.sums.is_empty() {
-            return Err(io::Error::other("the snapshot broke off"));
+            return Err(io::Error::other("the snapshot transfer was interrupted"));
         }
         let sums = std::mem::take(&mut self.sums).into_bytes();
         // Clients look for this file to know that the archive is whole. What seals it here is the signed entry.

@@ -24,7 +24,7 @@ const GIVEN: &str = "sys/wrapping/wrap";
 /// Whether the answer can wait so long: asked before anything is done that it would tell of.
 pub(in crate::vault) fn check_ttl(call: &Call) -> Result<(), Refusal> {
     match call.wrap_ms {
-        Some(ttl_ms) if ttl_ms > WRAP_TTL_MS_MAX => Err(Refusal::bad("what is wrapped waits 7 days at most")),
+        Some(ttl_ms) if ttl_ms > WRAP_TTL_MS_MAX => Err(Refusal::bad("the wrapping TTL can be at most 7 days")),
         _ => Ok(()),
     }
 }
@@ -106,10 +106,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
 /// What is opened is gone, so all that can be refused is refused before.
 async fn rewrap(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     if vault.recognize(call).await?.uses_left == Some(0) {
-        return Err(Refusal::bad("the token has no use left to wrap it again with").recorded());
+        return Err(Refusal::bad("the token has no uses left to rewrap the response").recorded());
     }
     let found = look_up(call).await?;
-    let other = || Refusal::bad("only answers to clients of Vault are wrapped again").recorded();
+    let other = || Refusal::bad("only responses of the Vault API can be rewrapped").recorded();
     let path = found.about.strip_prefix(ANSWER).ok_or_else(other)?;
     let of = source(vault, call)?;
     let Answer::Unwrapped(contents) = unwrap(vault, call).await? else { return Err(other()) };

@@ -37,7 +37,9 @@ pub(super) async fn random(vault: &Vault, call: &Call, rest: &[&str]) -> Result<
     let in_address = rest.iter().find(|part| !["platform", "seal", "all"].contains(part));
     let asked = match in_address {
         Some(text) => text.parse::<i64>().map_err(|_| refused(format!("error parsing url-set byte count: {text:?}")))?,
-        None => call.text("bytes")?.map_or(Ok(32), |text| text.parse()).map_err(|_| refused("'bytes' is no number".into()))?,
+        None => {
+            call.text("bytes")?.map_or(Ok(32), |text| text.parse()).map_err(|_| refused("'bytes' must be a number".into()))?
+        }
     };
     let count = usize::try_from(asked).ok().filter(|count| *count > 0);
     let count = count.ok_or_else(|| refused("'bytes' cannot be less than 1".into()))?;

@@ -112,6 +112,6 @@ fn unanswered(why: Unanswered) -> Refused {
         Unanswered::Missing(_) => Refused::unavailable(why.to_string()),
         Unanswered::Archived(_) => Refused::out_of_range(why.to_string()),
         Unanswered::Journal(error) => unread(&error),
-        Unanswered::Name(_) | Unanswered::GivenUp(_) => Refused::fault("ask the journal", &why),
+        Unanswered::Name(_) | Unanswered::GivenUp(_) => Refused::fault("query the journal", &why),
     }
 }

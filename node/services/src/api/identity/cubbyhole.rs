@@ -35,7 +35,7 @@ impl ServiceContext {
         // Without a token there is nothing to seal it for: the refusal of that is recorded all the same.
         let token = caller.ask.credential.as_ref().map(Accessor::of).unwrap_or(Accessor([0; 12]));
         let payload = self.sealing.seal_system(&place_of(token, &path), value);
-        let payload = payload.map_err(|error| Refused::fault("seal a value for a cubbyhole", &error))?.into();
+        let payload = payload.map_err(|error| Refused::fault("encrypt a cubbyhole value", &error))?.into();
         self.ask_cubbyhole(caller, Operation::CubbyholeWrite, CubbyholeWish::Write { path, payload }).await.map(drop)
     }
 
@@ -48,7 +48,7 @@ impl ServiceContext {
         let token = accessor(caller, &done)?;
         let kept = done.view.state.identity().kept(token, &path);
         let opened = kept.map(|kept| self.sealing.open_system(&place_of(token, &path), &kept.payload)).transpose();
-        opened.map_err(|error| Refused::fault("open a value of a cubbyhole", &error))
+        opened.map_err(|error| Refused::fault("decrypt a cubbyhole value", &error))
     }
 
     /// The paths below `prefix` under which the caller keeps something.

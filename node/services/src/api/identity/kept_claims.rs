@@ -30,8 +30,8 @@ impl ServiceContext {
         for role in kept_of(view, issuer) {
             let Some(version) = role.live() else { continue };
             let opened = self.opened(view, &home()?, role.id, version).await;
-            let (_, opened) = opened.map_err(|why| format!("what {} is bound to cannot be read: {why}", role.path))?;
-            let fields = v1::Fields::decode(opened.expose()).map_err(|_| format!("{} holds no role", role.path))?;
+            let (_, opened) = opened.map_err(|why| format!("the bound claims of {} cannot be read: {why}", role.path))?;
+            let fields = v1::Fields::decode(opened.expose()).map_err(|_| format!("{} does not contain a role", role.path))?;
             for (claim, wanted) in named_in(&fields)? {
                 let before = written.bound_claims.insert(claim, wanted.clone());
                 if before.is_some_and(|before| before != wanted) {
@@ -65,7 +65,7 @@ fn kept_of(view: &View, issuer: &Issuer) -> Vec<Arc<Secret>> {
 fn named_in(kept: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
     let text: Option<String> = kept.json.get("text").and_then(|json| serde_json::from_str(json).ok());
     let said: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
-    match said.ok_or("what is kept of the role is not what was said of it")?.get("bound_claims") {
+    match said.ok_or("the stored settings of the role cannot be parsed")?.get("bound_claims") {
         Some(text @ Value::String(_)) => claims::bound(text),
         _ => Ok(BTreeMap::new()),
     }

@@ -94,8 +94,8 @@ impl LoginService {
         let sealed = user.and_then(|user| user.totp.as_ref()).map(|totp| &totp.sealed);
         let now = self.0.authn.clock.now();
         let factor = codes::second_factor(&self.0.sealing, name, sealed, &message.code, now).map_err(|error| {
-            drop(Refused::fault("open a second factor", &error));
-            Rejection::NodeFault("a second factor could not be opened".into())
+            drop(Refused::fault("decrypt a second factor", &error));
+            Rejection::NodeFault("a second factor could not be decrypted".into())
         })?;
         let credential = user.map_or(0, |user| user.credential);
         Ok(LoginCommand::Password(PasswordLogin { user: name.clone(), credential, password_fits, factor, token }))
@@ -127,7 +127,7 @@ impl LoginService {
                 (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), false)
             }
             Err(Flaw::Wrong((cause, why))) => {
-                tracing::info!(issuer = %name, why, "a signed token does not count");
+                tracing::info!(issuer = %name, why, "a JWT login was rejected");
                 (refused(cause), false)
             }
             Err(Flaw::LacksKeys) => (refused(FailedBy::Keys), true),
@@ -136,10 +136,10 @@ impl LoginService {
 
     async fn verify(&self, issuer: &Issuer, text: &str) -> Result<jwt::Verified, Flaw> {
         if issuer.is_directory() {
-            return Err(Flaw::Wrong((FailedBy::Keys, "its people log in with a password".to_owned())));
+            return Err(Flaw::Wrong((FailedBy::Keys, "its users must log in with a password".to_owned())));
         }
         if issuer.is_of_browser() {
-            return Err(Flaw::Wrong((FailedBy::Claims, "its people log in in a browser".to_owned())));
+            return Err(Flaw::Wrong((FailedBy::Claims, "its users must log in through a browser".to_owned())));
         }
         let key = jwt::key_id(text)?;
         let keys = match &issuer.keys {
@@ -178,7 +178,7 @@ impl LoginService {
             tries -= 1;
             let command = match IdentityName::parse(&message.user) {
                 Ok(name) => self.check_password(&message, &name, &caller, drawn.hash).await,
-                Err(_) => Err(Rejection::NotLoggedIn("this is no name of a user".into())),
+                Err(_) => Err(Rejection::NotLoggedIn("invalid user name".into())),
             };
             match self.log_in(&caller, &message, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
@@ -198,7 +198,7 @@ impl LoginService {
                 let secret = self.0.sealing.secret_id_hash(&role_id, message.secret_id.trim());
                 Ok(LoginCommand::Machine(MachineLogin { role_id, secret, token: drawn.hash }))
             }
-            None => Err(Rejection::NotLoggedIn("a role id is 32 hexadecimal digits".into())),
+            None => Err(Rejection::NotLoggedIn("a role id must be 32 hexadecimal digits".into())),
         };
         Ok(self.log_in(&caller, &message, command, &drawn).await??)
     }
@@ -209,11 +209,14 @@ impl LoginService {
         let drawn = self.draw();
         let parse = || {
             let role = (!message.role.is_empty()).then(|| IdentityName::parse(&message.role)).transpose()?;
-            let none = "no certificate was shown: give --cert-file and --key-file; the node needs tls.client_ca";
+            let none = "no client certificate was presented: give --cert-file and --key-file; the node needs tls.client_ca";
             let chain = shown.ok_or_else(|| Rejection::NotLoggedIn(none.into()))?;
             self.0.authn.check_certificate(&chain).map_err(|why| {
-                tracing::info!(%why, "the certificate of an open connection counts no more");
-                Rejection::NotLoggedIn("the certificate has ended or was revoked since it was shown: connect with another".into())
+                tracing::info!(%why, "the client certificate of an open connection is no longer valid");
+                Rejection::NotLoggedIn(
+                    "the client certificate has expired or was revoked since the connection was opened: connect with another"
+                        .into(),
+                )
             })?;
             let login = certificate::login(&chain[0], role, drawn.hash);
             let mut login = login.map_err(|_| Rejection::NotLoggedIn("the certificate cannot be read".into()))?;
@@ -242,7 +245,7 @@ impl LoginService {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 // For the journal it is a refusal as any other; who logs in may come again.
                 Err(Rejection::NotLoggedIn(_)) if lacks_keys => {
-                    return Err(Refused::unavailable("the keys of the issuer cannot be fetched now: try again"));
+                    return Err(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again"));
                 }
                 outcome => return Ok(outcome?),
             }

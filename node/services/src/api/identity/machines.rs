@@ -68,12 +68,12 @@ fn text_of(message: &v1::IssueSecretIdRequest, entropy: &dyn Entropy, shortest: 
     }
     if own.chars().count() < shortest || own.len() > limits::TEXT_BYTES_MAX || own.trim() != own {
         return Err(Rejection::invalid(format!(
-            "a secret id of one's own has {shortest} characters or more, at most {} bytes, and no space around it",
+            "a custom secret id must have at least {shortest} characters, at most {} bytes, and no leading or trailing spaces",
             limits::TEXT_BYTES_MAX
         )));
     }
     if own.starts_with(SECRET_ID_PREFIX) {
-        return Err(Rejection::invalid(format!("only random secret ids begin with {SECRET_ID_PREFIX}")));
+        return Err(Rejection::invalid(format!("a custom secret id must not begin with {SECRET_ID_PREFIX}")));
     }
     Ok(Zeroizing::new(own.to_owned()))
 }
@@ -164,7 +164,7 @@ impl MachinesService {
         // A repeated request finds no secret id with this hash: the text was in the answer to its first asking.
         let secret = done.view.state.identity().secret_id(&hash).ok_or_else(|| {
             Refused::failed_precondition(
-                "this request made its secret id before; the text was in the first answer only: make another",
+                "this request already created a secret id, which only the first response contained: create another",
             )
         })?;
         let machine = done.view.state.identity().machine(&secret.machine);

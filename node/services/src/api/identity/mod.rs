@@ -67,7 +67,7 @@ fn without_token(command: LoginCommand) -> Command {
 
 /// What a login gives, read from a request.
 pub fn grants(grants: Option<&v1::Grants>) -> Result<Grants, Rejection> {
-    let grants = grants.ok_or_else(|| Rejection::invalid("grants are missing: say what a login gives, and for how long"))?;
+    let grants = grants.ok_or_else(|| Rejection::invalid("grants are missing: specify the policies and the TTL of a login"))?;
     Ok(Grants {
         policies: convert::policies(&grants.policies)?,
         roles: convert::roles(&grants.roles)?,

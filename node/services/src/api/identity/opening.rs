@@ -28,7 +28,7 @@ impl ServiceContext {
     /// Has the cluster hand over what is wrapped.
     pub(super) async fn open_once(&self, caller: &Caller, asked: &v1::UnwrapRequest, hash: TokenHash) -> Reply<Wrapped> {
         let turn = tokio::time::timeout_at(caller.deadline, self.unwrap_locks.lock(hash)).await;
-        let _turn = turn.map_err(|_| Refused::unavailable("another call is opening this wrapping: ask again"))?;
+        let _turn = turn.map_err(|_| Refused::unavailable("another request is unwrapping this token: try again"))?;
         let mut tries = 1;
         loop {
             let before = self.view();
@@ -45,7 +45,8 @@ impl ServiceContext {
                 && self.has_opened(caller, opened.accessor, meanwhile).await?
             {
                 // A node that lagged behind has never had the contents.
-                let lost = "it was opened for this call, and the answer was lost with the leader: ask for another wrapping";
+                let lost =
+                    "the token was unwrapped, but the response was lost when the leader changed: ask for a new wrapping token";
                 return before.state.identity().wrapped(&hash).cloned().ok_or_else(|| Refused::failed_precondition(lost));
             }
             tries += 1;

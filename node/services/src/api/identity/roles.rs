@@ -77,8 +77,8 @@ fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
     // Here and not where it is decided: nodes of the first release hand on what they have let through.
     if issuer.lets_everybody_in() && !message.any_subject {
         return Err(Rejection::invalid(
-            "no bound claim says who may log in, so everybody may for whom the issuer signs a token: bind one (--bound-claim \
-             repository=org/app, or sub=…), or say that everybody may (--any-subject)",
+            "no bound claim restricts who may log in, so anyone with a token from the issuer could: bind a claim (--bound-claim \
+             repository=org/app, or sub=…), or allow everyone explicitly (--any-subject)",
         ));
     }
     Ok(issuer)
@@ -87,7 +87,7 @@ fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
 /// Before anything is made of it.
 fn check_size(keys: &str, most: usize) -> Result<(), Rejection> {
     if keys.len() > most {
-        return Err(Rejection::invalid(format!("a key set, or its address, has 1 to {most} bytes")));
+        return Err(Rejection::invalid(format!("a key set (JWKS) or its URL must have 1 to {most} bytes")));
     }
     Ok(())
 }

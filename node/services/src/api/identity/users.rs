@@ -60,7 +60,7 @@ impl UsersService {
             Some(pending) => {
                 let now = self.0.authn.clock.now();
                 let steps = codes::fitting_steps(&self.0.sealing, &name, &pending.sealed, &message.code, now);
-                let fault = |error| Rejection::NodeFault(Refused::fault("open a second factor", &error).to_string());
+                let fault = |error| Rejection::NodeFault(Refused::fault("decrypt a second factor", &error).to_string());
                 (pending.digest, steps.map_err(fault)?)
             }
             None => ([0; 32], Vec::new()),
@@ -188,7 +188,7 @@ impl UsersService {
         let (caller, message) = self.0.receive_change(call, Operation::UserTotpEnrol);
         let drawn = IdentityName::parse(&message.name).map_err(Rejection::from).and_then(|name| {
             let drawn = codes::draw(&self.0.sealing, &name);
-            Ok((name, drawn.map_err(|cause| Rejection::NodeFault(format!("draw a second factor: {cause}")))?))
+            Ok((name, drawn.map_err(|cause| Rejection::NodeFault(format!("cannot generate a second factor: {cause}")))?))
         });
         let command = drawn.as_ref().map_err(Clone::clone).map(|(name, new)| {
             let recovery = new.recovery.iter().map(|code| codes::recovery_hash(&self.0.sealing, code)).collect();
@@ -199,7 +199,9 @@ impl UsersService {
         // A repeated request finds the secret that its first asking made; its text is gone with that answer.
         let pending = user(&done, &message.name)?.totp_pending.as_ref();
         if pending.is_none_or(|pending| pending.sealed != new.sealed) {
-            return Err(Refused::failed_precondition("the secret was in the first answer to this request only: enrol anew"));
+            return Err(Refused::failed_precondition(
+                "only the first response to this request contained the TOTP secret: enrol again",
+            ));
         }
         let recovery_codes = new.recovery.iter().map(|code| code.to_string()).collect();
         Ok(v1::EnrolTotpResponse { uri: new.uri.to_string(), recovery_codes })

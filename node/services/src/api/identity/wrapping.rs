@@ -46,7 +46,7 @@ impl ServiceContext {
         let wrapped = done.view.state.identity().wrapped(&hash);
         let wrapped = wrapped.ok_or_else(|| {
             let why =
-                "the wrapping has ended already, or was made before, and its token was in the first answer only: wrap it anew";
+                "the wrapping token has expired, or only the first response to this request contained it: wrap the data again";
             Refused::failed_precondition(why)
         })?;
         Ok(v1::WrapToken { token: text.to_string(), ..show(wrapped) })
@@ -54,9 +54,9 @@ impl ServiceContext {
 
     fn unwrapped(&self, hash: &TokenHash, wrapped: &Wrapped) -> Reply<v1::UnwrapResponse> {
         let plaintext = self.sealing.open_system(&place_of(hash), &wrapped.payload);
-        let plaintext = plaintext.map_err(|error| Refused::fault("open a wrapping", &error))?;
+        let plaintext = plaintext.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
         let message = v1::UnwrapResponse::decode(plaintext.expose());
-        let message = message.map_err(|error| Refused::fault("open a wrapping", &error))?;
+        let message = message.map_err(|error| Refused::fault("decrypt wrapped data", &error))?;
         let (about, created_by) = (wrapped.about.clone(), wrapped.created_by.to_string());
         Ok(v1::UnwrapResponse { about, created_by, created_at_ms: wrapped.created.as_ms(), ..message })
     }
@@ -65,7 +65,7 @@ impl ServiceContext {
 /// How long a wrapping may wait: asked before what is to be wrapped is made or read, so that nothing is left over.
 pub(crate) fn check_ttl(ttl_ms: u64) -> Result<(), Rejection> {
     if ttl_ms == 0 || ttl_ms > limits::WRAP_TTL_MS_MAX {
-        return Err(Rejection::invalid(format!("a wrapping waits 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
+        return Err(Rejection::invalid(format!("the TTL of a wrapping token must be 1 to {} ms", limits::WRAP_TTL_MS_MAX)));
     }
     Ok(())
 }
@@ -75,13 +75,16 @@ fn check_given(asked: &v1::WrapRequest) -> Result<(), Rejection> {
     check_ttl(asked.ttl_ms)?;
     let (found, most) = (asked.contents.len(), limits::WRAPPED_GIVEN_BYTES_MAX);
     if found == 0 {
-        return Err(Rejection::invalid("there is nothing in it"));
+        return Err(Rejection::invalid("there is nothing to wrap"));
     }
     if found > most {
-        return Err(Rejection::Limit(format!("what is to be wrapped has {found} bytes, at most {most} are taken")));
+        return Err(Rejection::Limit(format!("the data to wrap has {found} bytes; the limit is {most}")));
     }
     if given_about(&asked.about).len() > limits::TEXT_BYTES_MAX {
-        return Err(Rejection::invalid(format!("what is said about it has more than {} bytes", limits::TEXT_BYTES_MAX)));
+        return Err(Rejection::invalid(format!(
+            "the description of the wrapped data is longer than {} bytes",
+            limits::TEXT_BYTES_MAX
+        )));
     }
     Ok(())
 }
@@ -112,7 +115,7 @@ pub(super) fn handed_over(answer: Answer) -> Result<Wrapped, Refused> {
         Answer::Identity(answer) => match *answer {
             IdentityAnswer::Unwrapped(wrapped) => Ok(*wrapped),
         },
-        _ => Err(Refused::internal("an unwrapping was answered without what was wrapped")),
+        _ => Err(Refused::internal("the unwrap response contains no data")),
     }
 }
 
@@ -173,7 +176,7 @@ mod tests {
             check_given(&v1::WrapRequest { about, contents, ttl_ms }).map_err(|rejection| rejection.to_string())
         };
         assert_eq!(asked(limits::WRAPPED_GIVEN_BYTES_MAX, 1000, 1), Ok(()));
-        let large = "what is to be wrapped has 61441 bytes, at most 61440 are taken";
+        let large = "the data to wrap has 61441 bytes; the limit is 61440";
         assert_eq!(asked(limits::WRAPPED_GIVEN_BYTES_MAX + 1, 0, 1), Err(large.into()));
         assert!(asked(0, 0, 1).is_err() && asked(1, limits::TEXT_BYTES_MAX, 1).is_err());
         assert!(asked(1, 0, 0).is_err() && asked(1, 0, limits::WRAP_TTL_MS_MAX + 1).is_err());

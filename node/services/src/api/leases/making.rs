@@ -36,7 +36,7 @@ pub(super) async fn make(
     mut caller: Caller,
     message: &v1::CreateCredentialsRequest,
 ) -> Reply<v1::CreateCredentialsResponse> {
-    let login = draw(&message.role, door.sealing.entropy()).map_err(|why| Refused::fault("draw a password", &why))?;
+    let login = draw(&message.role, door.sealing.entropy()).map_err(|why| Refused::fault("generate a password", &why))?;
     for _ in 0..TRIES {
         let began = Instant::now();
         let command = super::allowed_roles::checked(door, &caller, message, command(message, &login.user)).await;
@@ -46,12 +46,12 @@ pub(super) async fn make(
         match lease {
             Some(lease) if lease.beginning.user == login.user => return finish(door, &done, &lease, (login, began)).await,
             // It was asked before, and the password is lost with the answer.
-            Some(lease) => abandon(door, &lease, "its holder never got the password").await,
+            Some(lease) => abandon(door, &lease, "the password was never delivered to the client").await,
             None => {}
         }
         caller = caller.again();
     }
-    Err(Refused::aborted("the lease ended before its user was made: ask again"))
+    Err(Refused::aborted("the lease ended before its database user was created: try again"))
 }
 
 fn command(message: &v1::CreateCredentialsRequest, user: &str) -> Result<node_domain::Command, Rejection> {
@@ -89,7 +89,7 @@ async fn finish(
         Ok(told) => told,
         Err(lost) => {
             // It may be recorded all the same, and nobody will have the password.
-            abandon(door, lease, "its holder never got the password").await;
+            abandon(door, lease, "the password was never delivered to the client").await;
             return Err(lost.into());
         }
     };
@@ -98,7 +98,7 @@ async fn finish(
     let Some(known) = known else {
         // The lease was ended meanwhile, and the leader may have looked for the user before it was there.
         if let Err(fault) = outside.remove(&login.user).await {
-            tracing::warn!(lease = %lease.name, %fault, "the user of a lease that ended early was not removed from here");
+            tracing::warn!(lease = %lease.name, %fault, "this node could not remove the database user of a lease that ended early");
         }
         return Err(decided.answer.err().unwrap_or_else(|| Rejection::not_found("lease", &lease.name)).into());
     };
@@ -124,14 +124,14 @@ async fn create(
         login.password = policy.make(door.sealing.entropy())?;
     }
     if began.elapsed() > BEGINS_WITHIN {
-        return Err(format!("{name} answered too late: ask again"));
+        return Err(format!("{name} answered too late: try again"));
     }
     let rights = Rights { role: lease.beginning.rights_of.clone() };
     // Renewals change nothing outside: the system ends the logins when no renewal can go on any more.
     let until_unix = lease.beginning.latest.as_ms().div_ceil(1000);
     let making = outside.create(login, &rights, until_unix);
     in_time(began + BEGINS_WITHIN + Fault::LIMIT, making).await.map_err(|fault| match fault {
-        Fault::Refused(why) => format!("{name} makes no user: {why}"),
+        Fault::Refused(why) => format!("{name} could not create the user: {why}"),
         Fault::Away(why) => format!("{name} was not reached from node {}: {why}", door.node_id),
     })?;
     Ok(outside)
@@ -141,7 +141,7 @@ async fn create(
 async fn abandon(door: &ServiceContext, lease: &Lease, why: &str) {
     let (environment, lease, why) = (lease.environment.clone(), lease.name.clone(), why.to_owned());
     if let Err(lost) = door.submit_own("creds", upkeep(LeasesUpkeep::Abandon { environment, lease, why }), PATIENCE).await {
-        tracing::debug!(%lost, "the end of a lease was not recorded; its time will be up");
+        tracing::debug!(%lost, "the revocation of a lease could not be recorded; it will expire on its own");
     }
 }
 

@@ -54,7 +54,8 @@ impl Bench {
         let called = if reference.is_empty() { "default" } else { reference };
         let issuer = self.authority.issuer(reference).ok_or_else(|| Rejection::not_found("issuer", called))?;
         let key = self.authority.keys.get(&issuer.key);
-        let key = key.ok_or_else(|| Rejection::invalid("the key of the issuer is not here: it signs nothing"))?;
+        let key =
+            key.ok_or_else(|| Rejection::invalid("the issuer cannot sign, because its private key is not stored in Holdfast"))?;
         Ok((issuer, self.open(key)?))
     }
 
@@ -73,7 +74,7 @@ impl Bench {
 
 pub(super) fn open(door: &ServiceContext, home: &EnvironmentAbout, key: &CaKey) -> Result<Key, Rejection> {
     let payload =
-        key.sealed.payload.as_ref().ok_or_else(|| Rejection::NodeFault("the sealed bytes of a key are missing".into()))?;
+        key.sealed.payload.as_ref().ok_or_else(|| Rejection::NodeFault("the encrypted key material is missing".into()))?;
     let secret = door.sealing.open(home, &key.sealed.seal, payload).map_err(sealing)?;
     Key::open(secret.expose()).map_err(Rejection::NodeFault)
 }

@@ -147,7 +147,7 @@ impl PkiService {
 /// What the same request led to before. Its key was told then, and is nowhere any more.
 fn shown_again(caller: &Caller, known: &Authority, index: u64) -> Result<v1::IssuedCertificate, Refused> {
     let lost =
-        || Refused::aborted("this request was answered before, and its certificate is not kept: ask again under another id");
+        || Refused::aborted("this request was already answered, and its certificate was not stored: retry with a new request id");
     let signed = known.made_by(&caller.ask.request).ok_or_else(lost)?;
     let above = known.issuers.get(&signed.issuer).map(|issuer| chain(known, issuer)).unwrap_or_default();
     Ok(v1::IssuedCertificate {
@@ -211,9 +211,9 @@ impl Order {
 fn kind(role: &PkiRole, message: &v1::IssueCertificateRequest) -> Result<PkiKeyKind, Rejection> {
     match role.key {
         Some(kind) => Ok(kind),
-        None if message.r#type.is_empty() => {
-            Err(Rejection::invalid("role key type \"any\" not allowed for issuing certificates without key_type: say which"))
-        }
+        None if message.r#type.is_empty() => Err(Rejection::invalid(
+            "role key type \"any\" not allowed for issuing certificates without key_type: specify key_type",
+        )),
         None => PkiKeyKind::parse(&message.r#type, message.bits),
     }
 }

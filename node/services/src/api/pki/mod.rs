@@ -115,7 +115,7 @@ fn unwanted(message: &v1::DeletePkiRequest) -> Result<PkiAsk, Rejection> {
         ("", "", true) => Unwanted::Issuers,
         (issuer, "", false) => Unwanted::Issuer(issuer.to_owned()),
         ("", key, false) => Unwanted::Key(key.to_owned()),
-        _ => return Err(Rejection::invalid("name one thing to delete, or nothing for the whole authority")),
+        _ => return Err(Rejection::invalid("name one item to delete, or none to delete the whole certificate authority")),
     }))
 }
 

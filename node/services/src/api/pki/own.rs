@@ -56,7 +56,8 @@ impl PkiService {
             return Ok(v1::CreatePkiResponse { issuer, key: Some(show::key(&key)), request, private_key, index: done.index });
         }
         // The same request was answered before.
-        let lost = || Refused::aborted("this request was answered before, and the answer is lost: ask again under another id");
+        let lost =
+            || Refused::aborted("this request was already answered, and the response is lost: retry with a new request id");
         let root = known.made_by(&caller.ask.request).and_then(|signed| known.issuers.get(&signed.issuer)).ok_or_else(lost)?;
         let key = known.keys.get(&root.key).map(|key| show::key(key));
         Ok(v1::CreatePkiResponse { issuer: Some(show::issuer(&known, root)), key, index: done.index, ..Default::default() })
@@ -135,7 +136,7 @@ fn key(bench: &Bench, message: &v1::CreatePkiRequest) -> Result<(Key, CaKey), Re
         return Ok((key, kept));
     }
     if message.exported || message.key_only {
-        return Err(Rejection::invalid("a key that is here is neither shown nor made"));
+        return Err(Rejection::invalid("an existing key cannot be exported or generated"));
     }
     let known = &bench.authority;
     let usual = || match known.issuer("") {

@@ -9,7 +9,9 @@ use proto::v1;
 pub(super) fn parse(message: &v1::PkiRole) -> Result<PkiRole, Rejection> {
     let subject = wishes::subject(&message.subject)?;
     if subject.contains_key(&SubjectPart::CommonName) || subject.contains_key(&SubjectPart::SerialNumber) {
-        return Err(Rejection::invalid("whoever asks for a certificate says its common name and serial number, and no role"));
+        return Err(Rejection::invalid(
+            "a role cannot set the common name or serial number: they are given in each certificate request",
+        ));
     }
     let key = if message.r#type.is_empty() { None } else { Some(PkiKeyKind::parse(&message.r#type, message.bits)?) };
     let usual = PkiRole::new(PkiName::parse(&message.name)?);

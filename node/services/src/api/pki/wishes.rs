@@ -39,7 +39,7 @@ pub(super) fn parse(message: Option<&v1::CertificateWish>, key: PkiKeyKind) -> R
 /// An authority below this one, or at the top.
 pub(super) fn rank(path_length: Option<u32>, domains: &[String]) -> Result<Rank, Rejection> {
     let path_length = path_length.map(u8::try_from).transpose();
-    let path_length = path_length.map_err(|_| Rejection::invalid("there are at most 255 authorities one below the other"))?;
+    let path_length = path_length.map_err(|_| Rejection::invalid("the maximum path length of a CA can be at most 255"))?;
     Ok(Rank::Authority { path_length, domains: domains.to_vec() })
 }
 
@@ -53,7 +53,9 @@ pub(super) fn merged(
     let own = &requested.wish;
     let takes_all = matches!(signing, Signing::Verbatim | Signing::SelfIssued) || (signing == Signing::Authority && as_requested);
     if let Some(left_out) = requested.left_out.as_ref().filter(|_| takes_all) {
-        return Err(Rejection::invalid(format!("the request has {left_out}, which no certificate from here can have")));
+        return Err(Rejection::invalid(format!(
+            "the certificate signing request contains {left_out}, which Holdfast does not support"
+        )));
     }
     let is_unsaid = said.usages == Usages::default();
     if signing == Signing::SelfIssued {

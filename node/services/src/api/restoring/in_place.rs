@@ -113,7 +113,7 @@ pub(crate) fn changes(
 ) -> Result<Vec<Change>, Rejection> {
     let (then, now) = (then.environment(&wish.environment)?, now.environment(&wish.environment)?);
     if then.about.id != now.about.id {
-        return Err(Rejection::not_found("environment", format!("{} of that time", wish.environment)));
+        return Err(Rejection::not_found("environment", format!("{} at that time", wish.environment)));
     }
     let mut found = Vec::new();
     for old in then.secrets.values().filter(|old| wish.covers(&old.path)) {
@@ -222,10 +222,10 @@ async fn check_moved(door: &Arc<ServiceContext>, caller: &Caller, wish: &InPlace
     });
     let moved: Vec<_> = moved.collect();
     let Err(refused) = door.account_for(caller, &wish.environment, &moved).await? else { return Ok(()) };
-    tracing::debug!(%refused, "a restore would have read what was moved");
+    tracing::debug!(%refused, "a restore was refused because it would have read secrets that were moved");
     // Where it stands now is not said: he may not know.
     Err(Refused::permission_denied(
-        "some of it was moved, and you may not read it where it stands now: ask somebody who may, or restore the rest by itself",
+        "some of the secrets were moved to paths that you may not read: ask someone who may, or restore the others separately",
     ))
 }
 
@@ -239,7 +239,7 @@ fn item(
     payload: &Payload,
 ) -> Result<TransactItem, Rejection> {
     let Some((_, version, about)) = &change.then else {
-        return Err(Rejection::invalid("what is newer does not come back"));
+        return Err(Rejection::invalid("a secret that was created after the restore point cannot be restored"));
     };
     let view = door.view();
     // A rule that looks into a value tells of it: so may only somebody who may read it.

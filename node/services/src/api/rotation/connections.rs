@@ -87,7 +87,7 @@ impl ConnectionsService {
             Err(why) => return Ok(Err(Rejection::invalid(format!("connection {name}: {why}")))),
         };
         Ok(Findings::of(&*outside, &done.view.state, environment, connection).await.map_err(|fault| match fault {
-            Fault::Refused(why) => Rejection::invalid(format!("{name} lets nobody in: {why}")),
+            Fault::Refused(why) => Rejection::invalid(format!("{name} refuses all logins: {why}")),
             Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
         }))
     }
@@ -160,7 +160,7 @@ impl ConnectionsService {
         let before = self.0.view();
         let command = checked.and_then(|(command, findings)| match findings.missing.as_slice() {
             [] => Ok(command),
-            lacking => Err(Rejection::invalid(format!("connection {} lacks rights: {}", message.name, lacking.join("; ")))),
+            lacking => Err(Rejection::invalid(format!("connection {} lacks privileges: {}", message.name, lacking.join("; ")))),
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let (environment, put) = parse(&message)?;
@@ -184,7 +184,7 @@ impl ConnectionsService {
             Ok(checked) => checked,
             Err(rejection) => {
                 self.0.submit(&caller, &message, Err(rejection)).await?;
-                return Err(Refused::internal("what cannot be asked was answered"));
+                return Err(Refused::internal("the request returned an unexpected response"));
             }
         };
         let mut index = self.0.view().state.revision().0;

@@ -62,7 +62,7 @@ impl RotationsService {
         }
         if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
             let (found, most) = (paths.len(), limits::ROTATE_NOW_MAX);
-            return Ok(Err(Rejection::invalid(format!("{found} secrets are named, and 1 to {most} are changed at once"))));
+            return Ok(Err(Rejection::invalid(format!("{found} secrets were named, but a request can rotate only 1 to {most}"))));
         }
         let (paths, reason, is_emergency) = (paths.into_iter().collect(), message.reason.clone(), message.emergency);
         Ok(Ok(rotation(RotationCommand::Now { environment, paths, reason, is_emergency })))
@@ -235,7 +235,8 @@ fn hide_user(state: &State, asking: &Asking<'_>, environment: &EnvironmentName, 
 fn forget_user(shown: &mut v1::Rotation) {
     shown.user.clear();
     if !shown.last_failure.is_empty() && !shown.connection.is_empty() {
-        shown.last_failure = format!("it did not change in {}: who may read the secret is told why", shown.connection);
+        shown.last_failure =
+            format!("the rotation failed in {}: the reason is shown only to callers who may read the secret", shown.connection);
     }
 }
 
@@ -258,7 +259,9 @@ fn answered(
     for (at, path) in paths.into_iter().enumerate() {
         let refusal = match known.get(at) {
             Some(version) if *version > 0 => None,
-            Some(_) => Some(why(&path).err().map_or_else(|| "it was refused: ask again".to_owned(), |why| why.to_string())),
+            Some(_) => {
+                Some(why(&path).err().map_or_else(|| "the request was refused: try again".to_owned(), |why| why.to_string()))
+            }
             // The same was asked before, and has been done.
             None => why(&path).err().map(|why| why.to_string()),
         };

@@ -90,7 +90,7 @@ fn target(path: &str, folder: &str, kind: &str) -> Result<Target, Rejection> {
         (path, "", "") if !path.is_empty() => Ok(Target::Secret(convert::path(path)?)),
         ("", folder, "") if !folder.is_empty() => Target::folder(Folder::parse(folder)?),
         ("", "", kind) if !kind.is_empty() => Ok(Target::Kind(SecretType::parse(kind)?)),
-        _ => Err(Rejection::invalid("say what it is about: a path, a folder or a type, and only one of them")),
+        _ => Err(Rejection::invalid("specify exactly one target for the schedule: a path, a folder or a type")),
     }
 }
 
@@ -99,7 +99,7 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
     let (grace_ms_min, grace_ms_max) = grace(strategy, message.grace_ms_min, message.grace_ms_max);
     let outside = if message.connection.is_empty() {
         if !message.user.is_empty() || !message.second_user.is_empty() {
-            return Err(Rejection::invalid("a user is one of an outside system: name its connection"));
+            return Err(Rejection::invalid("a user needs a rotation target: name its connection"));
         }
         None
     } else {
@@ -147,13 +147,13 @@ fn when(said: Option<&Said>) -> Result<When, Rejection> {
     match said {
         Some(Said::Every(word)) => EVERY.into_iter().find(|(known, _)| known == word).map(|(_, when)| when).ok_or_else(|| {
             let words = EVERY.map(|(known, _)| known).join(", ");
-            Rejection::invalid(format!("every is one of {words}; every_ms takes any other time"))
+            Rejection::invalid(format!("every must be one of {words}; use every_ms for any other interval"))
         }),
         Some(Said::EveryMs(ms)) => Ok(When::Every(*ms)),
         Some(Said::Cron(text)) => Ok(When::Cron(text.clone())),
         Some(Said::BeforeExpiryDays(days)) => Ok(When::BeforeExpiry(*days)),
         Some(Said::AfterReadMs(ms)) => Ok(When::AfterRead(*ms)),
-        None => Err(Rejection::invalid("say when: every, every_ms, cron, before_expiry_days or after_read_ms")),
+        None => Err(Rejection::invalid("specify when to rotate: every, every_ms, cron, before_expiry_days or after_read_ms")),
     }
 }
 
@@ -161,7 +161,7 @@ fn window(message: &v1::MaintenanceWindow) -> Result<Window, Rejection> {
     let mut days = if message.days.is_empty() { 0x7F } else { 0 };
     for word in &message.days {
         let day = DAYS.iter().position(|day| day == word);
-        days |= 1 << day.ok_or_else(|| Rejection::invalid(format!("days are {}", DAYS.join(", "))))?;
+        days |= 1 << day.ok_or_else(|| Rejection::invalid(format!("the valid days are {}", DAYS.join(", "))))?;
     }
     Ok(Window { days, from: minute(&message.from)?, to: minute(&message.to)? })
 }
@@ -174,7 +174,7 @@ fn minute(text: &str) -> Result<u16, Rejection> {
     let parts = text.split_once(':').and_then(|(hour, minute)| Some((hour.parse::<u16>().ok()?, minute.parse::<u16>().ok()?)));
     match parts {
         Some((hour @ 0..24, minute @ 0..60)) => Ok(hour * 60 + minute),
-        _ => Err(Rejection::invalid("a window is open from a time of day to another, such as 22:00 and 04:00")),
+        _ => Err(Rejection::invalid("a rotation window needs a start and an end time, such as 22:00 and 04:00")),
     }
 }
 
@@ -326,7 +326,7 @@ mod tests {
         }
         let generator = v1::ValueGenerator { kind: "password".into(), alphabet: "letters".into(), ..Default::default() };
         let refused = parse(&v1::Schedule { generator: Some(generator), ..daily() }).unwrap_err().to_string();
-        assert!(refused.contains("what is drawn as password has no alphabet"), "{refused}");
+        assert!(refused.contains("a generated password has no alphabet: omit"), "{refused}");
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(super) struct Wanted {
 impl Wanted {
     pub(super) fn parse(message: &v1::RotationStatusRequest) -> Result<Wanted, Rejection> {
         if message.states.iter().any(|state| !STATES.contains(&state.as_str())) {
-            return Err(Rejection::invalid(format!("states are {}", STATES.join(", "))));
+            return Err(Rejection::invalid(format!("the valid states are {}", STATES.join(", "))));
         }
         Ok(Wanted {
             folder: Folder::parse(&message.folder)?,

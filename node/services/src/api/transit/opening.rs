@@ -87,11 +87,11 @@ impl Keyring {
 pub fn opened(keys: &Sealing, home: &EnvironmentAbout, terms: Terms, version: Arc<KeyVersion>) -> Result<Opened, Rejection> {
     let fault = |why: String| {
         // Its operators find it in the log.
-        drop(Refused::fault("open a key", &why));
+        drop(Refused::fault("decrypt a key", &why));
         Rejection::NodeFault(why)
     };
     let payload = version.sealed.payload.as_ref();
-    let payload = payload.ok_or_else(|| fault("the sealed bytes of a key are missing".to_owned()))?;
+    let payload = payload.ok_or_else(|| fault("the encrypted key material is missing".to_owned()))?;
     let secret = keys.open(home, &version.sealed.seal, payload).map_err(sealing)?;
     Opened::new(terms, version, secret).map_err(fault)
 }

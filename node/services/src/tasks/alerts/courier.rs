@@ -63,8 +63,8 @@ impl Letter {
         let again =
             if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
         let words = format!(
-            "{}\n\nsince    {}{again}\nmanual   {manual}\ncluster  {cluster}\n\n\
-             holdfast alert ack {} tells the others that somebody looks after it.",
+            "{}\n\nsince    {}{again}\nmanual   {manual}\ncluster  {cluster}\n\nRun holdfast alert ack {} to let others know \
+             that you are handling it.",
             alert.text,
             time_of(alert.first),
             alert.id
@@ -153,7 +153,7 @@ fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
 
 /// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told. One who was reached is enough.
 async fn mail(smtp: &Smtp, letter: &Letter) -> Result<(), String> {
-    let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is no address"));
+    let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is not a valid email address"));
     let message = Message::builder()
         .from(address(&smtp.from)?)
         .subject(format!("Holdfast {}", letter.line))
@@ -169,9 +169,9 @@ async fn mail(smtp: &Smtp, letter: &Letter) -> Result<(), String> {
         };
         let (is_refused, error) = match hindrance {
             Hindrance::Server(error) => (error.is_permanent() || error.is_transient(), chain(&error)),
-            Hindrance::Silence(patience) => (false, format!("the mail server says nothing for {patience:?}")),
+            Hindrance::Silence(patience) => (false, format!("the mail server did not respond within {patience:?}")),
         };
-        tracing::warn!(recipient, error, "a mail server did not take an alert for one of its recipients");
+        tracing::warn!(recipient, error, "the mail server rejected one of the recipients of an alert");
         failure.get_or_insert(error);
         if !is_refused {
             break;
@@ -282,7 +282,7 @@ mod tests {
         let serving = tokio::spawn(greet_late(listener, 2 * MAIL));
         let begun = Instant::now();
         let refused = Courier::new(Outgoing::default()).deliver(&target, &letter).await.unwrap_err();
-        assert!(refused.contains("says nothing for 300s"), "{refused}");
+        assert!(refused.contains("did not respond within 300s"), "{refused}");
         assert!(begun.elapsed() < MAIL_GREETING + DELIVERY, "{:?}", begun.elapsed());
         serving.abort();
     }

@@ -100,7 +100,7 @@ impl AlertManager {
         let upkeep = match outcome {
             Ok(()) => GuardUpkeep::Delivered { alert, sink: name },
             Err(error) => {
-                tracing::warn!(alert, sink = %name, %error, "an alert was not delivered; it is tried again");
+                tracing::warn!(alert, sink = %name, %error, "an alert was not delivered; it will be retried");
                 GuardUpkeep::Attempted { alert, sink: name, error }
             }
         };
@@ -111,7 +111,7 @@ impl AlertManager {
     async fn mark(&self, upkeep: GuardUpkeep) {
         let command = Command::Upkeep(Box::new(Upkeep::Guard(upkeep)));
         if let Err(lost) = self.engine.submit_own("alerts", command, MARK).await {
-            tracing::warn!(%lost, "what became of an alert was not recorded: it is delivered again");
+            tracing::warn!(%lost, "the delivery of an alert could not be recorded: it will be delivered again");
         }
     }
 }
@@ -121,7 +121,13 @@ fn log_unwanted(state: &State, after: Option<u64>) -> u64 {
     for alert in unwanted(state, after) {
         let Alert { id, severity, subject, text, .. } = &**alert;
         let severity = severity.word();
-        tracing::warn!(id, severity, subject, text, "an alert that goes nowhere else: `holdfast alert sink put`");
+        tracing::warn!(
+            id,
+            severity,
+            subject,
+            text,
+            "an alert was raised, but no sink is configured: add one with `holdfast alert sink put`"
+        );
     }
     state.guard().outbox.alerts().next_back().map_or(0, |alert| alert.id)
 }

@@ -44,7 +44,7 @@ pub enum SmtpTls {
 impl Target {
     /// What was asked for, checked, with its kind and what everybody may know of where it is.
     pub fn parse(to: Option<&v1::put_sink_request::To>) -> Result<(Target, SinkKind, String), Rejection> {
-        match to.ok_or_else(|| Rejection::invalid("a sink is a webhook, a mail server or the log"))? {
+        match to.ok_or_else(|| Rejection::invalid("an alert sink must be a webhook, a mail server or the log"))? {
             v1::put_sink_request::To::Webhook(webhook) => {
                 let place = webhook_place(&webhook.url)?;
                 let target = Target::Webhook { url: webhook.url.clone(), secret: webhook.secret.clone().into() };
@@ -67,7 +67,7 @@ impl Target {
     pub fn open(sealing: &Sealing, sink: &Sink) -> Result<Target, String> {
         let bytes = sealing
             .open_system(&place_of(&sink.name), &sink.sealed)
-            .map_err(|error| format!("the address of the sink does not open: {error}"))?;
+            .map_err(|error| format!("the address of the sink cannot be decrypted: {error}"))?;
         // What does not parse is not quoted: it is secret.
         serde_json::from_slice(bytes.expose()).map_err(|_| "the address of the sink was written by another release".to_owned())
     }
@@ -79,12 +79,12 @@ fn place_of(name: &SinkName) -> String {
 
 /// The part of a webhook's address that is not secret; the path and the query often are.
 fn webhook_place(text: &str) -> Result<String, Rejection> {
-    let wrong = |why: &str| Rejection::invalid(format!("the address of a webhook {why}"));
+    let wrong = |why: &str| Rejection::invalid(format!("the webhook URL {why}"));
     let url = Url::parse(text).map_err(|error| wrong(&format!("cannot be read: {error}")))?;
     if !matches!(url.scheme(), "http" | "https") {
-        return Err(wrong("starts with https:// or http://"));
+        return Err(wrong("must start with https:// or http://"));
     }
-    let host = url.host_str().ok_or_else(|| wrong("names a host"))?;
+    let host = url.host_str().ok_or_else(|| wrong("must include a host"))?;
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     Ok(format!("{}://{host}{port}", url.scheme()))
 }
@@ -93,24 +93,28 @@ impl Smtp {
     fn parse(asked: &v1::SmtpSink) -> Result<Smtp, Rejection> {
         let wrong = |why: String| Rejection::invalid(format!("a mail server {why}"));
         if asked.host.is_empty() || asked.host.len() > 253 {
-            return Err(wrong("has a host of 1 to 253 bytes".into()));
+            return Err(wrong("needs a host of 1 to 253 bytes".into()));
         }
-        let port =
-            u16::try_from(asked.port).ok().filter(|port| *port > 0).ok_or_else(|| wrong("has a port from 1 to 65535".into()))?;
+        let port = u16::try_from(asked.port)
+            .ok()
+            .filter(|port| *port > 0)
+            .ok_or_else(|| wrong("needs a port from 1 to 65535".into()))?;
         let tls = match asked.tls.as_str() {
             "none" => SmtpTls::None,
             "" | "starttls" => SmtpTls::StartTls,
             "tls" => SmtpTls::Tls,
-            _ => return Err(wrong("is reached by tls, starttls or none".into())),
+            _ => return Err(wrong("needs the security mode tls, starttls or none".into())),
         };
         if asked.to.is_empty() || asked.to.len() > RECIPIENTS_MAX {
-            return Err(wrong(format!("is given 1 to {RECIPIENTS_MAX} recipients")));
+            return Err(wrong(format!("needs 1 to {RECIPIENTS_MAX} recipients")));
         }
         for address in asked.to.iter().chain([&asked.from]) {
-            address.parse::<lettre::message::Mailbox>().map_err(|_| wrong(format!("cannot write to or from {address:?}")))?;
+            address
+                .parse::<lettre::message::Mailbox>()
+                .map_err(|_| wrong(format!("cannot use the invalid email address {address:?}")))?;
         }
         if tls == SmtpTls::None && !asked.password.is_empty() {
-            return Err(wrong("is not given a password without tls: everybody on the way would read it".into()));
+            return Err(wrong("cannot use a password without TLS, which would send it unencrypted".into()));
         }
         Ok(Smtp {
             host: asked.host.clone(),

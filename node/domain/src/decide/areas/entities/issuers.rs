@@ -82,7 +82,7 @@ impl Desk<'_> {
         if mounts.into_iter().all(|mount| self.state.is_issuer_of(mount, issuer)) {
             return Ok(());
         }
-        let why = format!("; people of {} have names at a mount, and these are not the keys of that mount", issuer.name);
+        let why = format!("; users of {} have aliases at an auth mount, and these keys are not that mount's keys", issuer.name);
         self.permit_system(Capability::Identities, ALL).map(drop).map_err(|denied| denied.because(&why))
     }
 }

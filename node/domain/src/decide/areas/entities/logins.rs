@@ -17,7 +17,7 @@ pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep:
     state.check_feature(ENTITIES_LEVEL, "an entity")?;
     let changes = met(state, meeting)?;
     if changes.iter().any(|change| matches!(change, Change::Put(entry) if state.gets_stranger(entry))) {
-        return Err(Rejection::invalid(format!("{:?} is for people who come by the keys of that mount", meeting.name)));
+        return Err(Rejection::invalid(format!("{:?} is reserved for users who log in with that mount's keys", meeting.name)));
     }
     changed(&state.areas.entities, &changes, context)?;
     done(Operation::EntityMet, meeting.principal.as_str(), changes)
@@ -54,7 +54,8 @@ fn check_leaving(state: &State, own: EntityId, wanted: EntityId) -> Result<(), R
     let loses = known.policies_of(own).iter().any(|name| !kept.contains(name) && state.has_denials(name));
     if loses || known.entity(own).is_some_and(|(_, entity)| entity.disabled) {
         return Err(Rejection::invalid(
-            "the entity of this name lacks a denial that he has: whoever may take that away writes the alias again",
+            "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
+             again",
         ));
     }
     Ok(())
@@ -78,13 +79,15 @@ fn taken(state: &State, (entry, alias): Owned<'_, Alias>, meeting: &Meeting) -> 
     let is_another =
         |other: &PrincipalName| is_there(identity, other) && (is_other_case(other) || !may_be_one(identity, principal, other));
     if !is_called(meeting, &alias.name) || alias.principals.iter().any(is_another) {
-        return Err(Rejection::invalid(format!("{:?} is the name of somebody else there", alias.name)));
+        return Err(Rejection::invalid(format!("{:?} is already the name of another user at that mount", alias.name)));
     }
     let gives_nothing =
         known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled) || known.policies_of(alias.of).is_empty();
     if !is_vouched(principal) && !gives_nothing {
         let name = &alias.name;
-        return Err(Rejection::invalid(format!("{name:?} gives policies: whoever may give them writes that alias again")));
+        return Err(Rejection::invalid(format!(
+            "{name:?} grants policies: someone who may grant them must write that alias again"
+        )));
     }
     let mut alias = alias.clone();
     // The principals that logged in longest ago make room. Their next login brings them back.

@@ -20,12 +20,12 @@ pub(super) fn made(event: PkiEvent, record: Revision) -> Decided {
 pub(super) fn issue(desk: &Desk<'_>, on: PkiTarget, known: &Authority, issuing: &Issuing) -> Decided {
     let now = desk.context.stamp;
     if issuing.now > now || issuing.now.plus_ms(limits::PKI_MAKING_MS_MAX) < now {
-        return Err(Rejection::invalid("the certificate took too long to make: ask again"));
+        return Err(Rejection::invalid("issuing the certificate took too long: try again"));
     }
     let role = role_of(known, issuing)?;
     let issuer = issuer_of(known, issuing.issuer.as_str())?;
     if issuer.revoked.is_some() || !known.keys.contains_key(&issuer.key) {
-        return Err(Rejection::invalid("the issuer is revoked, or its key is not here"));
+        return Err(Rejection::invalid("the issuer is revoked, or its private key is not stored in Holdfast"));
     }
     let latest = (!issuing.signing.may_outlast()).then_some(issuer.ends);
     let draft = role.draft(&issuing.wish, issuing.now, latest)?;
@@ -37,7 +37,7 @@ pub(super) fn issue(desk: &Desk<'_>, on: PkiTarget, known: &Authority, issuing: 
         if count >= limits::PKI_CERTIFICATES_MAX {
             let most = limits::PKI_CERTIFICATES_MAX;
             return Err(Rejection::Limit(format!(
-                "{most} certificates of {} are kept already: tidy those that have ended",
+                "the limit of {most} stored certificates for {} is reached: tidy the expired ones",
                 on.environment
             )));
         }

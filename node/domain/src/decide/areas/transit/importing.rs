@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// That the caller may bring a key, or a version of one, from elsewhere.
 pub(super) fn permit(desk: &Desk<'_>, environment: &EnvironmentName, key: &SecretPath, deed: Deed) -> Result<Target, Rejection> {
-    desk.state.check_feature(ENTITIES_LEVEL, "a key from elsewhere")?;
+    desk.state.check_feature(ENTITIES_LEVEL, "an imported key")?;
     let on = permitted(desk, environment, key, deed)?;
     permit_bringing(desk, &on, Making::Restored)?;
     Ok(on)
@@ -52,7 +52,7 @@ pub(super) fn import_version(desk: &Desk<'_>, on: Target, version: &KeyVersion, 
 
 fn check_public(version: &KeyVersion, is_public: bool) -> Result<(), Rejection> {
     if is_public && version.public.is_empty() {
-        return Err(Rejection::invalid("keys of this type have no public half"));
+        return Err(Rejection::invalid("keys of this type have no public key"));
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ fn an_alert_is_owed_to_every_sink_that_wants_its_severity_until_it_was_delivered
     let world = asked.recording([&format!("alert.deliver - chat v{id} done")]).then_is_done();
     assert_eq!(owed(&world), ["pager"]);
     // A second report of the same delivery finds nothing to mark.
-    world.when("nobody", delivered(id, "chat")).then_refuses(&format!("alert {id} owed to chat does not exist"));
+    world.when("nobody", delivered(id, "chat")).then_refuses(&format!("alert {id} pending for chat does not exist"));
 }
 
 #[test]
@@ -223,7 +223,7 @@ fn sinks_are_bounded() {
     for number in 0..limits::SINKS_MAX {
         world = world.when("root", sink(format!("sink-{number}").leak(), Severity::Note)).then_is_done();
     }
-    world.when("root", sink("one-more", Severity::Note)).then_refuses("there are 32 sinks already: delete one");
+    world.when("root", sink("one-more", Severity::Note)).then_refuses("the limit of 32 alert sinks is reached: delete one");
 }
 
 #[test]

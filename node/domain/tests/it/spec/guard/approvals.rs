@@ -13,7 +13,7 @@ fn approved() -> (World, u64) {
 }
 
 fn lapsed(id: u64, who: &str) -> String {
-    format!("promotion {id} is at 0 of 1 approvals ({who} approved it and may not any more), not approved")
+    format!("promotion {id} is at 0 of 1 approvals ({who} approved it but no longer has permission to), not approved")
 }
 
 #[test]
@@ -71,7 +71,8 @@ fn a_user_whose_token_has_ended_could_log_in_again_unless_he_is_disabled() {
 fn one_person_with_two_logins_neither_approves_his_own_plan_nor_counts_twice() {
     let own = |id| {
         format!(
-            "bob may not approve promotion {id} in production: whoever asks for a promotion never approves it: another principal must"
+            "bob may not approve promotion {id} in production: the requester of a promotion cannot approve it: another \
+             principal must"
         )
     };
     let (world, id) = planned();
@@ -97,7 +98,7 @@ fn nobody_approves_twice_by_a_token_that_he_made_in_another_name() {
     // Nor where that token is gone for a moment.
     let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
     let world = world.when("bob", approve(id)).then_is_done().and(makes_zoe());
-    let told = format!("promotion {id} is at 1 of 2 approvals (bob approved it and may not any more), not approved");
+    let told = format!("promotion {id} is at 1 of 2 approvals (bob approved it but no longer has permission to), not approved");
     world.when("ana", apply(id)).then_refuses(&told);
 }
 
@@ -132,7 +133,9 @@ fn two_approvals_by_what_may_be_the_same_person_raise_an_alert() {
         world.token_for("bob", who, vec![policy("of-bob")], 0);
     }
     let world = world.when("zoe", approve(id)).when("yan", approve(id)).then_is_done();
-    let told =
-        format!("zoe and yan approved promotion {id} to production, and bob made the tokens of both: are they two people?");
+    let told = format!(
+        "zoe and yan approved promotion {id} to production, and bob created the tokens of both: check that they are two \
+         different people"
+    );
     assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told));
 }

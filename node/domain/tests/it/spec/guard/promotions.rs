@@ -156,7 +156,7 @@ fn nobody_approves_a_plan_of_their_own_with_whatever_token() {
     let asked = world.when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     let told = format!(
-        "ana may not approve promotion {id} in production: whoever asks for a promotion never approves it: another principal must"
+        "ana may not approve promotion {id} in production: the requester of a promotion cannot approve it: another principal must"
     );
     let world = asked.when("ana", approve(id)).then_denies(&told).world;
     // Another token of the same principal is the same principal.
@@ -175,8 +175,8 @@ fn with_zoe() -> World {
 fn whoever_made_the_token_that_asked_does_not_approve_even_when_that_token_is_gone() {
     let told = |id, who| {
         format!(
-            "{who} may not approve promotion {id} in production: whoever made the token that a promotion was asked for with \
-             never approves it: another principal must"
+            "{who} may not approve promotion {id} in production: the creator of the token that requested a promotion cannot \
+             approve it: another principal must"
         )
     };
     let asked = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
@@ -239,7 +239,10 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
         let approved = format!("promotion.approve production promotion v{id} done");
         let world = asked.when("yan", approve(id)).recording([approved.as_str(), "alert.raise - yan done"]).world;
         let alert = world.state.guard().outbox.alerts().next_back().unwrap().text.clone();
-        assert!(alert.ends_with("yan approved it, and ana made the tokens of both: are they two people?"), "{alert}");
+        assert!(
+            alert.ends_with("yan approved it, and ana created the tokens of both: check that they are two different people"),
+            "{alert}"
+        );
     }
 }
 
@@ -294,7 +297,7 @@ fn another_secret_in_the_place_of_the_approved_one_is_not_promoted() {
     let world = world.and(done(moved_in_staging("app/key", "app/key-2"))).and(done(put_in("staging", "app/other")));
     world
         .when("root", moved_in_staging("app/other", "app/key"))
-        .then_refuses("app/other is at v1, not above v2, where app/key had come to before: copy it there instead")
+        .then_refuses("app/other is at v1, not above v2, the last version that app/key had: copy it there instead")
         .when("ana", apply(id))
         .then_refuses("secret app/key does not exist");
 }
@@ -429,7 +432,7 @@ fn a_plan_is_rejected_by_who_may_approve_and_cancelled_by_who_made_it() {
         .then_denies("ana may not approve app/db in production: no rule allows it")
         .when("bob", guard(GuardCommand::CancelPromotion { id }))
         .then_denies(&format!(
-            "bob may not cancel promotion {id} in production: only who asked for it may take it back; others reject it"
+            "bob may not cancel promotion {id} in production: only the requester can cancel a promotion; others can reject it"
         ))
         .when("bob", reject(id))
         .when("ana", apply(id))
@@ -490,11 +493,11 @@ fn a_plan_that_cannot_be_right_is_refused() {
     });
     world()
         .when("ana", into_itself)
-        .then_refuses("a promotion goes from one environment to another: copy within one")
+        .then_refuses("a promotion needs two different environments: within one environment, copy the secret instead")
         .when("ana", plan(&[]))
-        .then_refuses("a promotion maps 1 to 64 secrets")
+        .then_refuses("a promotion must include 1 to 64 secrets")
         .when("ana", plan(&[("app/db", "app/x"), ("app/key", "app/x")]))
-        .then_refuses("app/x stands twice among the targets")
+        .then_refuses("app/x is listed twice as a target")
         .when("ana", plan(&[("app/none", "app/x")]))
         .then_refuses("secret app/none does not exist");
 }
@@ -511,7 +514,7 @@ fn promotions_are_bounded_and_those_that_are_over_make_room() {
             world = world.when_unchecked(name, plan(vec![("app/db", &*format!("app/{number}").leak())].leak()));
         }
     }
-    let full = "there are 256 open promotions already: apply, reject or cancel some";
+    let full = "the limit of 256 open promotions is reached: apply, reject or cancel some";
     let world = world.when("ana", plan(&[("app/db", "app/db")])).then_refuses(full).world;
     let first = world.state.guard().promotions.plans().next().unwrap().id;
     let world = world.when("p0", guard(GuardCommand::CancelPromotion { id: first })).then_is_done();
@@ -533,7 +536,7 @@ fn a_plan_asked_for_twice_under_one_id_is_one_plan() {
 fn settings_of_an_environment_are_changed_by_who_governs_and_within_bounds() {
     world()
         .when("root", needing(9))
-        .then_refuses("a promotion can need 0 to 8 approvals")
+        .then_refuses("a promotion can require 0 to 8 approvals")
         .when("ana", needing(0))
         .then_denies("ana may not governance production in the system: no rule allows it")
         .when(

@@ -32,7 +32,7 @@ pub(crate) fn put_rule(rule: ValueRule) -> Request {
 
 /// What the door of a node that knows this world's rules says of a value that breaks the rule `broken`, or none.
 pub(super) fn checked(world: &World, sealed: Sealed, kind: SecretType, broken: Option<&str>) -> Sealed {
-    let broken = broken.map(|name| (RuleName::parse(name).unwrap(), "it wants a digit".to_owned()));
+    let broken = broken.map(|name| (RuleName::parse(name).unwrap(), "the value must contain a digit".to_owned()));
     let rules = world.state.guard().rules.changed();
     Sealed { checked: Some(Box::new(Checked { rules, kind, broken })), ..sealed }
 }
@@ -55,7 +55,7 @@ fn without_rules_nothing_has_to_be_checked() {
 fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_a_word_of_it() {
     let asked = given([done(put_rule(rule("strong")))])
         .when("root", put_checked("production", "db/password", 1, Some("strong")))
-        .then_refuses("rule strong refuses the value of db/password in production: it wants a digit")
+        .then_refuses("rule strong refuses the value of db/password in production: the value must contain a digit")
         .recording(["secret.put production db/password refused", "alert.raise - root: rule strong done"]);
     assert_eq!(alerts(&asked.world), ["governance warning root: rule strong ×1"]);
     asked.when("root", put_checked("production", "db/password", 1, None)).then_writes(1);
@@ -222,12 +222,12 @@ fn rules_are_written_by_who_governs_counted_and_bounded() {
         .when("ana", put_rule(ValueRule { environment: Some(environment("nowhere")), ..rule("x") }))
         .then_refuses("environment nowhere does not exist")
         .when("ana", put_rule(ValueRule { length_min: 3, length_max: 2, ..rule("x") }))
-        .then_refuses("the rule wants at least 3 and at most 2 characters")
+        .then_refuses("the rule's minimum length of 3 exceeds its maximum of 2 characters")
         .world;
     for number in 0..limits::VALUE_RULES_MAX {
         world = world.when_unchecked("ana", put_rule(rule(&format!("rule-{number}"))));
     }
-    world.when("ana", put_rule(rule("one-more"))).then_refuses("there are 256 rules for values already");
+    world.when("ana", put_rule(rule("one-more"))).then_refuses("the limit of 256 value rules is reached");
 }
 
 /// What the door finds of the newest value at `app/db` in production, for the type that is to count.
@@ -259,7 +259,7 @@ fn what_is_moved_under_a_rule_is_held_against_it() {
     assert!(matches!(asked.rejection(), node_domain::Rejection::RulesMoved { .. }), "nobody has looked at it");
     asked
         .when("root", move_held("db/main", Some("strong")))
-        .then_refuses("rule strong refuses the value of db/main in production: it wants a digit")
+        .then_refuses("rule strong refuses the value of db/main in production: the value must contain a digit")
         .when("root", move_held("db/main", None))
         .then_versions([1]);
 }
@@ -269,7 +269,7 @@ fn what_is_hidden_is_held_against_the_rules_where_it_goes_and_what_was_destroyed
     let world = given([added("app/db", 1), done(put_rule(rule("strong"))), done(delete("app/db"))]);
     world
         .when("root", move_held("db/main", Some("strong")))
-        .then_refuses("rule strong refuses the value of db/main in production: it wants a digit")
+        .then_refuses("rule strong refuses the value of db/main in production: the value must contain a digit")
         .and(done(destroy("app/db")))
         .when("root", rename("app/db", "db/main"))
         .then_versions([1]);
@@ -279,7 +279,7 @@ fn what_is_hidden_is_held_against_the_rules_where_it_goes_and_what_was_destroyed
 fn a_value_of_another_type_is_held_against_the_rules_for_it() {
     given([added("app/db", 1), done(put_rule(rule("strong")))])
         .when("root", retype_held(Some("strong")))
-        .then_refuses("rule strong refuses the value of app/db in production: it wants a digit")
+        .then_refuses("rule strong refuses the value of app/db in production: the value must contain a digit")
         .when("root", set_metadata("app/db", described("as before")))
         .when("root", retype_held(None))
         .recording(["secret.set-metadata production app/db done"]);
@@ -318,7 +318,7 @@ fn whoever_has_a_rule_look_into_a_value_may_read_it_and_it_stands_in_the_journal
         ])
     };
     let told =
-        "eve may not read app/db in production: no rule allows it, and rule strong for values looks into what stands there";
+        "eve may not read app/db in production: no rule allows it, and the value rule strong inspects the value stored there";
     for broken in [None, Some("strong")] {
         world()
             .when("eve", retype_held(broken))

@@ -37,7 +37,7 @@ fn a_cubbyhole_is_bounded_and_waits_until_every_node_knows_of_it() {
         "the cluster is at feature level 0, not 3, which cubbyhole.write needs: let every node run this release first",
     );
     let world = given([risen()]);
-    let large = "a cubbyhole holds values of at most 65536 sealed bytes";
+    let large = "a cubbyhole value can be at most 65536 bytes after encryption";
     let mut world = world.when("root", keeps("note", limits::CUBBYHOLE_BYTES_MAX)).then_refuses(large).world;
     let full = limits::OWN_CUBBYHOLE_BYTES_MAX / limits::CUBBYHOLE_BYTES_MAX;
     for number in 0..full {

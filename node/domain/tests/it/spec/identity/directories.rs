@@ -69,9 +69,9 @@ fn somebody_has_the_policies_of_his_directory_of_his_groups_and_his_own() {
 #[test]
 fn nobody_logs_in_by_a_directory_before_every_member_reads_that() {
     let world = given([members::all_understand(DIRECTORIES_LEVEL - 1)]);
-    world.when("nobody", logs_in_at("ldap.people", "ana", &[])).then_refuses(
-        "the cluster is at feature level 5, not 6, which a login by a directory needs: let every node run this release first",
-    );
+    world
+        .when("nobody", logs_in_at("ldap.people", "ana", &[]))
+        .then_refuses("the cluster is at feature level 5, not 6, which LDAP login needs: let every node run this release first");
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn nobody_takes_off_what_a_group_of_his_directory_denies_him() {
     let world = world.and(role("ldap.people", "ldap", None, "keepers"));
     let world = world.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "no-a"));
     let world = world.when("nobody", logs_in_at("ldap.people", "ana", &["ldap.groups.ops"])).then_is_done();
-    let held = "whoever holds it does not change it, unless he holds root";
+    let held = "you cannot change a policy that you hold, unless you hold the policy root";
     let refused = format!("jwt/ldap.people/ana may not take away policy no-a in the system: {held}");
     let without = puts_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
     let gone = asks(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
@@ -96,12 +96,14 @@ fn nobody_writes_what_a_group_of_his_directory_may_give_him() {
     let world = directory().and(writers).and(holds_token("boss", &["writers"], 0)).and(are_one(["boss", "jwt/ldap.people/ana"]));
     let widens = |name| put_policy(name, vec![rule("read update", "*")]);
     let told = |name: &str, why: &str| format!("boss may not write policy {name} in the system: {why}");
-    let unknown = "a group of your directory may give it to you: log in by the directory again, or have somebody else change it";
+    let unknown =
+        "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change it";
     let world = world.when("boss", widens("admin")).then_denies(&told("admin", unknown)).world;
     // Her login tells which groups she is in.
     let named = &["ldap.groups.ops", "ldap.groups.admin"];
     let world = world.when("nobody", logs_in_at("ldap.people", "ana", named)).then_is_done();
-    let held = "a token of the same name, or one that made this one or was made by it, holds it: somebody else changes it";
+    let held =
+        "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
     let world = world.when("boss", widens("ops")).then_denies(&told("ops", held)).world;
     let world = world.when("boss", widens("admin")).then_versions([2]).world;
     // She may be in this one, which had no role then.

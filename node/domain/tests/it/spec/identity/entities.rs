@@ -187,9 +187,9 @@ fn what_somebody_was_given_counts_no_more_once_his_entity_is_disabled() {
         let over = LeasesUpkeep::Expire { environment: environment(HOME), lease: lease.clone() };
         Box::new(move |_| leases::upkeep(over))
     };
-    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at in force, not over"));
+    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
     let asked = asked.and(done(puts(1, disabled()))).when("nobody", ssh::log_in_once());
-    let asked = asked.then_denies("the password is unknown, was used before, or has ended");
+    let asked = asked.then_denies("the password is unknown, was used before, or has expired");
     asked.when("nobody", expire()).then_is_done();
 }
 
@@ -236,8 +236,8 @@ fn what_the_entity_of_one_denies_is_not_denied_to_all_whom_somebody_lets_in() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(holds_token("ida", &["keepers", "readers", "no-a"], 0));
     let world = world.and(done(puts(1, entity(&["no-a"])))).and(done(puts(5, login_at("jwt_1", ANA, "ana", &[]))));
-    let told = "ida may not grant fewer denials than no-a in the system: policy no-a denies ida some of what this gives: give that \
-                policy, too";
+    let told = "ida may not grant fewer denials than no-a in the system: policy no-a denies ida part of what this would grant: grant \
+         that policy, too";
     let world = world.when("ida", puts_role(&["readers"])).then_denies(told).world;
     let world = world.when("ida", puts_role(&["readers", "no-a"])).then_is_done();
     let world = world.when("ida", puts_role(&["keepers"])).then_is_done();
@@ -279,7 +279,8 @@ fn nobody_takes_off_what_his_group_denies_him() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let ops = |members: &[EntityId]| puts(2, group("ops", &["keepers", "no-a"], members, &[]));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(ops(&[ANA])));
-    let refused = "ana may not take away policy no-a in the system: whoever holds it does not change it, unless he holds root";
+    let refused = "ana may not take away policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
+         root";
     let aside = puts(4, login("aside", &[]));
     let world = world.when("ana", drops(Operation::GroupDelete, 2)).then_denies(refused).world;
     let world = world.when("ana", ops(&[])).then_denies(refused).when("ana", aside).then_denies(refused).world;
@@ -299,7 +300,8 @@ fn whoever_is_denied_something_takes_out_others_who_lose_no_denial() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(create_user("boss", gives(&["readers"]))));
     let world = world.and(done(puts(6, About::Entity(boss)))).and(done(puts(7, alias))).and(done(ops(&[ANA, BOSS])));
-    let refused = "ana may not take away policy no-a in the system: whoever holds it does not change it, unless he holds root";
+    let refused = "ana may not take away policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
+         root";
     let world = world.when("ana", ops(&[ANA])).then_denies(refused).world;
     // Another group denies him the same.
     let world = world.and(done(all(&[BOSS]))).when("ana", ops(&[ANA])).then_is_done();
@@ -319,7 +321,7 @@ fn entries_that_others_changed_meanwhile_are_not_written_over() {
     let twice = puts(5, entity(&[]));
     let world = world.when("root", twice).then_refuses("the name ana exists already").world;
     let inside = puts(2, group("ops", &[], &[], &[OPS]));
-    world.when("root", inside).then_refuses("group \"ops\" would be in itself");
+    world.when("root", inside).then_refuses("group \"ops\" would be a member of itself");
 }
 
 #[test]
@@ -348,7 +350,8 @@ fn nobody_sheds_what_his_entity_denies_him_by_logging_in_at_another_address() {
     // Nobody has her name at the second mount: it is hers, and she is still Ana. At the third it is somebody else's.
     let world = world.when("nobody", meet_at("userpass_2", "ana", "ana")).then_is_done();
     assert_eq!(world.state.areas().entities.login(false, "userpass_2", "ana").unwrap().1.of, ANA);
-    let refused = "the entity of this name lacks a denial that he has: whoever may take that away writes the alias again";
+    let refused = "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
+         again";
     let world = world.when("nobody", meet_at("userpass_3", "ana", "ana")).then_refuses(refused).world;
     world.when("ana", read("a")).then_denies(told);
 }
@@ -372,7 +375,7 @@ fn the_same_subject_of_two_issuers_is_two_people() {
     let known = login_at(&JWT, ANA, API, &["jwt/prod/system:serviceaccount:payments:api"]);
     let world = world.and(done(puts(1, entity(&["writers"])))).and(done(puts(5, known)));
     let staging = "jwt/staging/system:serviceaccount:payments:api";
-    let refused = format!("{API:?} is the name of somebody else there");
+    let refused = format!("{API:?} is already the name of another user at that mount");
     let world = world.when("nobody", meet_at(JWT.as_str(), staging, API)).then_refuses(&refused).world;
     assert!(world.state.areas().entities.of_principal(&principal(staging)).is_none());
     // Another role for people of the same issuer.
@@ -386,7 +389,7 @@ fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
     let world = with_ana().and(settings(None)).and(done(puts(1, entity(&["writers"]))));
     let world = world.and(done(issuer("ci", "1"))).and(done(issuer("jobs", "1")));
     let world = world.and(done(puts(5, login_at(&JWT, ANA, "app:main", &["jwt/ci/app:main"]))));
-    let refused = "\"app:main\" is the name of somebody else there";
+    let refused = "\"app:main\" is already the name of another user at that mount";
     let world = world.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused).world;
     assert!(world.state.areas().entities.of_principal(&principal("jwt/ci/app:Main")).is_none());
     // Nor is it his before its owner has logged in.
@@ -401,7 +404,7 @@ fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
         IdentityCommand::PutCertRole { name: called("mesh"), names, common_names: Vec::new(), grants: gives(&["readers"]) };
     let known = login_at("cert_1", ANA, "spiffe://shop/web", &["cert/mesh/spiffe://shop/web"]);
     let world = world.and(done(asks(role))).and(done(puts(6, known)));
-    let refused = "\"spiffe://shop/web\" is the name of somebody else there";
+    let refused = "\"spiffe://shop/web\" is already the name of another user at that mount";
     let world =
         world.when("nobody", meet_at("cert_1", "cert/mesh/spiffe://shop/Web", "spiffe://shop/Web")).then_refuses(refused).world;
     world.when("nobody", meet_at("cert_1", "cert/mesh/spiffe://SHOP/web", "spiffe://SHOP/web")).then_is_done();
@@ -416,7 +419,7 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let world = with_ana().and(role("people", "signed-by:aa")).and(role("admins", "signed-by:aa"));
     let world = world.and(role("partners", "signed-by:bb")).and(done(puts(1, entity(&["writers"]))));
     let world = world.and(done(puts(5, login_at("cert_1", ANA, "ana", &["cert/people/ana"]))));
-    let refused = "\"ana\" is the name of somebody else there";
+    let refused = "\"ana\" is already the name of another user at that mount";
     let world = world.when("nobody", meet_at("cert_1", "cert/partners/ana", "ana")).then_refuses(refused).world;
     // Another role for people of the same authority.
     let world = world.when("nobody", meet_at("cert_1", "cert/admins/ana", "ana")).then_is_done();
@@ -426,7 +429,7 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
 #[test]
 fn nobody_takes_a_name_that_gives_more() {
     let world = given(a_user()).and(done(puts(1, entity(&["readers"])))).and(done(puts(4, login("ana", &[]))));
-    let refused = "\"ana\" gives policies: whoever may give them writes that alias again";
+    let refused = "\"ana\" grants policies: someone who may grant them must write that alias again";
     let world = world.when("nobody", meet("ana")).then_refuses(refused).world;
     world.and(done(puts(4, login("ana", &["ana"])))).when("nobody", meet("ana")).then_refuses("entity of ana exists already");
 }

@@ -113,7 +113,7 @@ fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
     let grant = asks(IdentityCommand::SetMachineGrants { name: called("ci"), grants });
     let world = machine(0, 0).and(risen()).and(done(grant));
     let asked = world.when("root", issue([1; 32], &["192.0.2.0/24"]));
-    let asked = asked.then_refuses("192.0.2.0/24 is none of the networks of machine ci");
+    let asked = asked.then_refuses("192.0.2.0/24 is not within the networks of machine ci");
     let world = asked.when("root", issue([1; 32], &["10.1.0.0/16"])).then_is_done();
     let world = not_logged_in(world.when_from("10.2.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])));
     let world = world.when_from("10.1.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
@@ -174,7 +174,7 @@ fn one_principal_does_not_use_up_the_tokens_there_may_be() {
     assert_eq!(crowded.iter().map(|(who, _)| who.as_str()).collect::<Vec<_>>(), ["machine/ci"], "somebody is told in time");
     world
         .when("nobody", machine_logs_in(ROLE_ID, [1; 32]))
-        .then_refuses("machine/ci has 10000 tokens of logins already: revoke some, or let them end")
+        .then_refuses("machine/ci has 10000 tokens of logins already, which is the limit: revoke some, or wait until they expire")
         .when("root", create_user("ana", gives(&["root"])))
         .then_is_done()
         .when("nobody", with_password("ana"))
@@ -355,7 +355,7 @@ fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it
     let mut world = given([done(put_issuer("holdfast"))]);
     let version = world.state.identity().issuer(&called("github")).unwrap().version;
     for cause in [FailedBy::Signature, FailedBy::Claims, FailedBy::Time, FailedBy::Keys] {
-        let asked = world.when("nobody", wrong(version, cause)).then_denies("the token of the issuer does not count here");
+        let asked = world.when("nobody", wrong(version, cause)).then_denies("the identity provider's token was not accepted");
         let failed =
             asked.decision.events.iter().any(
                 |event| matches!(event, Event::Identity(IdentityEvent::LoginFailed { cause: found, .. }) if *found == cause),

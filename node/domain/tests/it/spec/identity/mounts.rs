@@ -15,8 +15,8 @@ const SETTINGS: &str = "logins-elsewhere/jwt";
 /// Clusters seldom have an address of their own here.
 const URL: &str = "https://kubernetes.default.svc.cluster.local";
 
-const NOT_THESE_KEYS: &str = "eve may not identities entity/ in the system: no rule allows it; people of eve have names at a mount, and these are \
-                              not the keys of that mount";
+const NOT_THESE_KEYS: &str = "eve may not identities entity/ in the system: no rule allows it; users of eve have aliases at an auth mount, and these \
+     keys are not that mount's keys";
 
 /// The accessor of the mount `jwt`.
 pub(super) static JWT: LazyLock<String> = LazyLock::new(|| format!("jwt_{}", &blake3::hash(b"jwt auth/jwt/").to_hex()[..32]));
@@ -108,7 +108,7 @@ fn an_alias_gets_nobody_who_comes_by_other_keys_than_those_of_its_mount() {
     let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not what was seen").world;
     // Nor does a login take the name of somebody who has yet to come, or change its own into one.
     let hers = |name: &'static str| meet_at(JWT.as_str(), "jwt/eve/ana", name);
-    let told = |name: &str| format!("{name:?} is for people who come by the keys of that mount");
+    let told = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");
     let world = world.and(done(alias("ana", &[]))).when("nobody", hers("ana")).then_refuses(&told("ana")).world;
     let world = world.when("nobody", hers("jwt/eve/ana")).then_is_done();
     let world = world.when("nobody", hers("boss")).then_refuses(&told("boss")).world;
@@ -161,7 +161,7 @@ fn no_way_to_log_in_goes_from_under_its_users_or_covers_issuers_that_give_more()
     });
     for request in [delete, say("logins/people", "off", "true")] {
         let told = world.clone().when("eve", request).rejection().to_string();
-        assert!(told.ends_with("it still has users: `vault auth disable` takes them away with it"), "{told}");
+        assert!(told.ends_with("the auth method still has users: `vault auth disable` deletes them together with it"), "{told}");
     }
     let told = world.when("eve", say("logins/production/jwt", "type", "jwt")).rejection().to_string();
     assert!(told.contains("readers"), "{told}");

@@ -38,7 +38,7 @@ fn a_token_may_no_more_than_its_note_leaves_it() {
     assert!(asked.rejection().is_denial(), "{}", asked.rejection());
     let asked = asked.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
     let asked = asked.when("ana", read("a")).then_reads(["a v1"]).when("root", noted("job", |noted| noted.note.is_batch = true));
-    let world = asked.when("job", create_token("x", &["root"])).then_refuses("batch tokens make no tokens").world;
+    let world = asked.when("job", create_token("x", &["root"])).then_refuses("batch tokens cannot create tokens").world;
     let all = |is_bare| {
         noted("all", move |noted| {
             noted.wish.policies = vec![policy("default")];
@@ -121,8 +121,8 @@ fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
     let world = world.when("root", puts(1, entity(&["of-night"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &["token/ci"]);
     let world = world.when("root", puts(4, alias)).when("root", job()).then_is_done();
-    let refused =
-        "job may not take away policy of-night in the system: whoever holds it does not change it, unless he holds root";
+    let refused = "job may not take away policy of-night in the system: you cannot change a policy that you hold, unless you hold the \
+         policy root";
     let world = world.when("job", puts(1, entity(&[]))).then_denies(refused).when("root", puts(1, disabled())).then_is_done();
     world.when("root", job()).then_refuses("entity from given entity alias is disabled");
 }
@@ -133,8 +133,8 @@ fn tokens_go_on_without_the_one_that_made_them_where_somebody_may_leave_them() {
     let world = world.and(granted_in("vault", "max", "identities", "token/create-orphan"));
     let bob = noted("bob", |noted| noted.wish.ttl_ms = 60_000);
     let world = world.when("root", noted("ana", |_| ())).when("ana", bob).then_is_done();
-    let denied = "eve may not orphan ana in the system: a token that outlives its own takes the policy root, or identities on \
-                  token/create-orphan in vault";
+    let denied = "eve may not orphan ana in the system: creating an orphan token requires the policy root, or the capability identities \
+         on token/create-orphan in vault";
     let asked = world.when("eve", revoke_alone("ana")).then_denies(denied).when("max", revoke_alone("ana"));
     let asked = asked.recording(["token.revoke - ana done"]).when("ana", lookup_self()).then_is_not_authenticated();
     let world = asked.when("bob", lookup_self()).by("bob").world;
@@ -158,7 +158,7 @@ fn what_outlives_its_maker_lasts_as_long_as_a_login_unless_root_makes_it() {
     let end = world.end_of_token("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.end_of_token("kept").is_none());
     let made = world.when("max", noted("max", |noted| noted.wish.policies = vec![policy("of-max")])).then_is_done();
-    let why = "a token that it made can last longer than a login: only a holder of the policy root lets that go on";
+    let why = "one of its child tokens can outlive a login: only a holder of the policy root may orphan that token";
     // Without any end, and by renewals for a year.
     for (renewal_ms, ttl_ms_max) in [(0, 0), (60_000, 12 * limits::LOGIN_TTL_MS_MAX)] {
         let below = noted("below", move |noted| {

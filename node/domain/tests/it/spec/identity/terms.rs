@@ -59,7 +59,7 @@ fn a_token_without_a_latest_end_is_renewed_for_ever() {
 fn what_cannot_be_renewed_says_so_and_others_may_renew_with_the_capability() {
     let world = given([granted("bob", "read", "*")]).when("root", wish("ana", |wish| wish.ttl_ms = 60_000)).then_is_done();
     let accessor = world.accessor("ana");
-    let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: make a new one"));
+    let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
     let world = asked.when("root", wish("ana", |wish| wish.renewal_ms = 60_000)).then_is_done();
     let accessor = Some(world.accessor("ana"));
     let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
@@ -107,7 +107,7 @@ fn a_token_whose_uses_are_counted_makes_no_others_and_may_revoke_itself() {
     given([])
         .when("root", wish("ana", |wish| wish.uses_max = 3))
         .when("ana", create_token("bob", &["root"]))
-        .then_refuses("a token whose uses are counted makes no others: use one that is not")
+        .then_refuses("a token with a use limit cannot create tokens: use a token without one")
         .when("ana", revoke("ana"))
         .recording(["token.revoke - ana done", "token.use - ana done"])
         .when("ana", lookup_self())
@@ -136,7 +136,7 @@ fn a_token_made_by_a_bound_one_is_bound_as_narrowly() {
     let plain = |hash| TokenWish::plain(hash, principal("bob"), vec![policy("root")], 0);
     let wider = TokenWish { networks: vec!["0.0.0.0/0".parse().unwrap()], ..plain([1; 32]) };
     let ask = |world, wish| from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(wish)));
-    let asked = ask(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the token that asks");
+    let asked = ask(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the calling token");
     let world = ask(asked.world, plain([3; 32])).then_is_done();
     let made = world.state.token_by_accessor(&Accessor::of(&[3; 32])).unwrap();
     assert_eq!(made.terms.networks, ["10.0.0.0/8".parse().unwrap()]);
@@ -153,8 +153,10 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
         let world = world.clone();
         from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(wish))))
     };
-    ask(&[]).then_refuses("name networks within those of the token that asks: a login from anywhere is more than it has");
-    ask(&["11.0.0.0/8"]).then_refuses("11.0.0.0/8 is not within the networks of the token that asks");
+    ask(&[]).then_refuses(
+        "the calling token is restricted to certain networks, so the login must be restricted to networks within them",
+    );
+    ask(&["11.0.0.0/8"]).then_refuses("11.0.0.0/8 is not within the networks of the calling token");
     ask(&["10.1.0.0/16"]).then_is_done();
 }
 
@@ -176,7 +178,7 @@ fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywh
     for at in ["logins-elsewhere/ldap", "approles/ci"] {
         let settings = put_in("vault", at)(&mut world.clone());
         let asked = from(world.clone(), "ana", Some("10.1.2.3"), settings);
-        asked.then_refuses("this login counts from networks beyond those of the token that asks: have it narrowed first");
+        asked.then_refuses("this login is allowed from networks outside those of the calling token: restrict it first");
     }
 }
 
@@ -186,7 +188,7 @@ fn a_token_bound_to_environments_makes_no_others() {
     given([])
         .when("root", bound)
         .when("ana", create_token("bob", &["root"]))
-        .then_denies("ana may not tokens bob in the system: the token counts in staging only");
+        .then_denies("ana may not tokens bob in the system: the token is valid in staging only");
 }
 
 #[test]
@@ -232,8 +234,8 @@ fn only_who_may_say_who_logs_in_makes_a_token_that_outlives_his_own() {
             }),
         )
         .then_denies(
-            "eve may not orphan x in the system: a token that outlives its own takes the policy root, or identities on \
-             token/create-orphan in vault",
+            "eve may not orphan x in the system: creating an orphan token requires the policy root, or the capability \
+             identities on token/create-orphan in vault",
         );
 }
 
@@ -246,7 +248,9 @@ fn tokens_make_tokens_eight_deep_and_no_deeper() {
         world = world.when(maker, wish(name, |_| ())).then_is_done();
         maker = name;
     }
-    world.when(maker, wish("h", |_| ())).then_refuses("tokens make tokens 8 deep at most: use one nearer to the first");
+    world
+        .when(maker, wish("h", |_| ()))
+        .then_refuses("child tokens can be nested at most 8 deep: use a token higher up the chain");
 }
 
 #[test]

@@ -6,12 +6,14 @@ use super::*;
 use node_domain::identity::NameGlob;
 use node_domain::operation::ENTITIES_LEVEL;
 
-const TOLD: &str = "a token of the same name, or one that made this one or was made by it, holds it: somebody else changes it";
+const TOLD: &str =
+    "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
 
-const VOUCHED: &str =
-    "somebody who may say who logs in as machine, by certificate or issuer, and so as you, holds it: a user changes it";
+const VOUCHED: &str = "it is held by someone who controls logins by machine, certificate or issuer, and so could log in as you: a user must \
+     change it";
 
-const GIVEN: &str = "a login of the same name, or of whoever made this one or was made by it, gives it: somebody else changes it";
+const GIVEN: &str = "it is granted by a login with your name, or with the name of a parent or child of your token: another administrator must \
+     change it";
 
 /// Dora may write policies and say who logs in, and holds `ops` besides; bob may write policies.
 fn world() -> World {

@@ -98,8 +98,7 @@ fn a_disabled_or_deleted_user_has_no_tokens_and_gets_none() {
 fn a_second_factor_counts_from_its_first_code_on() {
     let world = given(a_user()).and(done(enrol("ana")));
     let world = world.when("nobody", with_password("ana")).then_is_done();
-    let asked =
-        world.when("root", confirm("ana", 2)).then_refuses("the code is wrong, or not of this half minute: try the next one");
+    let asked = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
     let world = asked.when("root", confirm("ana", 0)).recording(["user.totp-confirm - ana done"]).then_is_done();
     let world = fails(world.when("nobody", with_password("ana")), FailedBy::NoCode);
     let world = world.and(later_ms(60_000)).when("nobody", with_code("ana", 0)).then_is_done();
@@ -180,7 +179,7 @@ fn nobody_makes_a_user_who_may_more_than_he_may_himself() {
         .when("eve", create_user("x", gives(&["of-bob"])))
         .then_denies("eve may not grant policy of-bob in the system: only the holder of a policy may grant it")
         .when("eve", create_user("root", gives(&["of-eve"])))
-        .then_refuses("the name root stands for somebody else in the journal: name another")
+        .then_refuses("the name root is reserved in the journal: choose another")
         .when("eve", create_user("x", gives(&["of-eve"])))
         .recording(["user.create - x done"])
         .when("eve", create_user("x", gives(&["of-eve"])))
@@ -240,7 +239,7 @@ fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
         .when("eve", set_grants("zoe", gives(&["of-eve"])))
         .then_refuses("user zoe does not exist")
         .when("eve", set_grants("ana", Grants { ttl_ms: 0, ..gives(&["of-eve"]) }))
-        .then_refuses(&format!("a login lasts 1 to {} ms, renewals included", limits::LOGIN_TTL_MS_MAX))
+        .then_refuses(&format!("the TTL of a login must be 1 to {} ms, renewals included", limits::LOGIN_TTL_MS_MAX))
         .when("eve", set_grants("ana", gives(&["of-eve"])))
         .recording(["user.grant - ana done"])
         .when("eve", set_machine(&["of-eve"]))

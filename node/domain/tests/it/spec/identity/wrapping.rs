@@ -57,9 +57,9 @@ fn what_is_wrapped_is_bounded() {
     };
     given([])
         .when("root", wish(limits::WRAPPED_BYTES_MAX + 1, 1))
-        .then_refuses("what is wrapped has 65537 sealed bytes, at most 65536 are kept")
+        .then_refuses("the data to wrap has 65537 bytes after encryption; the limit is 65536")
         .when("root", wish(1, 0))
-        .then_refuses("a wrapping waits 1 to 604800000 ms")
+        .then_refuses("the TTL of a wrapping token must be 1 to 604800000 ms")
         .when("nobody", wish(1, 1))
         .then_is_not_authenticated()
         .when("root", wish(limits::WRAPPED_BYTES_MAX, 1))
@@ -82,7 +82,7 @@ fn a_wrapped_value_does_not_open_while_its_environment_is_sealed() {
     let keys = |command: fn(EnvironmentName) -> KeysCommand| -> Request {
         Box::new(move |_| Command::Keys(Box::new(command(environment("production")))))
     };
-    let sealed = "environment production is sealed: holdfast env unseal production";
+    let sealed = "environment production is sealed: run holdfast env unseal production";
     let asked = given([added("db/password", 1), done(wrap_value([1; 32]))])
         .and(done(keys(|environment| KeysCommand::SealEnvironment { environment })))
         .when("nobody", look([1; 32]))
@@ -106,14 +106,14 @@ fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
     let environment = environment("production");
     let world = given([done(wrap([1; 32])), done(keys(KeysCommand::SealEnvironment { environment: environment.clone() }))]);
     let asked = world.when("nobody", unwrap([1; 32]));
-    let asked = asked.then_refuses("environment production is sealed: holdfast env unseal production");
+    let asked = asked.then_refuses("environment production is sealed: run holdfast env unseal production");
     let asked = asked.and(done(keys(KeysCommand::UnsealEnvironment { environment }))).when("nobody", unwrap([1; 32]));
     assert_eq!(payload(&asked), b"<<ciphertext>> of a key", "it has waited");
 }
 
 #[test]
 fn a_wrapped_value_does_not_outlive_its_version() {
-    let told = |state: &str| format!("secret production:db/password v1 is {state}: what was wrapped of it does not open");
+    let told = |state: &str| format!("secret production:db/password v1 is {state}: wrapped data from it cannot be unwrapped");
     given([added("db/password", 1), done(wrap_value([1; 32])), done(delete("db/password"))])
         .when("nobody", unwrap([1; 32]))
         .then_refuses(&told("deleted"))
@@ -129,7 +129,7 @@ fn a_wrapped_value_does_not_outlive_its_version() {
 fn a_wrapped_value_does_not_open_once_it_has_expired() {
     given([done(put_about("db/password", valid_for_ms(30_000))), done(wrap_value([1; 32])), later_ms(30_000)])
         .when("nobody", unwrap([1; 32]))
-        .then_refuses("secret production:db/password v1 is expired: what was wrapped of it does not open");
+        .then_refuses("secret production:db/password v1 is expired: wrapped data from it cannot be unwrapped");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn one_principal_does_not_use_up_what_may_be_wrapped() {
     }
     world
         .when("ana", large(most))
-        .then_refuses("too much of ana is wrapped and waits for its hand-over: have some unwrapped")
+        .then_refuses("ana has too much wrapped data waiting to be unwrapped: unwrap some first")
         .when("root", wrap([1; 32], 60_000))
         .then_is_done();
 }

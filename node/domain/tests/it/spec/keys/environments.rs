@@ -4,7 +4,7 @@ use super::super::world::{ELSEWHERE, HOME};
 use super::super::*;
 use super::{rewrap, rotate, seal, unseal};
 
-const WORDS: &str = "environment production is sealed: holdfast env unseal production";
+const WORDS: &str = "environment production is sealed: run holdfast env unseal production";
 
 #[test]
 fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() {

@@ -19,7 +19,7 @@ fn all_wrapped(world: &World, name: &str) -> WrappedRoots {
 
 /// Whether the newest alert tells people that their copy of the seal is old now: nothing else does before the day they need it.
 fn tells_of_the_copy(world: &World) -> bool {
-    world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains("put a node's seal.json aside anew"))
+    world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains("back up a node's seal.json again"))
 }
 
 fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedRoots) + 'static) -> Request {
@@ -51,7 +51,7 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
 
 #[test]
 fn a_key_that_is_missing_or_left_over_lets_the_whole_rotation_wait() {
-    let words = "keys were added or retired while the root key was rotated: it is tried again";
+    let words = "keys were added or retired during the root key rotation: it will be retried";
     let world = given([]).when("root", rotate(HOME, 2)).then_is_done();
     world
         .when("holdfast", rotate_root(2, |wrapped| drop(wrapped.environments.pop())))
@@ -85,7 +85,7 @@ fn questions_about_keys_need_the_capability_and_are_journalled() {
         .when("ana", about(Operation::KeyRotateRoot))
         .recording(["key.rotate-root - root done"])
         .when("ana", about(Operation::SecretRead))
-        .then_refuses("secret.read is not a question about keys")
+        .then_refuses("secret.read is not a key query")
         .when("eve", about(Operation::KeyStatus))
         .then_is_not_authenticated();
 }
@@ -95,7 +95,9 @@ fn what_leads_to_every_right_needs_the_policy_root_besides_the_capability() {
     let rekey = || ask(KeysCommand::AskAsRoot { operation: Operation::SealRekey, subject: "seal".into() });
     given([granted("ana", "keys", "*")])
         .when("ana", rekey())
-        .then_denies("ana may not keys seal in the system: it leads to every right there is, so only a holder of the policy root may do it")
+        .then_denies(
+            "ana may not keys seal in the system: this gives access to everything, so only a holder of the policy root may do it",
+        )
         .when("root", rekey())
         .recording(["seal.rekey - seal done"])
         .when("eve", rekey())

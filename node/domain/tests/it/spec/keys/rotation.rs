@@ -76,7 +76,7 @@ fn a_value_may_be_sealed_by_any_version_that_is_not_retired() {
         .when("root", put_under("b", 2))
         .then_writes(1)
         .when("root", put_under("c", 3))
-        .then_refuses("the value is sealed by a key that the environment does not have");
+        .then_refuses("the value is encrypted with a key that the environment does not have");
 }
 
 #[test]
@@ -106,9 +106,9 @@ fn what_changed_while_it_was_rewrapped_is_left_out() {
     assert_eq!((uses(&asked.world, 1), uses(&asked.world, 2)), (1, 1), "only b moved, and c is left");
     asked
         .when("holdfast", rewrap(2, &[("b", 1)]))
-        .then_refuses("none of the values stands as it did when it was rewrapped")
+        .then_refuses("all of the values changed while they were being re-encrypted")
         .when("holdfast", rewrap(1, &[("c", 1)]))
-        .then_refuses("none of the values stands as it did when it was rewrapped");
+        .then_refuses("all of the values changed while they were being re-encrypted");
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn another_value_is_never_taken_for_a_rewrapped_one() {
         let upkeep = node_domain::keys::KeysUpkeep::Rewrap { environment: environment(HOME), items };
         node_domain::Command::Upkeep(Box::new(node_domain::command::Upkeep::Keys(upkeep)))
     });
-    world.when("holdfast", swapped).then_refuses("none of the values stands as it did when it was rewrapped");
+    world.when("holdfast", swapped).then_refuses("all of the values changed while they were being re-encrypted");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn a_key_is_retired_when_no_value_needs_it() {
     let world = given([added("a", 1), added("b", 1)]).when("root", rotate(HOME, 2)).then_is_done();
     let asked = world
         .when("holdfast", retire(1))
-        .then_refuses("what v1 of the key of production wraps is at 2 values, not none")
+        .then_refuses("the data encrypted with v1 of the key of production is at 2 values, not none")
         .when("root", destroy_those("a", these(&[1])))
         .when("holdfast", rewrap(2, &[("b", 1)]))
         .when("holdfast", retire(1))
@@ -137,7 +137,7 @@ fn a_key_is_retired_when_no_value_needs_it() {
     assert_eq!(versions(&asked.world), [2]);
     asked
         .when("root", put_under("c", 1))
-        .then_refuses("the value is sealed by a key that the environment does not have")
+        .then_refuses("the value is encrypted with a key that the environment does not have")
         .when("root", rotate(HOME, 3))
         .recording(["key.rotate production - v3 done", "alert.raise - the key of production v3 done"]);
 }

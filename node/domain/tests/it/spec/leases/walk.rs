@@ -66,7 +66,7 @@ impl Place {
     }
 
     fn abandoned(&self) -> Place {
-        let why = "its holder never got the password".to_owned();
+        let why = "the password was never delivered to the client".to_owned();
         let abandoned = self.recorded(|environment, lease| LeasesUpkeep::Abandon { environment, lease, why });
         Place { maker: Maker::Gone, ..abandoned.unwrap_or_else(|| self.clone()) }
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// The beginning of a token: a whole one does not fit every name.
 const PASTED: &str = "hf_0123456789abcdef";
-const REFUSED: &str = "what looks like a token stands in the name: choose another, and revoke the token if it is one";
+const REFUSED: &str = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
 
 /// Operations by which something new gets a name.
 const NAMING: &[Operation] = &[

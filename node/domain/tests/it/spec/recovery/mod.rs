@@ -179,5 +179,5 @@ fn a_drill_is_remembered_and_one_that_failed_is_an_alert() {
 #[test]
 fn only_questions_about_snapshots_are_asked_of_them() {
     let wrong = RecoveryCommand::Ask { operation: Operation::SecretRead, subject: String::new() };
-    given([]).when("root", ask(wrong)).then_refuses("secret.read is not asked of snapshots");
+    given([]).when("root", ask(wrong)).then_refuses("secret.read is not a snapshot operation");
 }

@@ -52,13 +52,14 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
     let (id, home) = (newest(&asked.world), |world: &World| world.state.rotation().of(&environment(HOME)).clone());
     assert!(home(&asked.world).wishes.is_empty(), "nothing changes yet");
     let asked = asked.when("ana", approve(id)).then_denies(&format!(
-        "ana may not approve emergency {id} in production: whoever asks for an emergency never approves it: another principal must"
+        "ana may not approve emergency {id} in production: the requester of an emergency cannot approve it: another principal \
+         must"
     ));
     let asked = asked.when("eve", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
     let asked = asked.when("bob", approve(id)).then_versions([1]);
     let home = home(&asked.world);
     let wish = home.wishes.values().next().expect("it changes now");
-    assert!(wish.asked.is_emergency && wish.asked.reason == "asked for by ana: a laptop is gone", "{wish:?}");
+    assert!(wish.asked.is_emergency && wish.asked.reason == "requested by ana: a laptop is gone", "{wish:?}");
     assert!(home.emergencies.is_empty());
 }
 
@@ -93,7 +94,8 @@ fn an_approval_of_an_emergency_counts_for_as_long_as_who_gave_it_could_give_it_s
     again.when("bob", approve(id)).then_versions([1]);
     asked.world.clone().when("dora", approve(id)).then_versions([1]);
     asked.and(done(revoke("ana"))).when("dora", approve(id)).then_denies(&format!(
-        "dora may not approve emergency {id} in production: ana asked for it, and may not change all of that any more: ask for it anew"
+        "dora may not approve emergency {id} in production: ana requested it, but no longer has permission to rotate all of \
+         those secrets: request it again"
     ));
 }
 
@@ -118,7 +120,8 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
     let id = newest(&asked.world);
     let world = asked.when("yan", approve(id)).then_versions([1]).world;
     let told = format!(
-        "zoe asked for emergency {id} in production, yan approved it, and ana made the tokens of both: are they two people?"
+        "zoe asked for emergency {id} in production, yan approved it, and ana created the tokens of both: check that they are \
+         two different people"
     );
     assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told));
 }
@@ -139,7 +142,8 @@ fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
         let (reason, paths) = (String::new(), vec![path("db/a")]);
         ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
     };
-    let words = "db/a is at an emergency, not ready for an ordinary change: that would keep the old value for longer";
+    let words = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
+         longer";
     let wished = given([added("db/a", 1), daily_outside("db/a")]).when("root", emergency("db/a")).then_is_done();
     let refused = wished.when("root", at_leisure()).then_refuses(words);
     let begun = refused.when("nobody", begin("db/a", "drawn")).then_is_done();
@@ -178,8 +182,8 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
     assert_eq!(needed(&asked.world), (3, 2));
     let world = asked.when("ana", set(0, 0)).then_is_done();
     for told in [
-        "ana lets promotions to production be applied without any approval",
-        "ana lets one person alone have secrets of production changed in an emergency",
+        "ana allowed promotions to production to be applied without any approval",
+        "ana allowed emergency rotations in production without a second person's approval",
     ] {
         assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told), "{told}");
     }
@@ -193,7 +197,7 @@ fn an_emergency_that_ends_without_a_new_value_raises_an_alert_and_an_ordinary_ro
     };
     let alerts = |world: &World| {
         let critical = world.state.guard().outbox.alerts().filter(|alert| alert.severity == Severity::Critical);
-        critical.filter(|alert| alert.text.contains("Holdfast has not changed it")).count()
+        critical.filter(|alert| alert.text.contains("did not happen (")).count()
     };
     let ordinary = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let urgent = ordinary.clone().when("root", emergency("db/a")).then_is_done();
@@ -212,6 +216,6 @@ fn rotations_that_do_not_end_leave_room_for_an_emergency() {
         let at: &'static str = format!("db/{number}").leak();
         world = world.when_unchecked("root", put(at)).when_unchecked("nobody", begin(at, "drawn"));
     }
-    let refused = world.when("nobody", begin("db/a", "drawn")).then_refuses("1000 rotations are under way there already");
+    let refused = world.when("nobody", begin("db/a", "drawn")).then_refuses("1000 rotations are already in progress there");
     refused.when("root", emergency("db/a")).then_is_done().when("nobody", begin("db/a", "drawn")).then_is_done();
 }

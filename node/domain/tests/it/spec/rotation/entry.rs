@@ -50,7 +50,7 @@ fn no_schedule_for_many_secrets_reaches_the_administrator_of_a_database() {
     assert!(changes(&world, "db/a") && !changes(&world, ADMIN));
     let folder = Target::Folder("~connections/".into());
     let asked = world.when("root", ask(put_schedule(schedule(folder, When::Never))));
-    let asked = asked.then_refuses("administrators of databases have a schedule each: name one secret");
+    let asked = asked.then_refuses("each database administrator needs its own schedule: name one secret");
     let asked = asked.when("root", ask(put_schedule(schedule(of(ADMIN), When::Never))));
     assert!(changes(&asked.then_is_done(), ADMIN), "it has one of its own");
 }
@@ -71,7 +71,7 @@ fn a_secret_changes_when_somebody_has_put_a_better_value_and_asks_again() {
 #[test]
 fn whoever_may_not_read_a_secret_chooses_no_password_for_an_outside_system() {
     const DENIED: &str =
-        "eve may not read db/a in production: no rule allows it; an outside system may be given what is written there";
+        "eve may not read db/a in production: no rule allows it; a value written there may be sent to a rotation target";
     let world = given([
         added("db/a", 1),
         added("eve/x", 1),
@@ -113,8 +113,8 @@ fn whoever_brings_a_secret_under_a_schedule_by_its_type_may_write_it() {
     let passwords = schedule(Target::Kind(SecretType::Password), When::Every(DAY_MS));
     let world = given([added("a", 1), done(ask(put_schedule(passwords))), granted("eve", "metadata", "*")]);
     let asked = world.when("eve", set_metadata("a", of_type(SecretType::Password)));
-    let asked =
-        asked.then_denies("eve may not update a in production: no rule allows it; a schedule replaces values of that type");
+    let asked = asked
+        .then_denies("eve may not update a in production: no rule allows it; a rotation schedule replaces values of that type");
     let world = asked.when("eve", set_metadata("a", of_type(SecretType::Token))).then_is_done();
     world.and(granted("eve", "update", "a")).when("eve", set_metadata("a", of_type(SecretType::Password))).then_is_done();
 }

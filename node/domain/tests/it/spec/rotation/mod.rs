@@ -271,11 +271,14 @@ fn what_would_have_no_effect_on_a_schedule_is_refused() {
     let passwords = Generator { kind: Some(GeneratorKind::Password), ..prefix() };
     let certificates = Generator { valid_days: 30, ..Generator::default() };
     for (schedule, why) in [
-        (Schedule { strategy: Strategy::Immediate, ..monthly(of("db/a")) }, "an old value that ends at once has no grace"),
-        (draws(of("db/a"), prefix()), "what is drawn as password has no prefix: leave it out, or draw token"),
-        (draws(Target::Kind(SecretType::Database), hex), "what is drawn as password has no alphabet"),
-        (draws(Target::Folder("db/".into()), passwords), "what is drawn as password has no prefix"),
-        (draws(of("api/key"), certificates), "what is drawn as token has no days: leave it out, or draw tls"),
+        (
+            Schedule { strategy: Strategy::Immediate, ..monthly(of("db/a")) },
+            "a strategy that revokes the old value at once has no grace",
+        ),
+        (draws(of("db/a"), prefix()), "a generated password has no prefix: omit that option, or generate token"),
+        (draws(Target::Kind(SecretType::Database), hex), "a generated password has no alphabet: omit"),
+        (draws(Target::Folder("db/".into()), passwords), "a generated password has no prefix: omit"),
+        (draws(of("api/key"), certificates), "a generated token has no days: omit that option, or generate tls"),
     ] {
         let refused = world.clone().when("root", ask(put_schedule(schedule))).rejection().to_string();
         assert!(refused.contains(why), "{refused}");
@@ -338,19 +341,21 @@ fn several_secrets_are_changed_now_and_each_is_answered_by_itself() {
     let asked = world.when("ana", now(&["db/a", "db/b"], "", false));
     let asked = asked.recording(["rotation.now production db/a done", "rotation.now production db/b refused"]);
     let asked = asked.when("ana", now(&["db/b"], "", false));
-    let asked = asked.then_refuses("schedule that says how to change db/b does not exist");
-    let asked = asked.when("ana", now(&["db/a"], " ", true)).then_refuses("an emergency needs a reason, of 1024 bytes at most");
+    let asked = asked.then_refuses("rotation schedule for db/b does not exist");
+    let asked =
+        asked.when("ana", now(&["db/a"], " ", true)).then_refuses("an emergency rotation needs a reason of at most 1024 bytes");
     let world = asked.when("nobody", begin("db/a", "drawn")).then_is_done();
     assert!(world.state.rotation().of(&environment(HOME)).wishes.is_empty(), "it is being done");
     assert_eq!(run(&world, "db/a").beginning.asked.map(|asked| asked.by), Some(principal("ana")));
     let asked = world.when("ana", now(&["db/a"], "", false));
     let asked = asked.then_refuses(
-        "db/a is at v2, and the value before it goes on, not ready to change again: only an emergency ends that at once",
+        "db/a is at v2 with the previous value still in its grace period, not past the grace period: only an emergency rotation \
+         ends it early",
     );
     let asked = asked.when("ana", now(&["db/a"], "a laptop is gone", true));
     let alerts: Vec<_> = asked.world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Rotation).collect();
     assert_eq!(alerts.len(), 1);
-    assert!(alerts[0].text.ends_with("changed at once: a laptop is gone"), "{}", alerts[0].text);
+    assert!(alerts[0].text.ends_with(": a laptop is gone"), "{}", alerts[0].text);
 }
 
 #[test]
@@ -371,7 +376,7 @@ fn a_secret_that_does_not_change_for_a_week_stays_readable_and_becomes_more_urge
         assert_eq!(told(&world, Severity::Critical).len(), hour / 24, "after {hour} hours");
     }
     let last = told(&world, Severity::Critical).pop().unwrap();
-    assert!(last.contains(" is 7 days late, and readers keep") && last.contains("(manual: "), "{last}");
+    assert!(last.contains("is 7 days late; readers still get") && last.contains("(manual: "), "{last}");
     world.when("root", read("db/a")).then_reads(["db/a v1"]);
 }
 
@@ -384,7 +389,7 @@ fn an_old_value_that_does_not_end_is_told_as_that_and_is_late_only_after_its_gra
         world = world.when("nobody", step("db/a", failed())).then_is_done();
         let alerts: Vec<_> = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Rotation).collect();
         let is_about_the_end =
-            |text: &str| text.starts_with("the old value of db/a in production did not end, and may still log in");
+            |text: &str| text.starts_with("the old value of db/a in production could not be revoked, and may still log in");
         assert!(alerts.len() == told && alerts.iter().all(|alert| is_about_the_end(&alert.text)), "{alerts:?}");
     }
     assert_eq!(world.state.rotation().of(&environment(HOME)).ending().count(), 1);
@@ -469,7 +474,7 @@ fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
         keys::upkeep(retired)
     };
     let asked = world.when("nobody", retire());
-    let asked = asked.then_refuses("what v1 of the key of production wraps is at a new value that waits, not none");
+    let asked = asked.then_refuses("the data encrypted with v1 of the key of production is at a pending rotated value, not none");
     let cancelled = asked.when("root", ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") }));
     cancelled.when("nobody", step("db/a", RunStep::Undone)).when("nobody", retire()).then_is_done();
 }
@@ -493,7 +498,7 @@ fn after_a_restore_nothing_outside_changes_before_somebody_has_looked() {
 fn a_connection_at_work_is_not_deleted() {
     let delete = || ask(RotationCommand::DeleteConnection { environment: environment(HOME), name: connection_name() });
     let asked = given([added("db/a", 1), daily_outside("db/a")]).when("root", delete());
-    let asked = asked.then_refuses("connection orders-db is at work for the schedule for db/a, not free to go");
+    let asked = asked.then_refuses("connection orders-db is at in use by the rotation schedule for db/a, not unused");
     let gone = ask(RotationCommand::DeleteSchedule { environment: environment(HOME), target: of("db/a") });
     asked.when("root", gone).when("root", delete()).then_is_done();
 }

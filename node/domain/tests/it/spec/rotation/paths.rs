@@ -8,8 +8,12 @@ fn folder(name: &str) -> Target {
 
 #[test]
 fn a_secret_does_not_move_away_from_its_own_schedule_or_its_outside_system() {
-    let words =
-        |to| format!("db/a is at work for a schedule, not free to move: first give {to} the same schedule, or delete this one");
+    let words = |to| {
+        format!(
+            "db/a is at in use by a rotation schedule, not unused before it can be moved: first give {to} the same schedule, or \
+             delete this one"
+        )
+    };
     let own = given([added("db/a", 1), daily("db/a")]).when("root", rename("db/a", "db/b")).then_refuses(&words("db/b"));
     own.when("root", ask(put_schedule(schedule(of("db/b"), When::Every(DAY_MS)))))
         .when("root", rename("db/a", "db/b"))
@@ -33,6 +37,7 @@ fn the_administrator_of_a_connection_neither_moves_nor_changes_behind_the_back_o
     let alone = |target| schedule(target, When::Every(DAY_MS));
     assert!(cuts_off(alone(folder("db/")), "db/admin") && cuts_off(alone(of("db/admin")), "db/admin"));
     assert!(!cuts_off(sending(folder("db/")), "db/admin") && !cuts_off(alone(folder("db/")), "db/a"));
-    let words = "db/admin is at work for a connection, not free to move: copy it to admin, and name that as the administrator";
+    let words = "db/admin is at in use by a connection, not unused before it can be moved: copy it to admin, and set that as the \
+         connection's admin secret";
     world.when("root", rename("db/admin", "admin")).then_refuses(words);
 }

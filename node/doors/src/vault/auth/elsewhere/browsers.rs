@@ -49,7 +49,7 @@ pub(super) async fn keep_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -
         return Ok(());
     }
     // Nodes of an earlier release show it to whoever may read all secrets.
-    vault.check_level(DIRECTORIES_LEVEL, "people log in in a browser").await?;
+    vault.check_level(DIRECTORIES_LEVEL, "OIDC browser login is available").await?;
     vault.make_home(call).await?;
     secrets::keep(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }
@@ -79,7 +79,7 @@ async fn begin(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
         .is_ok_and(|name| vault.door.view().state.identity().issuer(&name).is_some_and(Issuer::is_of_browser));
     if !is_allowed || !is_in_force {
         let to = quoted(&redirect);
-        tracing::warn!(mount = mount.path, ?role, ?to, is_allowed, is_in_force, "nobody logs in in a browser like this");
+        tracing::warn!(mount = mount.path, ?role, ?to, is_allowed, is_in_force, "an OIDC browser login could not be started");
         return Ok(Answer::data(json!({ "auth_url": "" })));
     }
     let hash = |text: &str| vault.door.sealing.token_hash(text);
@@ -117,7 +117,7 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
     if let Some(error) = call.nonempty_text("error")? {
         let more = call.text("error_description")?.unwrap_or_default();
         let (role, why, more) = (&begun.role, quoted(&error), quoted(&more));
-        tracing::warn!(mount = mount.path, ?role, ?why, ?more, "an issuer lets somebody in a browser go no further");
+        tracing::warn!(mount = mount.path, ?role, ?why, ?more, "the identity provider rejected an OIDC browser login");
         let known = ERRORS.into_iter().find(|known| error.trim().eq_ignore_ascii_case(known));
         return Err(failed(
             known.unwrap_or("An unknown error occurred during OIDC authentication. Check server logs for details"),

@@ -43,7 +43,7 @@ pub(super) fn is_said(said: &Call, known: &CertRole) -> Result<bool, Refusal> {
 pub(super) fn warning(vault: &Vault, said: &Call) -> Option<String> {
     let (certificate, is_ca) = certificate(said).ok()?;
     let is_unknown = is_ca && !vault.door.authn.client_authorities().contains(&certificate);
-    is_unknown.then(|| "nobody logs in by this role until the nodes trust its authority: setting tls.client_ca".to_owned())
+    is_unknown.then(|| "nobody can log in with this role until its CA is added to the nodes' setting tls.client_ca".to_owned())
 }
 
 /// Why nobody is logged in, after the words that clients look for.
@@ -65,12 +65,12 @@ fn names(said: &Call, authorities: &[CertificateDer<'_>]) -> Result<(Vec<String>
     for name in WITHOUT_EQUAL {
         if said.texts(name)?.is_some_and(|texts| !texts.is_empty()) {
             return Err(Refusal::bad(format!(
-                "{name} has no equal in Holdfast: use allowed_common_names, or one kind of allowed_…_sans"
+                "{name} is not supported by Holdfast: use allowed_common_names, or one kind of allowed_…_sans"
             )));
         }
     }
     if said.is_on("ocsp_enabled")? {
-        return Err(Refusal::bad("OCSP has no equal in Holdfast: give the nodes a revocation list (tls.client_crl)"));
+        return Err(Refusal::bad("OCSP is not supported by Holdfast: give the nodes a revocation list (tls.client_crl)"));
     }
     let (certificate, is_ca) = certificate(said)?;
     if !is_ca {
@@ -84,21 +84,23 @@ fn names(said: &Call, authorities: &[CertificateDer<'_>]) -> Result<(Vec<String>
     }
     // A role without names is about this authority alone, so it can be written before the nodes trust the authority.
     if !authorities.contains(&certificate) && !named.is_empty() {
-        let why = "names take an authority that the nodes trust for clients: setting tls.client_ca";
+        let why = "restricting names requires a CA that is in the nodes' setting tls.client_ca";
         return Err(Refusal::bad(why));
     }
     // A role with names fits certificates of every authority that the nodes trust.
     if authorities.len() > 1 && !named.is_empty() {
-        return Err(Refusal::bad("names take an authority that is the only one in tls.client_ca: leave them out, or the others"));
+        return Err(Refusal::bad(
+            "restricting names requires this CA to be the only one in tls.client_ca: remove the names, or the other CAs",
+        ));
     }
     match named.as_slice() {
         [(names, true)] if names.iter().any(|name| name.contains('*')) => {
-            Err(Refusal::bad("a common name has no * in Holdfast: use allowed_dns_sans"))
+            Err(Refusal::bad("Holdfast does not support * in a common name: use allowed_dns_sans"))
         }
         [(names, true)] => Ok((Vec::new(), names.clone())),
         [(names, false)] => Ok((names.clone(), Vec::new())),
         [] => Ok((vec![of_authority(&certificate)], Vec::new())),
-        _ => Err(Refusal::bad("a certificate has to show one name of one kind in Holdfast: give one list of names")),
+        _ => Err(Refusal::bad("Holdfast matches only one kind of certificate name per role: give one list of names")),
     }
 }
 
@@ -112,7 +114,7 @@ fn check_shown(said: &Call, certificate: &CertificateDer<'_>) -> Result<(), Refu
             if is_common { fits(&own.common_name) } else { own.names.iter().any(|name| is_of_list(name, list) && fits(name)) };
         if !wanted.is_empty() && !is_shown {
             return Err(Refusal::bad(format!(
-                "the certificate shows none of the names in {list}, so nobody could log in by the role"
+                "the certificate has none of the names in {list}, so nobody could log in with the role"
             )));
         }
     }
@@ -171,9 +173,9 @@ mod tests {
         for (body, why) in [
             (json!({}), "missing certificate"),
             (json!({ "certificate": "x" }), "failed to parse"),
-            (named("allowed_dns_sans", &other), "that the nodes trust"),
-            (named("allowed_email_sans", &own), "shows none of the names"),
-            (named("allowed_names", &authority), "no equal"),
+            (named("allowed_dns_sans", &other), "in the nodes' setting tls.client_ca"),
+            (named("allowed_email_sans", &own), "has none of the names"),
+            (named("allowed_names", &authority), "not supported"),
         ] {
             let refused = names(&Call::writing(body).await, &trusted).unwrap_err();
             assert!(refused.errors[0].contains(why), "{refused:?}");

@@ -95,7 +95,7 @@ impl Desk<'_> {
     /// Refuses what a node of an earlier release would take part in: it reads no such login, and shows the password of `binddn` to whoever may read
     /// all secrets.
     async fn check_level(&self) -> Result<(), Refusal> {
-        self.vault.check_level(DIRECTORIES_LEVEL, "people log in by a directory").await
+        self.vault.check_level(DIRECTORIES_LEVEL, "LDAP login is available").await
     }
 
     fn has_case(&self) -> bool {
@@ -159,7 +159,8 @@ impl Desk<'_> {
         let said = Said { policies: policies.into_iter().filter(|name| !name.is_empty()).collect(), groups: groups.collect() };
         let own_groups = said.groups.iter().cloned().collect::<Vec<_>>().join(",");
         if own_groups.len() > CUSTOM_VALUE_BYTES_MAX {
-            return Err(Refusal::bad("somebody can have few groups here: put him into the others in the directory").recorded());
+            return Err(Refusal::bad("too many groups are assigned to this user here: assign the others in the LDAP directory")
+                .recorded());
         }
         for policy in &said.policies {
             self.vault.await_policy(self.call, policy).await?;
@@ -215,11 +216,11 @@ impl Desk<'_> {
             let given = if own == kept_at { self.renewed(&role, &kept, text, (group, before))? } else { None };
             let renewed = match given {
                 Some(given) => self.put("users", &name, role, &given).await,
-                None => Err(Refusal::bad("whoever wrote the user last may not have been allowed to give him that")),
+                None => Err(Refusal::bad("the last writer of this user may not have had permission to grant that")),
             };
             if let Err(refusal) = renewed {
                 let why = refusal.errors.join("; ");
-                warnings.push(format!("{name:?} has what the group gave before, until somebody writes this user again: {why}"));
+                warnings.push(format!("{name:?} keeps the group's previous policies until the user is written again: {why}"));
             }
         }
         Ok(warnings)
@@ -295,7 +296,7 @@ impl Desk<'_> {
     ) -> Result<(Caller, v1::IssuerRequest, Result<Command, Rejection>), Refusal> {
         let (keys, view) = (self.keys(), self.vault.door.view());
         if view.state.identity().issuer(&name).is_some_and(|known| known.keys != keys) {
-            let why = format!("{name} is there already, and was made by other means than this API: delete it first");
+            let why = format!("{name} already exists and was not created through the Vault API: delete it first");
             return Err(Refusal::bad(why).recorded());
         }
         let asked = v1::IssuerRequest { name: name.to_string() };

@@ -19,7 +19,8 @@ const FOUND: &str = "found_jwks_url";
 /// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
 const FOUND_ISSUER: &str = "found_issuer";
 /// Why a role is refused for its audiences.
-const ONE_AUDIENCE: &str = "bound_audiences has to name one audience: Holdfast takes no token that may be meant for others";
+const ONE_AUDIENCE: &str =
+    "bound_audiences has to name one audience: Holdfast rejects tokens that may be meant for another service";
 /// Why a mount is refused for where its keys are.
 const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set";
 /// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
@@ -60,7 +61,7 @@ pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Ma
     let keys = keys(call)?.ok_or_else(|| Refusal::bad(ONE_SOURCE))?;
     if !is_here(&keys) && call.nonempty_text("bound_issuer")?.is_none() {
         let found = publisher(vault, &call.text("jwks_url")?.unwrap_or_default()).await;
-        let missing = || Refusal::bad("bound_issuer is missing: Holdfast takes the tokens of an issuer by its name");
+        let missing = || Refusal::bad("bound_issuer is missing: Holdfast requires it to verify the issuer of a token");
         said.insert(FOUND_ISSUER.to_owned(), found.ok_or_else(missing)?.into());
     }
     if matches!(&keys, v1::issuer::Keys::JwksUrl(url) if are_own(vault, call, url)) {
@@ -82,7 +83,7 @@ fn is_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
         return Err(Refusal::bad(ONE_SOURCE));
     }
     if call.texts("oidc_response_types")?.is_some_and(|types| types.iter().any(|kind| kind != "code")) {
-        return Err(Refusal::bad("oidc_response_types has to be code: a token in the address of a browser is seen by others"));
+        return Err(Refusal::bad("oidc_response_types has to be code: other types would expose a token in the browser's URL"));
     }
     // An issuer answers in the address, whatever is said here.
     match call.text("oidc_response_mode")?.as_deref() {
@@ -190,10 +191,14 @@ fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grant
         return Ok(None);
     };
     if role.text("callback_mode")?.is_some_and(|mode| !["", "client"].contains(&mode.as_str())) {
-        return Err(Refusal::bad("callback_mode has to be client: browsers come back to the program that began the login"));
+        return Err(Refusal::bad(
+            "callback_mode has to be client: the browser must be redirected to the program that started the login",
+        ));
     }
     if !role.texts("oauth2_metadata")?.unwrap_or_default().is_empty() {
-        return Err(Refusal::bad("oauth2_metadata has no equal in Holdfast: nobody is shown the tokens of an issuer"));
+        return Err(Refusal::bad(
+            "oauth2_metadata is not supported by Holdfast: the identity provider's tokens are never returned",
+        ));
     }
     let mut bound_claims = bound_claims(role)?;
     let audiences = role.texts("bound_audiences")?.unwrap_or_default();
@@ -252,7 +257,7 @@ fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audi
     Err(Refusal::bad(if claims.is_empty() {
         "must have at least one bound constraint when creating/updating a role: without any, everybody with a token may log in by it"
     } else {
-        "bound_claims names no claim that says who: all tokens for this audience have these"
+        "bound_claims contains no claim that identifies the caller: all tokens for this audience have these claims"
     }))
 }
 
@@ -274,7 +279,7 @@ fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
         }
     }
     if role.nonempty_text("bound_service_account_namespace_selector")?.is_some() {
-        return Err(Refusal::bad("bound_service_account_namespace_selector has no equal in Holdfast: name the namespaces"));
+        return Err(Refusal::bad("bound_service_account_namespace_selector is not supported by Holdfast: name the namespaces"));
     }
     Ok((role.nonempty_text("audience")?, claims))
 }
@@ -290,10 +295,10 @@ fn of_tokens(role: &Call) -> Result<Bound, Refusal> {
 /// What a role says of the claims of those who log in.
 fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
     if role.nonempty_text("groups_claim")?.is_some() {
-        return Err(Refusal::bad("groups_claim has no equal in Holdfast: name the members of groups in identity/group"));
+        return Err(Refusal::bad("groups_claim is not supported by Holdfast: name the members of groups in identity/group"));
     }
     if role.text("bound_claims_type")?.is_some_and(|kind| !["", "string"].contains(&kind.as_str())) {
-        return Err(Refusal::bad("bound_claims_type has to be string: claims have no patterns in Holdfast"));
+        return Err(Refusal::bad("bound_claims_type has to be string: Holdfast does not support glob patterns in claims"));
     }
     let mut claims = bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::bad)?;
     let subject = role.nonempty_text("bound_subject")?;

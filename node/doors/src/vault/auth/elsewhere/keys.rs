@@ -14,9 +14,8 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 /// Which of them cannot be used, from 1.
 pub(super) fn key_set(pems: &[String]) -> Result<String, String> {
     let read = |(at, pem): (usize, &String)| {
-        one(pem.as_bytes()).ok_or_else(|| {
-            format!("key {} is no public key in PEM that Holdfast takes: RSA, Ed25519, or of the curve P-256", at + 1)
-        })
+        one(pem.as_bytes())
+            .ok_or_else(|| format!("key {} is not a supported PEM public key: use RSA, Ed25519 or ECDSA P-256", at + 1))
     };
     let keys = pems.iter().enumerate().map(read).collect::<Result<Vec<Value>, String>>()?;
     Ok(json!({ "keys": keys }).to_string())
@@ -53,7 +52,9 @@ mod tests {
         assert!(parsed.keys[0] == parsed.keys[2] && parsed.keys[0] != parsed.keys[1]);
         assert!(parsed.keys.iter().all(|key| key.common.key_id.is_none()), "each may have signed every token");
         for bad in [pair(&PKCS_ECDSA_P384_SHA384).public_key_pem(), "no key".to_owned(), String::new()] {
-            assert!(key_set(&[edwards.public_key_pem(), bad]).unwrap_err().starts_with("key 2 is no public key"));
+            assert!(
+                key_set(&[edwards.public_key_pem(), bad]).unwrap_err().starts_with("key 2 is not a supported PEM public key")
+            );
         }
     }
 }

@@ -184,7 +184,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
         }
         (area, name, _) if area == of_roles && !name.is_empty() && !name.contains('/') => one(&role).await,
         ("oidc", part, _) if has_browsers(mount.kind) => browsers::answer(vault, call, mount, part).await,
-        ("crls", ..) => Err(Refusal::bad("which certificates are revoked is a setting of each node in Holdfast: tls.client_crl")),
+        ("crls", ..) => Err(Refusal::bad("certificate revocation is configured on each node in Holdfast: set tls.client_crl")),
         _ => Err(Refusal::unsupported_path()),
     }
 }
@@ -293,7 +293,7 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     if is_other && !(says_whom && vault.shelved(ROLES, &role.kept_at()).is_some()) {
         let name = role.identity();
         let why = format!(
-            "{name:?} is there already, and was made or changed by other means than this API: delete it first, or choose another name"
+            "{name:?} already exists and was created or changed outside the Vault API: delete it first, or choose another name"
         );
         return Err(Refusal::bad(why).recorded());
     }
@@ -321,8 +321,8 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     // The role is kept before it is in force: nobody is let in by a role that is not listed.
     vault.shelve(call, ROLES, &role.kept_at(), about, &Value::Object(said).to_string()).await?;
     let warning = warning.into_iter().chain(role.put(&whole, wanted).await?);
-    let cut =
-        "policies or networks that were named for this role before do not count, because it did not give them: name them again";
+    let cut = "policies or networks that were set for this role earlier are not applied, because they never took effect: set them \
+         again";
     let cut = (is_cut && !is_other).then(|| cut.to_owned());
     let warnings: Vec<String> = warning.chain(cut).collect();
     if warnings.is_empty() { written(call) } else { Ok(Answer::done(warnings)) }
@@ -388,7 +388,7 @@ async fn put_again(role: &Role<'_>, settings: &[Call], is_first: bool) -> Result
     // If the new settings refuse what was said, `put` refuses it below, too, and the role ends.
     if role.is_other(settings, &said).unwrap_or(false) {
         let name = &role.name;
-        return Ok(Some(format!("role {name:?} was made or changed by other means than this API, and stays as it is")));
+        return Ok(Some(format!("role {name:?} was created or changed outside the Vault API, and was left unchanged")));
     }
     // Some settings let nobody in by it: its people may come with a browser, and this cluster may be no client of their issuer.
     let lets_in = |mount: Option<&Call>| {
@@ -398,9 +398,9 @@ async fn put_again(role: &Role<'_>, settings: &[Call], is_first: bool) -> Result
     let is_out = role.given().is_none() && lets_in(settings.last());
     let is_first = is_first || !lets_in(settings.first());
     let why = if is_out && !is_first {
-        "nobody could log in by it before, either".to_owned()
+        "it already allowed no logins before".to_owned()
     } else if is_out && !is_own {
-        "somebody else wrote it, or an earlier release kept it, and nobody has asked yet whether its author may give what it says"
+        "it was written by someone else or by an earlier release, and its author's permission to grant it has not been checked"
             .to_owned()
     } else {
         let put = async { role.put(&said, role.wanted(&said).await?).await };
@@ -414,7 +414,7 @@ async fn put_again(role: &Role<'_>, settings: &[Call], is_first: bool) -> Result
             Err(refusal) => return Err(refusal),
         }
     };
-    Ok(Some(format!("role {:?} lets nobody in until it is written again: {why}", role.name)))
+    Ok(Some(format!("role {:?} allows no logins until it is written again: {why}", role.name)))
 }
 
 /// Takes a mount away with all its roles.

@@ -93,7 +93,8 @@ fn is_name(claim: &str) -> bool {
 /// A warning where a role names people by a claim that does not.
 pub(super) fn warning(claim: &str) -> Option<String> {
     let is_other = !claim.is_empty() && !is_name(claim);
-    is_other.then(|| format!("{claim:?} may differ among those who share a subject: aliases with such names are about nobody"))
+    is_other
+        .then(|| format!("{claim:?} can differ between tokens with the same subject, so aliases with such names match no user"))
 }
 
 /// Whether somebody has an alias at the mount. Only then does it matter by which claim its roles name people.

@@ -47,9 +47,9 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &[&str]) -> Result<
         (["role", name], Verb::Delete) => roles::delete(vault, call, name).await,
         (["token", role], Verb::Read) => tokens::sign(vault, call, role).await,
         (["introspect"], Verb::Write) => tokens::introspect(vault, call).await,
-        (["provider" | "client" | "scope" | "assignment", ..], _) => {
-            Err(Refusal::bad("logins of other services in a browser have no equal in Holdfast: identity/oidc/token signs tokens"))
-        }
+        (["provider" | "client" | "scope" | "assignment", ..], _) => Err(Refusal::bad(
+            "Holdfast cannot act as an OIDC provider for browser logins: use identity/oidc/token to sign tokens",
+        )),
         (["config" | "key" | "role" | "token" | "introspect", ..], _) => Err(Refusal::unsupported_operation()),
         _ => Err(Refusal::unsupported_path()),
     }
@@ -64,8 +64,8 @@ fn named_issuer(vault: &Vault) -> String {
 fn issuer(vault: &Vault) -> Result<String, Refusal> {
     let address = named_issuer(vault);
     if address.is_empty() {
-        let why = "no issuer is set: say under which address services find this cluster, as in \
-                   `vault write identity/oidc/config issuer=https://vault.example.org:8200`";
+        let why = "no issuer is set: set the URL at which services reach this cluster, as in `vault write identity/oidc/config \
+             issuer=https://vault.example.org:8200`";
         return Err(Refusal::bad(why).recorded());
     }
     Ok(format!("{address}/v1/identity/oidc"))
@@ -89,6 +89,8 @@ async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
         return Ok(Answer::Nothing);
     }
     let warning =
-        "whoever checks tokens has to find their issuer at this address, and tokens signed before name another".to_owned();
+        "services that verify tokens must be able to reach the issuer at this URL; tokens signed earlier still name the old \
+         issuer"
+            .to_owned();
     Ok(Answer::done(vec![warning]))
 }

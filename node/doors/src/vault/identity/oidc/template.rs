@@ -41,7 +41,7 @@ pub(super) fn filled(template: &str, known: &Entities, entity: Option<&Entry>, n
     }
     serde_json::from_str(&text).map_err(|error| {
         let (line, column) = (error.line(), error.column());
-        format!("error parsing template JSON: it is no object (line {line}, column {column} with all values in it)")
+        format!("error parsing template JSON: expected an object (line {line}, column {column} after substitution)")
     })
 }
 
@@ -122,8 +122,8 @@ mod tests {
     #[test]
     fn a_template_that_could_not_be_signed_is_refused() {
         for (template, why) in [
-            ("{", "no object"),
-            ("[]", "no object"),
+            ("{", "expected an object"),
+            ("[]", "expected an object"),
             (r#"{"a": {{identity.entity.name}"#, "unbalanced"),
             (r#"{"a": {{identity.entity.shoe}}}"#, "there is no identity.entity.shoe"),
             (r#"{"sub": "root"}"#, "\"sub\" not allowed"),

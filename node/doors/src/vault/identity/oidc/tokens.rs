@@ -97,7 +97,7 @@ pub(super) async fn introspect(vault: &Vault, call: &Call) -> Result<Answer, Ref
 /// Whether a token of ours is right, still counts, and is for this client.
 async fn checked(vault: &Vault, call: &Call, token: &str, client: &str) -> Result<Result<(), String>, Refusal> {
     let Some(Parsed { text, signature, header, claims }) = parsed(token) else {
-        return Ok(Err("error parsing token: it is no signed token".to_owned()));
+        return Ok(Err("error parsing token: it is not a signed JWT".to_owned()));
     };
     let is_signed = match signer(vault, call, header["kid"].as_str().unwrap_or_default()) {
         Some((settings, key, version)) if header["alg"] == settings.algorithm.as_str() => {
@@ -112,7 +112,7 @@ async fn checked(vault: &Vault, call: &Call, token: &str, client: &str) -> Resul
     let is_for_client = client.is_empty() || claims.get("aud").is_some_and(|audience| audience == client);
     let is_of_today = claims.get("exp").and_then(Value::as_u64).is_some_and(|end| call.now.as_ms() / 1000 < end);
     if !is_for_client || !is_of_today || claims.get("iss") != Some(&json!(issuer(vault)?)) {
-        return Ok(Err("error validating claims: the token has ended, or is of another issuer or for another client".to_owned()));
+        return Ok(Err("error validating claims: the token has expired, or has another issuer or audience".to_owned()));
     }
     let view = vault.door.view();
     let subject = claims.get("sub").and_then(Value::as_str).and_then(id_of);

@@ -53,7 +53,7 @@ async fn renew(vault: &Vault, call: &Call, (name, part): (&str, Part), missing: 
     if !could_change(vault, call, name) {
         let is_same = denials.is_empty() && gifts.is_empty();
         missing.extend(denials);
-        return if is_same { Ok(()) } else { Err(Refusal::bad("whoever holds it does not change it")) };
+        return if is_same { Ok(()) } else { Err(Refusal::bad("you cannot change a policy that you hold")) };
     }
     let given = if gifts.is_empty() {
         Ok(())
@@ -82,8 +82,8 @@ async fn renew(vault: &Vault, call: &Call, (name, part): (&str, Part), missing: 
 fn check_writers(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> {
     let view = vault.door.view();
     match vault.others_in(call, SHELF, name).into_iter().find(|who| !could_change_as(&view.state, who, name)) {
-        Some(who) if who == FOUNDER => Err(Refusal::bad("a schedule has changed what is kept of it")),
-        Some(who) => Err(Refusal::bad(format!("{who} wrote it, and may hold it by now"))),
+        Some(who) if who == FOUNDER => Err(Refusal::bad("a rotation schedule has changed its stored text")),
+        Some(who) => Err(Refusal::bad(format!("{who} wrote it and may now hold it"))),
         None => Ok(()),
     }
 }
@@ -199,12 +199,12 @@ pub(in crate::vault::sys) async fn put_again(vault: &Vault, call: &Call, concern
         if let Err(refusal) = renewed {
             let why = refusal.errors.join("; ");
             warnings
-                .push(format!("policy {name:?} counts for the mounts and environments of now once it is written again: {why}"));
+                .push(format!("policy {name:?} must be written again to apply to the current mounts and environments: {why}"));
         }
     }
     if is_left {
         let others =
-            "policies that you may not write may count for the mounts and environments of now once they are written again, too";
+            "policies that you may not write may also have to be written again to apply to the current mounts and environments";
         warnings.push(others.to_owned());
     }
     warnings

@@ -59,7 +59,7 @@ async fn check_leading(call: &Call) -> Result<(), Refusal> {
     if health.role == "leader" {
         return Ok(());
     }
-    let why = "this node does not lead: ask the one that does, as `sys/storage/raft/configuration` names it";
+    let why = "this node is not the leader: send the request to the leader, which `sys/storage/raft/configuration` shows";
     Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why.to_owned()]).recorded())
 }
 
@@ -80,7 +80,7 @@ fn status(attempt: Option<&Attempt>, needed: usize) -> Value {
 
 async fn begin(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     if call.field("pgp_keys").is_some() || call.is_on("backup")? {
-        return Err(Refusal::bad("pgp_keys and backup have no equal in Holdfast: use require_verification").recorded());
+        return Err(Refusal::bad("pgp_keys and backup are not supported by Holdfast: use require_verification").recorded());
     }
     let shares = call.number_u32("secret_shares")?.unwrap_or(0);
     let threshold = call.number_u32("secret_threshold")?.unwrap_or(0);
@@ -187,7 +187,7 @@ async fn verify(vault: &Vault, call: &Call, is_known: bool) -> Result<Answer, Re
         }
     };
     if !is_known {
-        let why = "the new shares open nothing yet: give them back with a token, or leave require_verification out";
+        let why = "the new shares are not active yet: verify them with a token, or omit require_verification";
         return Err(Refusal::new(StatusCode::FORBIDDEN, vec![why.to_owned()]).recorded());
     }
     let warnings = confirm(&call.asker(), id, proof).await?;

@@ -60,7 +60,7 @@ fn status(attempt: Option<&Attempt>, needed: usize) -> Value {
 
 async fn begin(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     if call.nonempty_text("pgp_key")?.is_some() {
-        return Err(Refusal::bad("pgp_key has no equal in Holdfast: give a one-time password (otp)").recorded());
+        return Err(Refusal::bad("pgp_key is not supported by Holdfast: give a one-time password (otp)").recorded());
     }
     let chosen = call.nonempty_text("otp")?.map(Zeroizing::new);
     if chosen.as_ref().is_some_and(|password| !(LENGTH_MIN..=LENGTH).contains(&password.len())) {

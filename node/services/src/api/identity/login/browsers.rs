@@ -69,7 +69,7 @@ impl LoginService {
                 // The role has changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(Rejection::NotLoggedIn(_)) if is_away => {
-                    return Err(Refused::unavailable("the issuer cannot be asked now: begin to log in again"));
+                    return Err(Refused::unavailable("the identity provider is not reachable: start the login again"));
                 }
                 outcome => {
                     let login = outcome?;
@@ -87,8 +87,8 @@ impl LoginService {
         let (name, version) = (shown.role.clone(), issuer.map_or(0, |issuer| issuer.version));
         let wrong = |cause, why: &str| Err(Flaw::Wrong((cause, why.to_owned())));
         let known = match (issuer, brought) {
-            (None, _) => wrong(FailedBy::Unknown, "nobody logs in in a browser by this role"),
-            (_, Brought::Nothing) => wrong(FailedBy::Secret, "its issuer does not know the code"),
+            (None, _) => wrong(FailedBy::Unknown, "this role does not allow browser logins"),
+            (_, Brought::Nothing) => wrong(FailedBy::Secret, "the identity provider rejected the authorization code"),
             (_, Brought::NoAnswer) => Err(Flaw::LacksKeys),
             (Some(issuer), Brought::Token(client, traded)) => self.known(issuer, shown, (client, traded)).await,
         };
@@ -97,7 +97,7 @@ impl LoginService {
                 (LoginCommand::Jwt(JwtLogin { issuer: name, version, subject, id, expires, token }), claims, false)
             }
             Err(Flaw::Wrong((cause, why))) => {
-                tracing::info!(issuer = %name, why, "a login in a browser does not count");
+                tracing::info!(issuer = %name, why, "an OIDC browser login was rejected");
                 (LoginCommand::JwtRefused { issuer: name, version, cause }, Map::new(), false)
             }
             Err(Flaw::LacksKeys) => (LoginCommand::JwtRefused { issuer: name, version, cause: FailedBy::Keys }, Map::new(), true),
@@ -113,7 +113,7 @@ impl LoginService {
     ) -> Result<(jwt::Verified, Map<String, Value>), Flaw> {
         let (authn, key) = (&self.0.authn, jwt::key_id(&traded.jwt)?);
         let IssuerKeys::Url(keys) = &issuer.keys else {
-            return Err(Flaw::Wrong((FailedBy::Keys, "its keys have no address".to_owned())));
+            return Err(Flaw::Wrong((FailedBy::Keys, "no JWKS URL is configured".to_owned())));
         };
         let keys = authn.key_sets.fetch(keys, key.as_deref()).await?;
         let rules = self.0.jwt_rules(issuer).await?;
@@ -146,7 +146,7 @@ impl ServiceContext {
             Ok(Some(traded)) => Brought::Token(client, traded),
             Ok(None) => Brought::Nothing,
             Err(cause) => {
-                tracing::warn!(issuer = %shown.role, cause, "an issuer cannot be asked whose a code is");
+                tracing::warn!(issuer = %shown.role, cause, "the authorization code could not be exchanged with the identity provider");
                 Brought::NoAnswer
             }
         })

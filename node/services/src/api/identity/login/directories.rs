@@ -71,7 +71,7 @@ impl LoginService {
                 // Its settings have changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 Err(Rejection::NotLoggedIn(_)) if said.is_away => {
-                    return Err(Refused::unavailable("the directory cannot be asked now: try again"));
+                    return Err(Refused::unavailable("the LDAP server is not reachable: try again"));
                 }
                 outcome => {
                     let (login, Said { name, known_as, has_groups, .. }) = (outcome?, said);
@@ -118,7 +118,7 @@ impl ServiceContext {
             }
             Ok(None) => (refused(FailedBy::Secret), Said::default()),
             Err(fault) => {
-                tracing::warn!(%issuer, %fault, "a directory cannot be asked who somebody is");
+                tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
                 (refused(FailedBy::Keys), Said { is_away: true, ..Said::default() })
             }
         })

@@ -61,14 +61,10 @@ const VERSIONS: [&str; 4] = ["tls10", "tls11", "tls12", "tls13"];
 
 /// Settings that change nothing here, each with the value by which somebody asks for something, and with what holds instead.
 const WITHOUT_EFFECT: [(&str, &str, &str); 5] = [
-    ("deny_null_bind", "false", "nobody logs in without a password"),
-    (
-        "insecure_tls",
-        "true",
-        "nodes send no password to a server that they cannot tell from another. Give its authority as certificate",
-    ),
-    ("tls_min_version", "tls13", "nodes also take TLS 1.2. Let the server refuse it"),
-    ("use_pre111_group_cn_behavior", "true", "groups are called by their common name"),
+    ("deny_null_bind", "false", "logins without a password are always refused"),
+    ("insecure_tls", "true", "Holdfast always verifies the server's certificate. Give its CA in the parameter certificate"),
+    ("tls_min_version", "tls13", "Holdfast also accepts TLS 1.2. Disable it on the LDAP server instead"),
+    ("use_pre111_group_cn_behavior", "true", "groups are always identified by their common name"),
     ("tls_max_version", "tls11", "nodes use TLS 1.2 or 1.3"),
 ];
 
@@ -99,9 +95,7 @@ fn check(call: &Call, all: &Map<String, Value>) -> Result<(), Refusal> {
     match ["client_tls_cert", "client_tls_key"].map(|name| call.nonempty_text(name)) {
         [Ok(None), Ok(None)] => {}
         [Ok(Some(_)), Ok(Some(_))] => {
-            return Err(Refusal::bad(
-                "client_tls_cert has no equal in Holdfast: let nodes look for people by binddn and bindpass",
-            ));
+            return Err(Refusal::bad("client_tls_cert is not supported by Holdfast: use binddn and bindpass for user searches"));
         }
         _ => return Err(Refusal::bad("both client_tls_cert and client_tls_key must be set")),
     }
