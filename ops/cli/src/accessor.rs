@@ -16,8 +16,8 @@ fn checked(text: &str) -> Result<&str, Failure> {
         return Ok(text);
     }
     Err(Failure::usage(
-        "cannot send that",
-        "it is a token itself, not its accessor: it would stand in the journal",
+        "cannot use that argument",
+        "it is a token itself, not its accessor, and would be recorded in the journal",
         "use the accessor that `holdfast token list` or `holdfast machine secret-ids` shows; for the token in use, `holdfast token lookup`",
     ))
 }
@@ -62,10 +62,10 @@ fn only(text: &str, accessors: impl Iterator<Item = String>) -> Result<String, F
     let mut fitting: Vec<_> = accessors.filter(|accessor| accessor.starts_with(&text.to_ascii_lowercase())).collect();
     match fitting.len() {
         1 => Ok(fitting.remove(0)),
-        0 => Err(Failure::new(Exit::NotFound, format!("there is no accessor {text}"), "none begins so")),
+        0 => Err(Failure::new(Exit::NotFound, format!("there is no accessor {text}"), "no accessor starts with these digits")),
         _ => Err(Failure::usage(
-            format!("{text} is not clear"),
-            format!("it begins {}", fitting.join(" and ")),
+            format!("{text} is ambiguous"),
+            format!("it matches {}", fitting.join(" and ")),
             "give more digits",
         )),
     }

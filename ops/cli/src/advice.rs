@@ -14,7 +14,7 @@ const SECRETS: [&str; 10] = ["secret", "get", "put", "ls", "rm", "run", "import"
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
     failure.or_next(|exit, why| match exit {
         Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
-        _ => of_missing(why).or_else(|| of_many_logins(why)).unwrap_or_else(|| after(exit, noun)),
+        _ => of_many_logins(why).unwrap_or_else(|| after(exit, noun)),
     })
 }
 
@@ -25,41 +25,39 @@ fn is_listed(noun: &str) -> bool {
         && Command::augment_subcommands(clap::Command::new("holdfast")).find_subcommand(noun).is_some_and(has_list)
 }
 
-/// What helps where something is missing that another command lists than the one that failed: `policy nope does not exist`.
-fn of_missing(why: &str) -> Option<String> {
-    let thing = why.split(' ').next().filter(|_| why.contains("does not exist"))?;
-    let thing = if thing == "environment" { "env" } else { thing };
-    is_listed(thing).then(|| format!("`holdfast {thing} list` shows what there is"))
-}
-
 /// What helps a machine that has as many logins as it may have.
 fn of_many_logins(why: &str) -> Option<String> {
     let (name, _) = why.strip_prefix("machine/").filter(|_| why.contains("tokens of logins"))?.split_once(' ')?;
     Some(format!(
-        "`holdfast machine grant {name} --policy …` ends all its logins; let each run end its own by `token revoke --self`"
+        "`holdfast machine grant {name} --policy …` revokes all its tokens; have each run revoke its own with `token revoke \
+         --self`"
     ))
 }
 
 /// What usually helps after this exit code of `holdfast NOUN …`; the noun is empty where it is not known.
 fn after(exit: Exit, noun: &str) -> String {
     match exit {
-        Exit::NotFound if SECRETS.contains(&noun) => "`holdfast ls` shows what there is; -e names another environment".to_owned(),
-        Exit::NotFound | Exit::Conflict if is_listed(noun) => format!("`holdfast {noun} list` shows what there is"),
+        Exit::NotFound if SECRETS.contains(&noun) => {
+            "run `holdfast ls` to see what exists, or choose another environment with -e".to_owned()
+        }
+        Exit::NotFound | Exit::Conflict if is_listed(noun) => format!("run `holdfast {noun} list` to see what exists"),
         Exit::NotFound | Exit::Conflict if noun == "rotate" => {
-            "`holdfast rotate schedules` shows what is on a schedule, and `rotate status` how far each secret is".to_owned()
+            "`holdfast rotate schedules` lists the schedules, and `rotate status` shows each secret's progress".to_owned()
         }
         Exit::NotAuthenticated if noun == "login" => {
-            "check the name, the password and the code; too many wrong ones lock a user for a while".to_owned()
+            "check the name, the password and the code; too many failures lock a user out temporarily".to_owned()
         }
-        Exit::NotAuthenticated if noun == "unwrap" => "ask for another, and say that this one did not open".to_owned(),
+        Exit::NotAuthenticated if noun == "unwrap" => {
+            "ask the sender for a new wrapping token, and tell them that this one failed".to_owned()
+        }
         Exit::Conflict | Exit::Partial if noun == "import" => {
-            "--overwrite adds a version where there is a secret already, --skip-existing leaves those as they are".to_owned()
+            "--overwrite adds a new version to existing secrets, and --skip-existing leaves them unchanged".to_owned()
         }
         Exit::Conflict if SECRETS.contains(&noun) => {
-            "`holdfast secret history PATH` shows its versions; then ask again with what you expect".to_owned()
+            "`holdfast secret history PATH` shows its versions; then retry with the version that you expect".to_owned()
         }
-        Exit::Conflict if noun == "cluster" => "`holdfast cluster status` shows the members; then ask again".to_owned(),
-        Exit::Usage if !noun.is_empty() => format!("`holdfast {noun} --help` shows what it takes"),
+        Exit::Conflict if noun == "cluster" => "`holdfast cluster status` shows the members; then try again".to_owned(),
+        Exit::Usage if !noun.is_empty() => format!("`holdfast {noun} --help` shows its usage"),
         _ => exit.advice().to_owned(),
     }
 }
@@ -74,10 +72,6 @@ mod tests {
         assert!(after(Exit::Conflict, "promote").contains("holdfast promote list"));
         assert!(after(Exit::Conflict, "snapshot").contains("holdfast snapshot list"));
         assert!(after(Exit::Conflict, "secret").contains("history"));
-        for (why, list) in [("environment prod does not exist", "env"), ("policy x does not exist (request 1)", "policy")] {
-            assert!(of_missing(why).unwrap().contains(&format!("holdfast {list} list")));
-        }
-        assert_eq!(of_missing("secret a does not exist"), None);
         assert!(of_many_logins("machine/job has 10000 tokens of logins already").unwrap().contains("machine grant job"));
         assert!(
             after(Exit::NotFound, "lease").contains("holdfast lease list") && after(Exit::NotFound, "key") == "check the name"

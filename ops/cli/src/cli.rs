@@ -10,6 +10,7 @@ use std::{
 use clap::{
     Arg, CommandFactory, FromArgMatches, Parser,
     builder::{PathBufValueParser, StringValueParser, TypedValueParser},
+    error::ErrorKind,
 };
 use proto_text::at_home;
 use storage_backup::bare_value;
@@ -35,7 +36,7 @@ Examples:
 A value is read from standard input (-), a file (@FILE) or a prompt, never from the command line.
 `holdfast help exit-codes` lists the exit codes.";
 
-/// Secrets, with a journal that proves who read them.
+/// A secrets manager with a tamper-evident audit log (the journal) of every read.
 #[derive(Parser)]
 #[command(name = "holdfast", version, after_help = EXAMPLES, max_term_width = 110, arg_required_else_help = true)]
 pub(crate) struct Cli {

@@ -21,7 +21,7 @@ fn a_path_behind_an_equal_sign_may_begin_with_a_tilde() {
 
 /// Every command with its full name.
 fn commands() -> Vec<(String, clap::Command)> {
-    let mut root = Cli::command().term_width(100);
+    let mut root = help::shortened(Cli::command()).term_width(100);
     root.build();
     let mut waiting = vec![("holdfast".to_owned(), root)];
     let mut found = Vec::new();
@@ -136,6 +136,17 @@ fn the_help_of_a_command_reads_as_it_should() {
         let (_, mut command) = commands().into_iter().find(|(known, _)| known == name).unwrap();
         insta::assert_snapshot!(name.replace(' ', "-"), command.render_long_help().to_string());
     }
+}
+
+#[test]
+fn the_help_of_a_command_lists_its_own_options_first_and_names_the_connection_options() {
+    let shown = |line: &str| parse(words(line).into_iter().map(Into::into)).err().unwrap().to_string();
+    for line in ["holdfast secret put --help", "holdfast put -h", "holdfast help secret put", "holdfast put --addr x --help"] {
+        let help = shown(line);
+        let places = ["--if-absent", "--env <NAME>", "--ca-file", "Examples:"].map(|text| help.find(text).unwrap());
+        assert!(places.is_sorted() && !help.contains("HOLDFAST_CA_FILE"), "{line}: {help}");
+    }
+    assert!(shown("holdfast --help").contains("HOLDFAST_CA_FILE"));
 }
 
 #[test]

@@ -48,99 +48,99 @@ use crate::{
 /// What people do all day, then the nouns, and the verbs that need none.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Read a secret, or several.
+    /// Read one or more secrets.
     #[command(visible_alias = "read")]
     Get(secret::Get),
-    /// Write a secret: a new version where there is one.
+    /// Write a secret, or a new version of an existing one.
     Put(Box<secret::Put>),
     /// List secrets and folders.
     #[command(name = "ls", visible_alias = "list")]
     List(secret::List),
-    /// Delete secrets, or a folder of them; `secret undelete` brings them back.
+    /// Soft-delete secrets or a folder; `secret undelete` restores them.
     #[command(name = "rm", visible_alias = "delete")]
     Delete(secret::Delete),
-    /// Start a program with its secrets as variables.
+    /// Run a program with secrets as environment variables.
     Run(run::Run),
-    /// All about secrets: versions, metadata, search, copies.
+    /// Manage secrets: versions, metadata, search, copy and move.
     #[command(subcommand, visible_alias = "secrets")]
     Secret(secret::Command),
-    /// Environments, each with its own keys and its own store.
+    /// Manage environments, each with its own keys and secrets.
     #[command(subcommand, name = "env")]
     Environment(environment::Command),
-    /// Bring in many secrets from a dotenv, JSON or YAML document, or from a running Vault.
+    /// Import secrets from a dotenv, JSON, YAML or CSV file, or from a running Vault.
     Import(import::Command),
-    /// Write many secrets to a dotenv, JSON or YAML document.
+    /// Export secrets to a dotenv, JSON or YAML file.
     Export(export::Export),
     /// Show changes as they happen, without values.
     Watch(watch::Watch),
-    /// Tokens: who is calling.
+    /// Create, renew, look up and revoke tokens.
     #[command(subcommand)]
     Token(token::Command),
-    /// Log in, and keep the token that it leads to.
+    /// Log in and store the token.
     Login(login::Login),
-    /// End the token of the last login.
+    /// Revoke the token of the last login.
     Logout(login::Logout),
-    /// Wrap something of your own for hand-over: it opens once.
+    /// Wrap data in a single-use token, to hand it to someone.
     Wrap(wrap::Wrap),
-    /// Open what was wrapped for hand-over.
+    /// Unwrap a single-use wrapping token.
     Unwrap(unwrap::Unwrap),
-    /// Users: people who log in with a password.
+    /// Manage users, who log in with a password.
     #[command(subcommand)]
     User(user::Command),
-    /// Machines: programs that log in with a role id and a secret id.
+    /// Manage machines (service accounts), which log in with a role id and a secret id.
     #[command(subcommand)]
     Machine(machine::Command),
-    /// Which client certificates log in.
+    /// Manage logins with client certificates (mTLS).
     #[command(subcommand)]
     CertRole(cert_role::Command),
-    /// Whose signed tokens (JWT) log in.
+    /// Manage issuers (identity providers), whose JWTs can log in.
     #[command(subcommand)]
     Issuer(issuer::Command),
-    /// Policies: who may do what, where.
+    /// Manage access control policies.
     #[command(subcommand)]
     Policy(policy::Command),
-    /// Roles: policies under one name, for tokens to carry.
+    /// Manage roles: named sets of policies.
     #[command(subcommand)]
     Role(role::Command),
-    /// The journal: search it, follow it, prove it.
+    /// Search, follow, verify and export the journal (audit log).
     #[command(subcommand)]
     Audit(audit::Command),
-    /// The cluster and its members.
+    /// Show the cluster's status and manage its members.
     #[command(subcommand)]
     Cluster(cluster::Command),
-    /// Snapshots for disaster recovery: make them, check them, list them.
+    /// Save, verify, list and restore backup snapshots.
     #[command(subcommand)]
     Snapshot(snapshot::Command),
-    /// Bring the cluster back from its snapshots beside it, and see whether all is there.
+    /// Test a restore of the snapshots in a temporary cluster.
     Drill(drill::Drill),
-    /// Alerts: what somebody should look at, and where it is sent.
+    /// Show and acknowledge alerts, and set where they are sent.
     #[command(subcommand)]
     Alert(alert::Command),
-    /// Carry values from one environment to another, by a plan that others approve.
+    /// Copy values from one environment to another, with approvals.
     #[command(subcommand)]
     Promote(promote::Command),
-    /// Rules for values: what may come in.
+    /// Manage value rules: constraints on secret values.
     #[command(subcommand)]
     Rule(rule::Command),
-    /// Outside systems whose passwords change, such as databases.
+    /// Manage connections to rotation targets, such as databases.
     #[command(subcommand)]
     Connection(connection::Command),
-    /// Secrets that change by themselves: schedules, and how far they are.
+    /// Rotate secrets: schedules, status and emergency rotation.
     #[command(subcommand)]
     Rotate(rotate::Command),
-    /// Users of databases for a while, made when you ask.
+    /// Create dynamic database credentials.
     #[command(subcommand)]
     Creds(creds::Command),
-    /// Leases of such users: renew them, end them.
+    /// List, renew and revoke the leases of dynamic credentials.
     #[command(subcommand)]
     Lease(lease::Command),
-    /// Keys that encrypt and sign what is yours, and never leave.
+    /// Encrypt and sign data with keys that stay in the cluster.
     #[command(subcommand)]
     Transit(transit::Command),
-    /// Keys of environments and of the system.
+    /// Show and rotate the encryption keys of environments and the system.
     #[command(subcommand)]
     Key(key::Command),
-    /// The seal: keys of a new cluster, unsealing, new shares, a new root key.
+    /// Initialize, seal, unseal, rekey and recover a cluster.
     #[command(subcommand)]
     Operator(operator::Command),
     /// Print the completion script of a shell.
@@ -149,7 +149,7 @@ pub(crate) enum Command {
     Man(program::Man),
     /// Print the version.
     Version,
-    /// What the exit code of a command means.
+    /// Explain the exit codes.
     #[command(name = "exit-codes", long_about = exit::TABLE)]
     ExitCodes,
 }
@@ -204,11 +204,11 @@ fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
     if session.yes {
         return Ok(());
     }
-    let refused = |why: &str| Failure::usage("nothing was done", why, "give --yes to do it without being asked");
+    let refused = |why: &str| Failure::usage("nothing was done", why, "pass --yes to skip the confirmation");
     if !io::stdin().is_terminal() {
-        return Err(refused("there is no terminal to ask on"));
+        return Err(refused("confirmation is needed, but there is no terminal"));
     }
-    output::to_stderr(&format!("{question} Type yes to go on:"));
+    output::to_stderr(&format!("{question} Type yes to continue:"));
     let mut answer = String::new();
     io::stdin().lock().read_line(&mut answer)?;
     if answer.trim() == "yes" { Ok(()) } else { Err(refused("the answer was not yes")) }
@@ -283,7 +283,7 @@ async fn within(client: &Client, environment: &str, text: &str) -> Result<String
 async fn with_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
     let Some((place, path)) = text.split_once(':').filter(|(place, _)| may_be_environment(place)) else { return Ok(None) };
     let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-    let known = known.doing(|| format!("see whether {place} is an environment"))?;
+    let known = known.doing(|| format!("check whether {place} is an environment"))?;
     let is_known = known.environments.iter().any(|environment| environment.name == place);
     Ok(is_known.then(|| (place.to_owned(), path.to_owned())))
 }
@@ -294,7 +294,7 @@ async fn with_environment(client: &Client, text: &str) -> Result<Option<(String,
 async fn folder_of(session: &Session, client: &Client, prefix: Option<&str>) -> Result<(String, String), Failure> {
     let (environment, path) = located(session, client, prefix.unwrap_or_default()).await?;
     if prefix.is_some() && path.is_empty() {
-        session.out.warn(&format!("--prefix is empty: the whole environment {environment} is meant"));
+        session.out.warn(&format!("--prefix is empty, so this applies to the whole environment {environment}"));
     }
     Ok((environment, folder(&path)))
 }
@@ -318,7 +318,7 @@ async fn warn_of_strangers(session: &Session, client: &Client, named: &[String])
 fn stranger(name: &str, known: &[&str]) -> String {
     match nearest(name, known.iter().copied()) {
         Some(meant) => format!("there is no environment {name}, so this has no effect there: did you mean {meant}?"),
-        None => format!("there is no environment {name}, so this has no effect before `holdfast env create {name}`"),
+        None => format!("there is no environment {name}, so this has no effect until you run `holdfast env create {name}`"),
     }
 }
 

@@ -113,7 +113,7 @@ impl Names {
     /// When the name stands somewhere already.
     pub(crate) fn add(&mut self, name: &str, line: usize) -> Result<(), Flaw> {
         match self.0.insert(name.to_owned(), line) {
-            Some(first) => Err(Flaw::new(line, 0, format!("{name} stands on line {first} already"))),
+            Some(first) => Err(Flaw::new(line, 0, format!("{name} is already defined on line {first}"))),
             None => Ok(()),
         }
     }
@@ -141,5 +141,7 @@ pub(crate) fn ends_with_break(text: &str) -> bool {
 
 /// What a text on a page leaves around a document that was copied from it: the fence of a block of code.
 fn fence(text: &str) -> Option<Flaw> {
-    text.trim_start().starts_with("```").then(|| Flaw::new(1, 0, "``` is no part of a document: take such lines away"))
+    text.trim_start()
+        .starts_with("```")
+        .then(|| Flaw::new(1, 0, "a Markdown fence (```) is not part of the document: remove these lines"))
 }

@@ -39,7 +39,7 @@ What the exit code of every command means:
   8  integrity failure: the journal or a bundle is damaged
   9  partial: some items were done and some failed
 
-`holdfast run` ends as the program does that it started, or with
+`holdfast run` exits with the code of the program that it started, or with
 
   126  the program of `holdfast run` cannot be started
   127  there is no such program for `holdfast run`";
@@ -64,10 +64,10 @@ impl Exit {
             Exit::NotFound => "check the name",
             Exit::Denied => "`holdfast token lookup` shows the policies of this token; ask for one that allows it",
             Exit::NotAuthenticated => "`holdfast login` gets a token; or set HOLDFAST_TOKEN, or give --token-file",
-            Exit::Partial => "mend what failed, and ask again for that",
-            Exit::Conflict => "look at what there is now, then ask again",
-            Exit::Unavailable => "`holdfast cluster health` shows which nodes answer and what ails them; --addr names others",
-            Exit::Usage => "`holdfast --help` shows what there is",
+            Exit::Partial => "fix what failed, and retry those items",
+            Exit::Conflict => "check the current state, then try again",
+            Exit::Unavailable => "`holdfast cluster health` shows which nodes answer and what is wrong; use --addr to try others",
+            Exit::Usage => "`holdfast --help` lists the commands",
             Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
             Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
                 "look for the request id in the journal: `holdfast audit query --request ID`"
@@ -132,13 +132,15 @@ fn io_words(error: &io::Error) -> (String, &'static str) {
     use io::ErrorKind as Kind;
     let (why, next) = match error.kind() {
         Kind::NotFound => ("it does not exist", "check the path"),
-        Kind::PermissionDenied => ("this user may not do that there", "check who owns it and its permissions"),
-        Kind::AlreadyExists if error.get_ref().is_some() => return (error.to_string(), "name another place, or empty that one"),
-        Kind::AlreadyExists => ("there is one already", "name another, or take that one away first"),
+        Kind::PermissionDenied => ("permission denied for this user", "check who owns it and its permissions"),
+        Kind::AlreadyExists if error.get_ref().is_some() => {
+            return (error.to_string(), "choose another location, or empty that one");
+        }
+        Kind::AlreadyExists => ("it already exists", "choose another name, or remove the existing one first"),
         Kind::IsADirectory => ("it is a folder", "name a file in it"),
         Kind::NotADirectory => ("part of its path is a file, not a folder", "check the path"),
-        Kind::StorageFull | Kind::QuotaExceeded => ("no space is left there", "make room, or name another place"),
-        Kind::ReadOnlyFilesystem => ("nothing can be written there", "name another place"),
+        Kind::StorageFull | Kind::QuotaExceeded => ("no space is left there", "free up space, or choose another location"),
+        Kind::ReadOnlyFilesystem => ("the file system is read-only", "choose another location"),
         Kind::InvalidData => ("it is not text", "check that it is the file that you mean"),
         _ => return (error.to_string(), "check the path, its permissions and the space left"),
     };
@@ -245,7 +247,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let missing = std::fs::read(folder.path().join("none")).unwrap_err();
         let there = std::fs::create_dir(folder.path()).unwrap_err();
-        for (error, why) in [(missing, "it does not exist"), (there, "there is one already")] {
+        for (error, why) in [(missing, "it does not exist"), (there, "it already exists")] {
             let text = Failure::io("cannot use it", &error).to_string();
             assert!(text.contains(why) && !text.contains("os error"), "{text}");
         }

@@ -28,7 +28,7 @@ pub(crate) async fn until_broken<T>(
             Some(Ok(answer)) => take(answer)?,
             Some(Err(error)) if !is_passing(&error) => return Err(Failure::of_call(doing, &error)),
             Some(Err(error)) => return Ok(error.to_string()),
-            None => return Ok("the node ended the answer".to_owned()),
+            None => return Ok("the node closed the stream".to_owned()),
         }
     }
 }

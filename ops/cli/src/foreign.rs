@@ -9,7 +9,7 @@ use clap::{
 
 /// Words that are no commands here, and those that are meant.
 const WORDS: [(&[&str], &str); 18] = [
-    (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: there are no mounts and no items before the path"),
+    (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: paths have no mount or item prefix"),
     (&["cat", "show", "view", "reveal", "print"], "`holdfast get PATH`"),
     (&["set", "write", "add", "create", "edit", "update"], "`holdfast put PATH`"),
     (&["remove", "del", "unset"], "`holdfast rm PATH`"),
@@ -24,7 +24,7 @@ const WORDS: [(&[&str], &str); 18] = [
     (&["health"], "`holdfast cluster health`"),
     (&["whoami", "me"], "`holdfast token lookup`"),
     (&["auth", "signin"], "`holdfast login USER`"),
-    (&["init", "seal", "unseal", "rekey"], "`holdfast operator`, which has it"),
+    (&["init", "seal", "unseal", "rekey"], "a subcommand of `holdfast operator`"),
     (&["envs", "environments"], "`holdfast env list`"),
     (&["server", "agent", "start"], "`holdfastd`, the server"),
 ];
@@ -40,10 +40,10 @@ const VERBS: [(&[&str], &[&str]); 5] = [
 
 /// Flags that a command here does not have, and what is meant.
 const FLAGS: [(&[&str], &str); 4] = [
-    (&["--env-file"], "`holdfast import FILE`: `run` gives a program what is stored, and reads no file"),
+    (&["--env-file"], "`holdfast import FILE`: `run` passes stored secrets to a program and reads no file"),
     (&["--json", "--yaml", "--format"], "`-o json` or `-o yaml`"),
-    (&["--value", "--data", "--from-literal"], "- for standard input, or nothing to be asked: a value is no argument"),
-    (&["--from-file"], "`@FILE` behind the path"),
+    (&["--value", "--data", "--from-literal"], "- for standard input, or nothing to be prompted: a value is never an argument"),
+    (&["--from-file"], "`@FILE` after the path"),
 ];
 
 /// What does here what the word does elsewhere; `usage` tells behind which noun the word stood.
@@ -89,7 +89,7 @@ pub(crate) fn explained(mut error: clap::Error, root: &clap::Command) -> clap::E
 }
 
 fn advise(error: &mut clap::Error, ours: &str) {
-    let tip = StyledStr::from(format!("here it is {ours}"));
+    let tip = StyledStr::from(format!("in holdfast, use {ours}"));
     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
 }
 
@@ -102,7 +102,7 @@ pub(crate) fn misdashed(arguments: &[OsString], root: impl Fn() -> clap::Command
     flags.peek()?;
     let mut root = root();
     let name = flags.find(|name| has_flag(&root, name))?;
-    Some(root.error(ErrorKind::UnknownArgument, format!("`{name}` stands behind one dash: write --{name}")))
+    Some(root.error(ErrorKind::UnknownArgument, format!("`{name}` needs two dashes: write --{name}")))
 }
 
 fn behind_one_dash(word: &str) -> Option<&str> {
@@ -129,16 +129,16 @@ mod tests {
     #[test]
     fn words_of_other_tools_lead_to_the_command_that_does_the_same() {
         for (arguments, ours) in [
-            (&["kv", "get", "app/db"][..], "here it is `holdfast get PATH`"),
-            (&["cp", "a", "b"], "here it is `holdfast secret copy"),
-            (&["whoami"], "here it is `holdfast token lookup`"),
-            (&["secret", "show", "a"], "here it is `holdfast get PATH`"),
-            (&["policy", "write", "dev", "a.yaml"], "here it is `holdfast policy put`"),
-            (&["policy", "show", "dev"], "here it is `holdfast policy get`"),
-            (&["env", "add", "qa"], "here it is `holdfast env create`"),
-            (&["user", "add", "ana"], "here it is `holdfast user create`"),
-            (&["snapshot", "create"], "here it is `holdfast snapshot save`"),
-            (&["audit", "search"], "here it is `holdfast audit query`"),
+            (&["kv", "get", "app/db"][..], "in holdfast, use `holdfast get PATH`"),
+            (&["cp", "a", "b"], "in holdfast, use `holdfast secret copy"),
+            (&["whoami"], "in holdfast, use `holdfast token lookup`"),
+            (&["secret", "show", "a"], "in holdfast, use `holdfast get PATH`"),
+            (&["policy", "write", "dev", "a.yaml"], "in holdfast, use `holdfast policy put`"),
+            (&["policy", "show", "dev"], "in holdfast, use `holdfast policy get`"),
+            (&["env", "add", "qa"], "in holdfast, use `holdfast env create`"),
+            (&["user", "add", "ana"], "in holdfast, use `holdfast user create`"),
+            (&["snapshot", "create"], "in holdfast, use `holdfast snapshot save`"),
+            (&["audit", "search"], "in holdfast, use `holdfast audit query`"),
         ] {
             let said = refused(arguments);
             assert!(said.contains(ours) && !said.contains("similar"), "{said}");
@@ -151,7 +151,7 @@ mod tests {
         for (arguments, ours) in [
             (&["run", "--env-file", ".env", "--", "true"][..], "`holdfast import FILE`"),
             (&["ls", "--json"], "`-o json`"),
-            (&["put", "a", "--value", "hunter2"], "a value is no argument"),
+            (&["put", "a", "--value", "hunter2"], "a value is never an argument"),
             (&["get", "-field=password", "a"], "write --field"),
             (&["ls", "-env", "qa"], "write --env"),
             (&["get", "a", "—reveal"], "write --reveal"),

@@ -84,7 +84,7 @@ impl Source {
 fn inline_value() -> Failure {
     Failure::usage(
         "a value was given on the command line",
-        "every process of this machine can see it there, and the shell keeps it: change that value",
+        "arguments are visible to other processes and are saved in the shell history: change that value",
         "give - (standard input), @FILE or ? (prompt), for a field NAME=-, NAME=@FILE or NAME=?",
     )
 }
@@ -99,8 +99,8 @@ fn unreadable(name: &str, error: &io::Error) -> Failure {
     let what = format!("cannot read {}", harmless(name));
     match (error.kind(), unseen(name)) {
         (io::ErrorKind::NotFound, Some(sign)) => {
-            let why = format!("there is no such file, and its name holds a sign that nobody sees ({})", called(sign));
-            Failure::usage(what, why, "write the name anew; a variable has such a sign from a file with line ends of Windows")
+            let why = format!("there is no such file, and its name contains an invisible character ({})", called(sign));
+            Failure::usage(what, why, "retype the name; such a character often comes from a file with Windows line endings")
         }
         (io::ErrorKind::NotFound, None) => {
             Failure::usage(what, "there is no such file", "check the name and the folder you are in")
@@ -116,8 +116,8 @@ fn limited(from: impl Read, name: &str, bytes_max: u64) -> Result<Zeroizing<Vec<
     if bytes.len() as u64 > bytes_max {
         return Err(Failure::usage(
             format!("{name} is too large"),
-            format!("at most {} MiB are read", bytes_max >> 20),
-            "keep large files elsewhere, and their key here",
+            format!("the limit is {} MiB", bytes_max >> 20),
+            "store large files elsewhere, and only their encryption key here",
         ));
     }
     Ok(bytes)
@@ -150,7 +150,7 @@ pub(crate) fn pem_of(path: &Path) -> Result<Zeroizing<String>, Failure> {
 pub(crate) fn secret_line(path: &str) -> Result<Zeroizing<String>, Failure> {
     let line = secret_text(path)?;
     if line.contains(['\r', '\n']) {
-        let why = "it has several lines, and would be taken with its line breaks";
+        let why = "it has several lines, and the line breaks would become part of it";
         return Err(Failure::usage(format!("cannot use what is in {path}"), why, "give one line of text and nothing else"));
     }
     Ok(line)
@@ -187,7 +187,7 @@ pub(crate) fn bytes_from(argument: &str, prompt: &str) -> Result<Zeroizing<Vec<u
 fn ask(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let answer = ask_twice(prompt)?;
     if answer.is_empty() {
-        let next = "for an empty value on purpose: printf '' | holdfast … -";
+        let next = "to store an empty value on purpose: printf '' | holdfast … -";
         return Err(Failure::usage("no value was given", "nothing was typed, and nothing was sent", next));
     }
     Ok(Zeroizing::new(answer.as_bytes().to_vec()))
@@ -197,7 +197,7 @@ fn ask(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
 pub(crate) fn ask_twice(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let first = ask_once(prompt)?;
     if *ask_once(&format!("{prompt} again"))? != *first {
-        let next = "try again; what has several lines comes from a file, or from standard input";
+        let next = "try again; give a multi-line value in a file or on standard input";
         return Err(Failure::usage("the two values differ", "nothing was sent", next));
     }
     Ok(first)
@@ -211,9 +211,11 @@ pub(crate) fn ask_once(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     }
     let answer = rpassword::prompt_password(format!("{prompt}: ")).map(Zeroizing::new);
     answer.map_err(|error| match error.kind() {
-        io::ErrorKind::UnexpectedEof => {
-            Failure::usage("no value was given", "the input ended before an answer, and nothing was sent", "type it, and Enter")
-        }
+        io::ErrorKind::UnexpectedEof => Failure::usage(
+            "no value was given",
+            "the input ended before an answer, and nothing was sent",
+            "type the value and press Enter",
+        ),
         _ => Failure::io("cannot ask for the value", &error),
     })
 }
@@ -251,14 +253,14 @@ fn fields_of_json(bytes: &[u8]) -> Result<Plain, Failure> {
 /// Says what somebody may not know of a value that is kept as it is.
 fn remark(bytes: &[u8], name: &str, out: &Output) {
     if bytes.is_empty() {
-        out.warn(&format!("{name} is empty: a variable that is not set, or an empty file, gives nothing"));
+        out.warn(&format!("{name} is empty: check for an unset variable or an empty file"));
     }
     let text = std::str::from_utf8(bytes).unwrap_or_default();
     if ends_with_break(text) {
         out.note(&format!("{name} ends with a newline, which is kept; `printf %s` leaves it out"));
     }
     if let Some(sign) = unseen(text).filter(|_| !has_mark(bytes)) {
-        out.note(&format!("{name} holds a sign that nobody sees ({}), which is kept", called(sign)));
+        out.note(&format!("{name} contains an invisible character ({}), which is kept", called(sign)));
     }
     if has_mark(bytes) {
         out.note(&format!("{name} begins with a byte-order mark, which is kept: save the file as UTF-8 without one"));
@@ -267,10 +269,9 @@ fn remark(bytes: &[u8], name: &str, out: &Output) {
 
 /// The fields of a structured value, each from its own source.
 fn fields(given: &[Given], out: &Output) -> Result<Plain, Failure> {
-    let refuse =
-        |why: String| Failure::usage("cannot put the value together", why, "name each field once, and at most one takes -");
+    let refuse = |why: String| Failure::usage("cannot build the value", why, "name each field once, and use - for at most one");
     if given.iter().filter(|one| one.source == Source::Stdin).count() > 1 {
-        return Err(refuse("standard input can be read once".to_owned()));
+        return Err(refuse("standard input can be read only once".to_owned()));
     }
     let mut fields = BTreeMap::new();
     for Given { field, source } in given {
@@ -356,11 +357,11 @@ mod tests {
             (text("/nowhere/at/all").err(), "no such file"),
             (text(&folder.path().display().to_string()).err(), "folder"),
             (text(&file(&folder, b"a\ncaf\xe9")).err(), "line 2, column 4"),
-            (text(&format!("{}/a.env\r", folder.path().display())).err(), "line end of Windows"),
+            (text(&format!("{}/a.env\r", folder.path().display())).err(), "a Windows line ending"),
             (secret_line(&file(&folder, b"\n")).err(), "empty"),
             (secret_line(&file(&folder, b"ana\r\nhunter2\r\n")).err(), "several lines"),
             (fields_of_json(b"[1]").err(), "not a JSON object"),
-            (fields_of_json(b"{\"a\":1,\n\"a\":2}").err(), "line 2, column 1: a stands on line 1 already"),
+            (fields_of_json(b"{\"a\":1,\n\"a\":2}").err(), "line 2, column 1: a is already defined on line 1"),
         ];
         for (failure, named) in cases {
             let failure = failure.unwrap();

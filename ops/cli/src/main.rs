@@ -15,6 +15,7 @@ mod exit;
 mod flag_rules;
 mod following;
 mod foreign;
+mod help;
 mod input;
 mod journal;
 mod node_files;

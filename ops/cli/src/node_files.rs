@@ -56,7 +56,7 @@ impl NodeFiles {
     pub(crate) fn read(home: &Path) -> Result<NodeFiles, String> {
         let kind = std::fs::symlink_metadata(home).map_err(|error| error.to_string())?.file_type();
         if !kind.is_dir() {
-            return Err("it is no directory".into());
+            return Err("it is not a directory".into());
         }
         let mut found = BTreeMap::new();
         for directory in ["", DIRECTORIES[0], DIRECTORIES[1]] {
@@ -67,7 +67,7 @@ impl NodeFiles {
         }
         let files = NodeFiles::of(found)?;
         let (bytes, most) = (files.packed_len(), PACKAGE_BYTES_MAX);
-        if bytes > most { Err(format!("its files have {bytes} bytes, at most {most} travel")) } else { Ok(files) }
+        if bytes > most { Err(format!("its files have {bytes} bytes, but a ticket can carry at most {most}")) } else { Ok(files) }
     }
 
     /// The opposite of [`pack`](NodeFiles::pack).
@@ -77,21 +77,21 @@ impl NodeFiles {
     pub(crate) fn parse(package: &[u8]) -> Result<NodeFiles, String> {
         let mut rest = package;
         if take(&mut rest, MAGIC.len())? != MAGIC {
-            return Err("these are not the files of a node, or those of another version".into());
+            return Err("these are not the files of a node, or they are from another version".into());
         }
         let count = take(&mut rest, 1)?[0];
         let mut found = BTreeMap::new();
         for _ in 0..count {
             let length = take(&mut rest, 1)?[0];
             let name = std::str::from_utf8(take(&mut rest, length.into())?).ok();
-            let known = name.and_then(expected).ok_or("there is a file that no new node has")?;
+            let known = name.and_then(expected).ok_or("it contains a file that does not belong to a new node")?;
             let length = u32::from_be_bytes(take(&mut rest, 4)?.try_into().expect("four bytes are four"));
             let contents = take(&mut rest, usize::try_from(length).unwrap_or(usize::MAX))?.to_vec();
             if found.insert(known, Zeroizing::new(contents)).is_some() {
-                return Err(format!("{known} is there twice"));
+                return Err(format!("{known} appears twice"));
             }
         }
-        if rest.is_empty() { NodeFiles::of(found) } else { Err("there is more than its files".into()) }
+        if rest.is_empty() { NodeFiles::of(found) } else { Err("there is extra data after its files".into()) }
     }
 
     fn of(found: BTreeMap<&'static str, Zeroizing<Vec<u8>>>) -> Result<NodeFiles, String> {
@@ -204,12 +204,12 @@ fn plain_files(home: &Path, directory: &str) -> Result<Vec<String>, String> {
 /// What a file means that `holdfastd kit --add` does not make.
 fn stranger(name: &str) -> String {
     if FOUNDING.contains(&name) {
-        return format!("{name} is there: this node founds a cluster, and joins none");
+        return format!("{name} exists: this node initializes a cluster and cannot join one");
     }
     if name.starts_with("data/") {
-        return format!("{name} is there: a node has run here, and no second one must come under its number");
+        return format!("{name} exists: a node has already run here, and its id cannot be used for a second one");
     }
-    format!("{name} is there, which `holdfastd kit --add` does not make")
+    format!("{name} exists, which `holdfastd kit --add` does not create")
 }
 
 fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
@@ -219,7 +219,7 @@ fn read(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
 }
 
 fn take<'a>(rest: &mut &'a [u8], length: usize) -> Result<&'a [u8], String> {
-    let (taken, left) = rest.split_at_checked(length).ok_or("the files of the node are cut off")?;
+    let (taken, left) = rest.split_at_checked(length).ok_or("the files of the node are truncated")?;
     *rest = left;
     Ok(taken)
 }

@@ -66,15 +66,15 @@ fn a_directory_that_is_no_new_node_is_refused() {
         std::fs::write(kit.path().join(name), "x").unwrap();
         refused(kit.path())
     };
-    assert!(with("data/bootstrap.sealed").contains("founds a cluster"));
-    assert!(with("data/plan.json").contains("founds a cluster"));
-    assert!(with("data/lock").contains("a node has run here"));
-    assert!(with("notes").contains("`holdfastd kit --add` does not make"));
+    assert!(with("data/bootstrap.sealed").contains("initializes a cluster"));
+    assert!(with("data/plan.json").contains("initializes a cluster"));
+    assert!(with("data/lock").contains("a node has already run here"));
+    assert!(with("notes").contains("`holdfastd kit --add` does not create"));
     assert!(refused(Path::new("/nowhere/at/all")).contains("No such file"));
     let kit = kit();
-    assert_eq!(refused(&kit.path().join(SETTINGS)), "it is no directory");
+    assert_eq!(refused(&kit.path().join(SETTINGS)), "it is not a directory");
     std::fs::create_dir(kit.path().join("data/wal")).unwrap();
-    assert!(refused(kit.path()).contains("data/wal is there: a node has run here"));
+    assert!(refused(kit.path()).contains("data/wal exists: a node has already run here"));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_symbolic_link_is_not_followed() {
     let kit = kit();
     let linked = kit.path().join("linked");
     symlink(kit.path(), &linked).unwrap();
-    assert_eq!(refused(&linked), "it is no directory");
+    assert_eq!(refused(&linked), "it is not a directory");
     assert_eq!(refused(kit.path()), "linked is a symbolic link");
     std::fs::remove_file(&linked).unwrap();
     std::fs::remove_file(kit.path().join("seal.key")).unwrap();
@@ -94,16 +94,20 @@ fn a_symbolic_link_is_not_followed() {
 fn what_is_too_large_is_refused() {
     let kit = kit();
     std::fs::write(kit.path().join("tls/ca.pem"), vec![b'x'; PACKAGE_BYTES_MAX]).unwrap();
-    assert!(refused(kit.path()).contains("at most 61440 travel"));
+    assert!(refused(kit.path()).contains("carry at most 61440"));
 }
 
 #[test]
 fn a_package_names_no_other_place_than_a_new_node_has() {
     for name in ["/etc/passwd", "../seal.key", "tls/../seal.key", "tls//peer.key", "./seal.key", "data/wal", "", "data"] {
-        assert_eq!(NodeFiles::parse(&package(&[(name, "x")])).err().unwrap(), "there is a file that no new node has", "{name}");
+        assert_eq!(
+            NodeFiles::parse(&package(&[(name, "x")])).err().unwrap(),
+            "it contains a file that does not belong to a new node",
+            "{name}"
+        );
     }
     let twice = NodeFiles::parse(&package(&[(SETTINGS, "a"), (SETTINGS, "b")]));
-    assert_eq!(twice.err().unwrap(), "holdfast.toml is there twice");
+    assert_eq!(twice.err().unwrap(), "holdfast.toml appears twice");
     assert_eq!(NodeFiles::parse(&package(&[(SETTINGS, "a")])).err().unwrap(), "tls/ca.pem is missing");
 }
 
@@ -113,13 +117,13 @@ fn a_package_is_whole_or_refused() {
     for length in 0..packed.len() {
         assert!(NodeFiles::parse(&packed[..length]).is_err(), "{length} bytes");
     }
-    assert_eq!(NodeFiles::parse(&[&packed[..], b"x"].concat()).err().unwrap(), "there is more than its files");
+    assert_eq!(NodeFiles::parse(&[&packed[..], b"x"].concat()).err().unwrap(), "there is extra data after its files");
     let newer = [b"HFN2", &packed[4..]].concat();
     assert!(NodeFiles::parse(&newer).err().unwrap().contains("another version"));
     let mut endless = package(&[(SETTINGS, "a")]);
     let length = endless.len() - 5;
     endless[length..length + 4].copy_from_slice(&u32::MAX.to_be_bytes());
-    assert!(NodeFiles::parse(&endless).err().unwrap().contains("cut off"));
+    assert!(NodeFiles::parse(&endless).err().unwrap().contains("are truncated"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ pub(crate) fn version(text: &str) -> Result<u64, String> {
     let text = text.trim();
     let digits = text.strip_prefix(['v', 'V']).unwrap_or(text);
     match digits.parse() {
-        Ok(0) => Err("versions count from 1; without a number the newest is meant".to_owned()),
+        Ok(0) => Err("versions start at 1; omit the number for the newest".to_owned()),
         read => read.map_err(|_| "write the number of a version, such as 3 or v3".to_owned()),
     }
 }

@@ -144,7 +144,7 @@ impl Output {
 }
 
 fn not_a_value() -> Failure {
-    Failure::usage("cannot print this as raw or env", "only values have these forms", "use -o table, json or yaml")
+    Failure::usage("cannot print this as raw or env", "these formats are only for secret values", "use -o table, json or yaml")
 }
 
 /// Writes a line for people. Nothing can be done when even standard error is closed.

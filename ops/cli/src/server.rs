@@ -12,7 +12,7 @@ pub(crate) fn program(named: Option<PathBuf>) -> Result<PathBuf, Failure> {
     if let Some(named) = named {
         return Ok(named);
     }
-    let own = std::env::current_exe().map_err(|error| Failure::io("cannot find this program", &error))?;
+    let own = std::env::current_exe().map_err(|error| Failure::io("cannot find the path of this program", &error))?;
     let beside = own.with_file_name("holdfastd");
     Ok(if beside.exists() { beside } else { PathBuf::from("holdfastd") })
 }

@@ -46,7 +46,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) addr: Vec<String>,
 
-    /// Certificates (PEM) that the nodes' certificates must lead to.
+    /// CA certificates (PEM) for verifying the nodes.
     #[arg(
         long,
         global = true,
@@ -57,7 +57,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) ca_file: Option<PathBuf>,
 
-    /// File that holds the token. Otherwise HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE, that of the last login, the profile's, or
+    /// File that holds the token. Otherwise the token comes from HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE, the last login, the profile, or
     /// $XDG_STATE_HOME/holdfast/token. A token is never an argument.
     #[arg(long, global = true, value_name = "FILE", help_heading = "Connection")]
     pub(crate) token_file: Option<PathBuf>,
@@ -74,7 +74,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) cert_file: Option<PathBuf>,
 
-    /// The key of that certificate (PEM).
+    /// The private key of the client certificate (PEM).
     #[arg(
         long,
         global = true,
@@ -96,7 +96,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) profile_file: Option<PathBuf>,
 
-    /// How long one call may take, with all its attempts.
+    /// Time limit for one request, including retries.
     #[arg(long, global = true, env = "HOLDFAST_TIMEOUT", hide_env_values = true, value_name = "DURATION", default_value = "10s",
           value_parser = Bare(output::time::parse_duration), help_heading = "Connection")]
     pub(crate) timeout: Option<Duration>,
@@ -114,7 +114,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) environment: Option<String>,
 
-    /// Form of the answer; a table on a terminal.
+    /// Output format (default: a table on a terminal).
     #[arg(
         short,
         long,
@@ -127,15 +127,15 @@ pub(crate) struct Globals {
     )]
     pub(crate) output: Option<Format>,
 
-    /// Say nothing but the answer.
+    /// Print only the result.
     #[arg(short, long, global = true, help_heading = "Output")]
     pub(crate) quiet: bool,
 
-    /// No colors.
+    /// Disable colors.
     #[arg(long, global = true, help_heading = "Output")]
     pub(crate) no_color: bool,
 
-    /// Do not ask before what cannot be undone.
+    /// Skip confirmation prompts.
     #[arg(long, global = true, env = "HOLDFAST_YES", hide_env_values = true,
           value_parser = Bare(FalseyValueParser::new()), help_heading = "Output")]
     pub(crate) yes: bool,
@@ -258,9 +258,9 @@ impl Session {
     pub(crate) fn keep_login(&self, text: &str) -> Result<PathBuf, Failure> {
         let path = self.login_file.clone().ok_or_else(|| {
             let why = "neither XDG_STATE_HOME nor HOME is set";
-            Failure::usage("there is no place to keep the token", why, "give --out FILE, or -o raw to have it printed")
+            Failure::usage("there is no place to store the token", why, "give --out FILE, or -o raw to print it")
         })?;
-        let failed = |error: std::io::Error| Failure::io(format!("cannot keep the token in {}", path.display()), &error);
+        let failed = |error: std::io::Error| Failure::io(format!("cannot store the token in {}", path.display()), &error);
         if let Some(folder) = path.parent() {
             std::os::unix::fs::DirBuilderExt::mode(std::fs::DirBuilder::new().recursive(true), 0o700)
                 .create(folder)
@@ -276,7 +276,7 @@ impl Session {
     pub(crate) fn kept_login(&self) -> Result<(PathBuf, Token), Failure> {
         let kept = self.login_file.clone().filter(|path| path.is_file());
         let path = kept.ok_or_else(|| {
-            Failure::usage("nobody is logged in", "no token of a login to this cluster is kept", "`holdfast login` keeps one")
+            Failure::usage("nobody is logged in", "no login token is stored for this cluster", "run `holdfast login` first")
         })?;
         let token = read_token(&path, &self.out)?;
         Ok((path, token))
@@ -295,7 +295,11 @@ impl Session {
             let is_empty = self.environment.is_some();
             Failure::usage(
                 "no environment is named",
-                if is_empty { "-e or the profile names an empty text" } else { "a secret belongs to one environment" },
+                if is_empty {
+                    "the environment name in -e or the profile is empty"
+                } else {
+                    "every secret belongs to an environment"
+                },
                 "give -e NAME, or set HOLDFAST_ENV; `holdfast env list` shows them",
             )
         })
@@ -422,7 +426,7 @@ mod tests {
     fn an_environment_is_the_same_with_blanks_around_it_and_an_empty_one_is_none() {
         let named = |name: &str| session(Globals { environment: Some(name.into()), ..Globals::default() }, &[]).unwrap();
         assert_eq!(named("staging\r").environment().unwrap(), "staging");
-        assert!(named("").environment().unwrap_err().to_string().contains("names an empty text"));
+        assert!(named("").environment().unwrap_err().to_string().contains("the profile is empty"));
     }
 
     #[test]
@@ -433,7 +437,7 @@ mod tests {
         assert!(advice(&[]).contains("no token was given: `holdfast login`"));
         assert!(advice(&[("HOLDFAST_TOKEN", "hf_a")]).contains("the token of HOLDFAST_TOKEN"));
         session(Globals::default(), &[state]).unwrap().keep_login("hf_a").unwrap();
-        assert!(advice(&[state]).contains("the login has ended: `holdfast login` again"));
+        assert!(advice(&[state]).contains("the login has expired or was revoked: run `holdfast login` again"));
     }
 
     #[test]

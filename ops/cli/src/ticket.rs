@@ -43,7 +43,7 @@ impl Ticket {
         let Some(encoded) = text.strip_prefix(PREFIX).or_else(|| text.strip_prefix(PREFIX_WITH_SETUP_CODE)) else {
             return Err(match text {
                 text if text.starts_with("hfw_") => "it is a wrapping token: `holdfast unwrap` opens it".into(),
-                text if text.starts_with("hfj") => "it is of another version: use the `holdfast` that made it".into(),
+                text if text.starts_with("hfj") => "it is from another version: use the `holdfast` that created it".into(),
                 _ => format!("it does not begin with {PREFIX}"),
             });
         };
@@ -51,7 +51,7 @@ impl Ticket {
         let json = Zeroizing::new(URL_SAFE_NO_PAD.decode(encoded).map_err(|_| damaged)?);
         let ticket: Ticket = serde_json::from_slice(&json).map_err(|_| damaged)?;
         if ticket.addresses.is_empty() || !ticket.addresses.iter().all(|address| address.starts_with("https://")) {
-            return Err("it names no nodes, or some without https".into());
+            return Err("it lists no nodes, or nodes without https".into());
         }
         Ok(ticket)
     }
@@ -106,6 +106,6 @@ mod tests {
     fn a_ticket_names_nodes_and_all_of_them_by_https() {
         assert!(refused(&ticket("http://a:1").text()).contains("without https"));
         let nowhere = Ticket { addresses: Vec::new(), ..ticket("") };
-        assert!(refused(&nowhere.text()).contains("names no nodes"));
+        assert!(refused(&nowhere.text()).contains("lists no nodes"));
     }
 }

@@ -35,7 +35,7 @@ pub(crate) enum Form {
     /// One mapping, for libraries of YAML 1.1 and 1.2.
     #[value(alias = "yml")]
     Yaml,
-    /// A table of names and values, for `import` alone.
+    /// A table of names and values, for `import` only.
     Csv,
 }
 
@@ -83,7 +83,7 @@ impl Form {
             }),
         });
         let (entries, remarks) = read.map_err(|flaw| {
-            let next = "mend that line, or name the right form with --format";
+            let next = "fix that line, or give the correct format with --format";
             Failure::usage("cannot read the document", flaw.to_string(), next)
         })?;
         Ok(Contents { entries, remarks: sentences(remarks) })
@@ -99,7 +99,7 @@ impl Form {
             Form::Json | Form::Yaml => {}
         }
         if let Some((name, _)) = entries.iter().find(|(_, plain)| plain.is_mistaken_for_bytes()) {
-            let why = format!("{name} has one field $base64, which an import takes for bytes");
+            let why = format!("{name} has a single field $base64, which an import would read as binary data");
             return Err(Failure::usage("cannot write the document", why, "use --format dotenv, or give the field another name"));
         }
         let document: Node = entries.iter().map(|(name, plain)| (name.clone(), plain.node())).collect();
@@ -109,7 +109,8 @@ impl Form {
         let remark = || {
             let names = several(&rounded);
             format!(
-                "many programs round long numbers, or drop zeros at their end, in the fields of {names}: as texts they stay whole"
+                "the fields of {names} contain numbers that many programs round or shorten: store them as strings to keep them \
+                 exact"
             )
         };
         Ok(Written { text: Zeroizing::new(text), remarks: (!rounded.is_empty()).then(remark).into_iter().collect() })
@@ -118,13 +119,13 @@ impl Form {
     fn lines(self, entries: &[(String, Plain)]) -> Result<Written, Failure> {
         let refuse = |name: &str, why: &str| {
             let what = format!("cannot write {name} as {}", if self == Form::Docker { "docker" } else { "dotenv" });
-            Failure::usage(what, why, "use --format json or yaml, which hold every name and value")
+            Failure::usage(what, why, "use --format json or yaml, which can represent every name and value")
         };
         let mut text = Zeroizing::new(String::new());
         let (mut misread, mut no_variables, mut unquoted) = (Vec::new(), Vec::new(), Vec::new());
         for (name, plain) in entries {
             if !dotenv::is_name(name) {
-                return Err(refuse(name, "such a name cannot stand left of `=`"));
+                return Err(refuse(name, "this name is not valid before `=`"));
             }
             let raw = plain.raw();
             let value = std::str::from_utf8(&raw).map_err(|_| refuse(name, "the value is not text"))?;
@@ -143,16 +144,18 @@ impl Form {
         let mut remarks = Vec::new();
         if !no_variables.is_empty() {
             let names = several(&no_variables);
-            remarks.push(format!("no variable can be called {names}: --variables gives names that shells and libraries take"));
+            remarks.push(format!(
+                "{names} cannot be used as variable names: --variables converts them to names that shells and libraries accept"
+            ));
         }
         if !unquoted.is_empty() {
-            remarks.push(format!("only docker reads {} as meant: import this file with --format docker", several(&unquoted)));
+            remarks.push(format!("only docker reads {} correctly: import this file with --format docker", several(&unquoted)));
         }
         if !misread.is_empty() {
             let names = several(&misread);
             remarks.push(format!(
-                "shells read this file as it is meant, libraries of Node and Python misread {names}, perhaps the lines beside it, \
-                 too: give them JSON"
+                "shells read this file correctly, but Node and Python libraries misread {names} and perhaps nearby lines: give \
+                 them JSON instead"
             ));
         }
         Ok(Written { text, remarks })
@@ -194,7 +197,7 @@ fn of_lines(lines: Vec<dotenv::Entry>, mut remarks: Remarks) -> Result<(Entries,
             None => Plain::bytes(entry.value),
             Some(Ok(Node { kind: Kind::Members(members), .. })) => Plain::fields(&members),
             Some(_) => {
-                return Err(Flaw::new(entry.line, 0, format!("{} is marked as fields, and is no JSON object", entry.name)));
+                return Err(Flaw::new(entry.line, 0, format!("{} is marked as fields, but is not a JSON object", entry.name)));
             }
         };
         values::check(&plain, entry.line)?;
@@ -242,7 +245,7 @@ fn check_brackets(Member { name, line, value, .. }: &Member) -> Result<(), Flaw>
     };
     if looks_like_text && value.line == *line {
         let reason =
-            format!("{name}: a value that begins with [ or {{ needs quotes; a list of one stands below its name, behind a dash");
+            format!("{name}: a value that begins with [ or {{ needs quotes; write a one-item list below its name, after a dash");
         return Err(Flaw::new(*line, value.column, reason));
     }
     Ok(())
@@ -255,23 +258,24 @@ fn sentences(mut remarks: Remarks) -> Vec<String> {
         let lines: Vec<usize> = group.iter().map(|(_, line)| *line).collect();
         let place = format!("{} {}", if lines.len() == 1 { "line" } else { "lines" }, several(&lines));
         match group[0].0 {
-            Remark::Comment => format!("what follows ` #` on {place} is a comment, no part of the value: quotes would keep it"),
+            Remark::Comment => format!("what follows ` #` on {place} is a comment, not part of the value: use quotes to keep it"),
             Remark::Joined => {
-                format!("a backslash ends {place}: it joins the line with the next, as in a shell; single quotes would keep both")
-            }
-            Remark::Reference => format!("the reference on {place} is kept as it is: nothing is filled in"),
-            Remark::Shell => {
                 format!(
-                    "the value on {place} is kept with what only a shell or a list understands: `;` `,` `\\` at its end, or `$'…'`"
+                    "{place} ends with a backslash, which joins it with the next line as in a shell; use single quotes to keep \
+                     both"
                 )
             }
+            Remark::Reference => format!("the reference on {place} is kept as it is: variables are not expanded"),
+            Remark::Shell => {
+                format!("the value on {place} is kept with its shell or list syntax: `;` `,` `\\` at its end, or `$'…'`")
+            }
             Remark::Lines => {
-                format!("the value on {place} goes on over lines that look like names with values: is its closing quote missing?")
+                format!("the value on {place} continues over lines that look like other entries: is its closing quote missing?")
             }
             Remark::Unseen => {
                 format!(
-                    "the value on {place} holds a sign that nobody sees, such as a blank at its end or a no-break space: it is kept, \
-                     type the value anew"
+                    "the value on {place} contains an invisible character, such as a trailing or no-break space: it is kept, so \
+                     retype the value if that is wrong"
                 )
             }
             Remark::Rounded => {
@@ -279,25 +283,29 @@ fn sentences(mut remarks: Remarks) -> Vec<String> {
             }
             Remark::Formula => format!("the formula on {place} is imported as a spreadsheet shows it: `=\"007\"` is 007"),
             Remark::Columns => {
-                "there are more columns than names and values: each column is a field of its secret; take away what is none"
+                "there are more columns than name and value, so each column becomes a field of its secret; remove the columns \
+                 that are not fields"
                     .to_owned()
             }
             Remark::Newline => format!("the value on {place} ends with a newline, which is kept: in YAML `|-` leaves it out"),
             Remark::Written => {
-                format!("the key on {place} has `\\n` as two signs, not line breaks: in double quotes they become line breaks")
+                format!(
+                    "the key on {place} contains a literal `\\n` instead of line breaks: put it in double quotes to turn them \
+                     into line breaks"
+                )
             }
             Remark::Masked => {
-                format!("the value on {place} looks like what is shown in the place of a secret: is this the file that holds it?")
+                format!("the value on {place} looks like a placeholder or a masked secret: is this the correct file?")
             }
             Remark::Path => {
                 format!(
-                    "the value on {place} has a tab, line break or the like where a backslash may be meant, as in a path or \
-                     DOMAIN\\user: write `\\\\`, or in YAML and dotenv single quotes around it"
+                    "the value on {place} has a tab, line break or other escape where a backslash may be meant, as in a path or \
+                     DOMAIN\\user: write `\\\\`, or use single quotes in YAML and dotenv"
                 )
             }
-            Remark::List => format!("the value on {place} is a list: it is kept as the text of its JSON"),
+            Remark::List => format!("the value on {place} is a list: it is stored as JSON text"),
             Remark::Manifest => {
-                "this is a Kubernetes Secret: its data are secrets now, its metadata and type are not kept".to_owned()
+                "this is a Kubernetes Secret: its data entries become secrets, and its metadata and type are not kept".to_owned()
             }
         }
     };

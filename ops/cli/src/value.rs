@@ -52,7 +52,7 @@ impl Plain {
                 }
                 members => Plain::fields(members),
             },
-            Kind::Null => return Err("null is no value: write \"\" for an empty one, \"null\" for this word".to_owned()),
+            Kind::Null => return Err("null is not a value: write \"\" for an empty value, or \"null\" for the word".to_owned()),
             Kind::Nothing => Plain::bytes(Vec::new()),
             Kind::Plain(text) | Kind::Text(text) => Plain::bytes(text.as_bytes()),
             Kind::Bytes(bytes) => Plain::bytes(bytes.as_slice()),

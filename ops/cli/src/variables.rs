@@ -80,7 +80,7 @@ impl Variables {
     fn insert(&mut self, name: String, from: String, value: Setting) -> Result<(), Failure> {
         if let Some((other, _)) = self.0.get(&name) {
             let why = format!("{other} and {from} would both be {name}");
-            return Err(Failure::usage("cannot name the variables", why, "name a narrower folder, or move one of them"));
+            return Err(Failure::usage("cannot name the variables", why, "give a narrower folder, or move one of them"));
         }
         self.0.insert(name, (from, value));
         Ok(())
@@ -101,7 +101,7 @@ impl Variables {
                 _ if known.len() > SHOWN => format!("there are {} and {} more", known[..SHOWN].join(", "), known.len() - SHOWN),
                 _ => format!("there are {}", known.join(", ")),
             };
-            let next = "name some that there are: `holdfast ls` shows the secrets that they come from";
+            let next = "name variables that exist: `holdfast ls` shows the secrets that they come from";
             return Err(Failure::usage(format!("there is no variable {missing}"), why, next));
         }
         self.0.retain(|name, _| names.contains(name));

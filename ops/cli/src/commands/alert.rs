@@ -19,38 +19,38 @@ pub(crate) enum Command {
     /// List alerts, the newest last.
     #[command(after_help = "Examples:\n  holdfast alert list\n  holdfast alert list --open -o json")]
     List {
-        /// Only those that nobody has taken note of.
+        /// Show only unacknowledged alerts.
         #[arg(long)]
         open: bool,
-        /// How many at most.
+        /// Maximum number of alerts to show.
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
     /// Show one alert.
     #[command(after_help = "Examples:\n  holdfast alert show 4711")]
     Show {
-        /// Its id.
+        /// The id of the alert.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
     /// Take note of an alert.
     #[command(after_help = "Examples:\n  holdfast alert ack 4711")]
     Ack {
-        /// Its id.
+        /// The id of the alert.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
-    /// Raise an alert that says nothing, to see it arrive.
+    /// Raise a test alert to check its delivery.
     #[command(after_help = "Examples:\n  holdfast alert test\n  holdfast alert test --severity critical")]
     Test {
-        /// note, warning or critical.
+        /// Severity: note, warning or critical.
         #[arg(long, default_value = "warning")]
         severity: String,
-        /// What it says.
+        /// The text of the alert.
         #[arg(long, default_value = "")]
         text: String,
     },
-    /// Show where alerts go, and how far behind each place is.
+    /// List the alert sinks and their undelivered alerts.
     #[command(after_help = "Examples:\n  holdfast alert sinks")]
     Sinks,
     /// Say where alerts go.
@@ -77,13 +77,16 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
     let alerts: Vec<_> = answer.alerts.iter().map(document).collect();
     let body = json!({ "alerts": alerts, "dropped": answer.dropped, "lost": answer.lost, "index": answer.index });
     if answer.lost > 0 {
-        session.out.warn(&format!("{} alerts made room for newer ones before they were delivered or taken note of", answer.lost));
+        session.out.warn(&format!(
+            "{} alerts were dropped to make room for newer ones before they were delivered or acknowledged",
+            answer.lost
+        ));
     }
     session.out.show(&body, |out| {
         let row = |alert: &v1::Alert| {
             let state = match (alert.owed.is_empty(), alert.acknowledged_by.is_empty()) {
-                (_, false) => format!("noted by {}", alert.acknowledged_by),
-                (false, true) => format!("owed to {}", alert.owed.join(", ")),
+                (_, false) => format!("acknowledged by {}", alert.acknowledged_by),
+                (false, true) => format!("pending for {}", alert.owed.join(", ")),
                 (true, true) if alert.no_sink => "no sink".to_owned(),
                 (true, true) => "delivered".to_owned(),
             };
@@ -114,9 +117,9 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
                 ("first", time::local(alert.first_at_ms)),
                 ("last", time::local(alert.last_at_ms)),
                 ("count", alert.count.to_string()),
-                ("owed to", alert.owed.join(", ")),
+                ("pending for", alert.owed.join(", ")),
                 ("failed deliveries", if alert.attempts > 0 { alert.attempts.to_string() } else { String::new() }),
-                ("noted by", noted),
+                ("acknowledged by", noted),
             ],
         )
     })
@@ -124,14 +127,14 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
 
 async fn acknowledge(session: &Session, id: u64) -> Result<(), Failure> {
     let answer = session.client().await?.alerts().acknowledge(v1::AcknowledgeAlertRequest { id }).await;
-    let answer = answer.doing(|| format!("take note of the alert {id}"))?;
-    session.out.done(&json!({ "id": id, "index": answer.index }), &format!("took note of the alert {id}"))
+    let answer = answer.doing(|| format!("acknowledge the alert {id}"))?;
+    session.out.done(&json!({ "id": id, "index": answer.index }), &format!("acknowledged the alert {id}"))
 }
 
 async fn test(session: &Session, severity: String, text: String) -> Result<(), Failure> {
     let answer = session.client().await?.alerts().test(v1::TestAlertRequest { severity, text }).await;
     let answer = answer.doing(|| "raise a test alert".to_owned())?;
-    let sentence = format!("raised the alert {}; `holdfast alert sinks` shows whether it arrives", answer.index);
+    let sentence = format!("raised the alert {}; `holdfast alert sinks` shows whether it is delivered", answer.index);
     session.out.done(&json!({ "id": answer.index }), &sentence)
 }
 

@@ -14,15 +14,15 @@ use crate::{exit::Failure, settings::Session};
 /// The journal.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Show the newest records, and with -f those that follow.
+    /// Show the newest audit records; with -f, keep following new ones.
     Tail(records::Tail),
-    /// Find records by who, what, where and when.
+    /// Search audit records by actor, operation, path and time.
     Query(records::Query),
-    /// Show which secrets somebody has read.
+    /// Show which secrets a principal has read.
     Seen(readers::Seen),
     /// Count how often each secret was read, changed and refused.
     Totals(readers::Totals),
-    /// Recompute the chain and name every damaged record; exits 8 when there is one.
+    /// Verify the hash chain and report every damaged record; exits 8 if there is one.
     Verify(verify::Verify),
     /// Write the journal to a bundle that can be verified anywhere.
     Export(export::Export),

@@ -14,17 +14,17 @@ use crate::{
 /// Certificate roles.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Say which client certificates log in, and what that gives. The nodes need `tls.client_ca`.
+    /// Set which client certificates can log in, and with which policies. The nodes need `tls.client_ca`.
     #[command(after_help = "Examples:
   holdfast cert-role put ci --san-glob '*.ci.example.org' --policy deploy --ttl 20m
   holdfast cert-role put backup --cn backup.example.org --role backup")]
     Put {
-        /// Its name; cert/NAME/… stands in the journal.
+        /// Name of the role; the journal records its logins as cert/NAME/….
         name: String,
-        /// A certificate fits when one of its alternative names fits: * stands for one label or part of it.
+        /// Match certificates with this subject alternative name; * matches one label or part of it.
         #[arg(long = "san-glob", value_name = "NAME", value_delimiter = ',')]
         san_globs: Vec<String>,
-        /// A certificate fits when its common name is this.
+        /// Match certificates with this common name.
         #[arg(long = "cn", value_name = "NAME", value_delimiter = ',')]
         common_names: Vec<String>,
         #[command(flatten)]
@@ -33,10 +33,10 @@ pub(crate) enum Command {
     /// List certificate roles.
     #[command(after_help = "Examples:\n  holdfast cert-role list")]
     List,
-    /// Delete a certificate role, and end the tokens of its logins.
+    /// Delete a certificate role, and revoke the tokens of its logins.
     #[command(after_help = "Examples:\n  holdfast cert-role delete ci")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }

@@ -22,104 +22,106 @@ use crate::{
 /// The cluster.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// The cluster as the node that answers sees it; exits 7 when there is no leader.
-    #[command(after_help = "How far members are behind, and which are silent, is known to the leader: ask it with --addr.
+    /// Show the cluster's status as one node sees it; exits 7 if there is no leader.
+    #[command(after_help = "Only the leader knows each member's replication lag and which are unreachable: query it with --addr.
 
 Examples:
   holdfast cluster status
   holdfast cluster status --addr https://10.0.0.2:7100
   holdfast cluster status -o json")]
     Status,
-    /// How every node is; exits 7 when one does not answer requests or something on it fails.
+    /// Show the health of every node; exits 7 if one is not serving or fails a check.
     #[command(after_help = "No token is needed.\n\nExamples:\n  holdfast cluster health\n  holdfast cluster health -o json")]
     Health,
-    /// Hand a new node its files by a ticket that opens once, and add it as a learner.
+    /// Add a new node as a learner, and create a single-use ticket (join token) for its files.
     Invite(invite::Invite),
-    /// Take the files of a new node by its ticket, on its machine. No token and no settings are needed.
+    /// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
     Join(join::Join),
-    /// Add a member that receives everything and does not vote yet.
+    /// Add a learner: a member that replicates everything but does not vote yet.
     #[command(after_help = "Examples:
   holdfast cluster add-learner 4 --zone b --peer-address 10.0.0.4:7101 --client-address 10.0.0.4:7100")]
     AddLearner {
-        /// A number that no node has ever had.
+        /// A node id that has never been used.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
-        /// The zone it stands in.
+        /// The node's failure zone.
         #[arg(long, default_value = "")]
         zone: String,
-        /// Where the other nodes reach it.
+        /// The address at which other nodes reach it.
         #[arg(long)]
         peer_address: String,
-        /// Where clients reach it.
+        /// The address at which clients reach it.
         #[arg(long)]
         client_address: String,
     },
     /// Let a learner vote.
     #[command(after_help = "Examples:\n  holdfast cluster promote 4")]
     Promote {
-        /// The learner.
+        /// Node id of the learner.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
-        /// Also where one zone would then hold the majority of the votes
+        /// Proceed even if one zone would then hold a majority of the votes
         #[arg(long)]
         even_so: bool,
     },
-    /// Take a voter's vote: it stays as a learner, which follows and answers.
-    #[command(after_help = "A leader hands over first. `promote` gives the vote back.\n\nExamples:\n  holdfast cluster demote 4")]
+    /// Demote a voter to a learner, which still replicates and serves requests.
+    #[command(
+        after_help = "A leader transfers leadership first. `promote` reverses this.\n\nExamples:\n  holdfast cluster demote 4"
+    )]
     Demote {
-        /// The voter.
+        /// Node id of the voter.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
-        /// Also where those left that answer would be no majority
+        /// Proceed even if the remaining reachable voters would not be a majority
         #[arg(long)]
         even_so: bool,
     },
-    /// Put a learner that has caught up in a member's place; that one leaves for good.
+    /// Replace a member with a learner that has caught up, and remove that member permanently.
     #[command(after_help = "Examples:\n  holdfast cluster replace 2 --by 4")]
     Replace {
-        /// The member that leaves.
+        /// Node id of the member to remove.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
-        /// The learner that takes its vote.
+        /// Node id of the learner that becomes a voter.
         #[arg(long, value_name = "NODE_ID", value_parser = numbers::id)]
         by: u64,
     },
-    /// Take a member out. Its number is never used again.
+    /// Remove a member. Its node id cannot be reused.
     #[command(after_help = "Examples:\n  holdfast cluster remove 2\n  holdfast cluster remove 2 --yes")]
     Remove {
-        /// The member.
+        /// Node id of the member.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
-        /// Also where those left that answer would be no majority
+        /// Proceed even if the remaining reachable voters would not be a majority
         #[arg(long)]
         even_so: bool,
     },
     /// Hand leadership over.
     #[command(after_help = "Examples:\n  holdfast cluster transfer-leader\n  holdfast cluster transfer-leader 3")]
     TransferLeader {
-        /// The next leader; the leader chooses when left out.
+        /// Node id of the next leader (default: the leader chooses).
         #[arg(default_value_t = 0, hide_default_value = true)]
         node_id: u64,
     },
-    /// Let a node take no calls, and hand leadership over: before its machine is worked on.
-    #[command(after_help = "Clients go on to the other nodes. It lasts until `resume` or a restart.
+    /// Drain a node before maintenance: it transfers leadership and accepts no requests.
+    #[command(after_help = "Clients switch to the other nodes. The node stays drained until `resume` or a restart.
 
 Examples:
   holdfast cluster drain 2
   holdfast cluster drain 2 --addr https://10.0.0.2:7100")]
     Drain {
-        /// The node; its address has to be among those that are asked.
+        /// The node id; the node's address must be in --addr or the profile.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
     },
     /// Let a drained node take calls again.
     #[command(after_help = "Examples:\n  holdfast cluster resume 2")]
     Resume {
-        /// The node; its address has to be among those that are asked.
+        /// The node id; the node's address must be in --addr or the profile.
         #[arg(value_parser = numbers::id)]
         node_id: u64,
     },
-    /// Make a snapshot on the node that answers.
+    /// Write a local Raft snapshot on the responding node.
     #[command(after_help = "Examples:\n  holdfast cluster snapshot --addr https://10.0.0.2:7100")]
     Snapshot,
 }
@@ -141,7 +143,7 @@ impl Command {
             Command::Promote { node_id, even_so } => {
                 let answer = client.await?.cluster().promote(member(node_id, even_so)).await;
                 let answer = answer.doing(|| format!("promote node {node_id}"))?;
-                changed(session, &format!("node {node_id} votes"), node_id, &answer)
+                changed(session, &format!("node {node_id} is a voter"), node_id, &answer)
             }
             Command::Demote { node_id, even_so } => {
                 let answer = client.await?.cluster().demote(member(node_id, even_so)).await;
@@ -149,35 +151,35 @@ impl Command {
                 changed(session, &format!("node {node_id} is a learner"), node_id, &answer)
             }
             Command::Replace { node_id, by } => {
-                confirm(session, &format!("Take node {node_id} out of the cluster, and let node {by} vote instead?"))?;
+                confirm(session, &format!("Remove node {node_id} from the cluster, and make node {by} a voter instead?"))?;
                 let request = v1::ReplaceRequest { node_id, by_node_id: by };
                 let answer = client.await?.cluster().replace(request).await.doing(|| format!("replace node {node_id}"))?;
-                changed(session, &format!("node {by} votes, and node {node_id} is out"), node_id, &answer)
+                changed(session, &format!("node {by} is a voter, and node {node_id} was removed"), node_id, &answer)
             }
             Command::Remove { node_id, even_so } => {
-                confirm(session, &format!("Take node {node_id} out of the cluster?"))?;
+                confirm(session, &format!("Remove node {node_id} from the cluster?"))?;
                 let answer = client.await?.cluster().remove(member(node_id, even_so)).await;
                 let answer = answer.doing(|| format!("remove node {node_id}"))?;
-                changed(session, &format!("node {node_id} is out"), node_id, &answer)
+                changed(session, &format!("node {node_id} was removed"), node_id, &answer)
             }
             Command::TransferLeader { node_id } => {
                 let answer = client.await?.cluster().transfer_leader(member(node_id, false)).await;
-                let answer = answer.doing(|| "hand leadership over".to_owned())?;
-                changed(session, "leadership was handed over", node_id, &answer)
+                let answer = answer.doing(|| "transfer leadership".to_owned())?;
+                changed(session, "leadership was transferred", node_id, &answer)
             }
             Command::Drain { node_id } => {
                 let answer = client.await?.cluster().drain(member(node_id, false)).await;
                 let answer = answer.doing(|| format!("drain node {node_id}"))?;
-                changed(session, &format!("node {node_id} takes no calls"), node_id, &answer)
+                changed(session, &format!("node {node_id} is drained and accepts no requests"), node_id, &answer)
             }
             Command::Resume { node_id } => {
                 let answer = client.await?.cluster().resume(member(node_id, false)).await;
                 let answer = answer.doing(|| format!("resume node {node_id}"))?;
-                changed(session, &format!("node {node_id} takes calls again"), node_id, &answer)
+                changed(session, &format!("node {node_id} accepts requests again"), node_id, &answer)
             }
             Command::Snapshot => {
                 let answer = client.await?.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
-                let answer = answer.doing(|| "make a snapshot".to_owned())?;
+                let answer = answer.doing(|| "create a snapshot".to_owned())?;
                 session.out.done(&json!({ "index": answer.index }), &format!("snapshot at index {}", answer.index))
             }
         }
@@ -195,14 +197,14 @@ fn changed(session: &Session, sentence: &str, node_id: u64, answer: &v1::Members
 
 async fn status(session: &Session) -> Result<(), Failure> {
     let answer = session.client().await?.cluster().status(v1::StatusRequest {}).await;
-    let status = answer.doing(|| "ask for the status".to_owned())?;
+    let status = answer.doing(|| "get the cluster status".to_owned())?;
     session.out.show(&document(&status), |out| people(out, &status))?;
     if status.leader_id != 0 {
         return Ok(());
     }
     let why = format!("node {} knows of no leader", status.node_id);
-    Err(Failure::new(Exit::Unavailable, "the cluster takes no requests", why)
-        .next("see whether a majority of the nodes runs and can reach each other"))
+    Err(Failure::new(Exit::Unavailable, "the cluster cannot serve requests", why)
+        .next("check that a majority of the nodes is running and can reach each other"))
 }
 
 fn answered_by(status: &v1::StatusResponse) -> String {

@@ -20,18 +20,17 @@ Examples:
   holdfast connection put cache -e production --kind redis --address cache:6379 --admin cache/admin --ca redis-ca.pem
   holdfast connection put crm -e production --kind webhook --address https://hooks.example.com/rotate --admin crm/hook
 
-The administrator's secret has the fields username and password. A webhook needs none; the password of its secret signs the calls.";
+The admin secret has the fields username and password. It is optional for a webhook, where its password signs the requests.";
 
 /// Outside systems.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a connection, or change the one of this name. A node logs in there first.
+    /// Create or update a connection. A node tests the admin login first.
     Put(Box<Put>),
-    /// Log in there now, and show which rights are missing; the exit code is 6 where some are. After a restore it lets the connection
-    /// be used again.
+    /// Test the admin login and show missing privileges; exits 6 if any are missing. After a restore, this also unpauses the connection.
     #[command(after_help = "Examples:\n  holdfast connection check orders-db -e production")]
     Check {
-        /// Its name.
+        /// The name.
         name: String,
     },
     /// List the connections of an environment.
@@ -39,10 +38,10 @@ pub(crate) enum Command {
         after_help = "Examples:\n  holdfast connection list -e production\n  holdfast connection list -e production -o json"
     )]
     List,
-    /// Delete a connection that no schedule uses. Nothing changes in the outside system.
+    /// Delete a connection that no schedule uses. The rotation target itself is not changed.
     #[command(after_help = "Examples:\n  holdfast connection delete orders-db -e production")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }
@@ -51,27 +50,27 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {
-    /// Its name, such as orders-db.
+    /// Name of the connection, such as orders-db.
     name: String,
     /// postgres, mysql (MariaDB too), redis or webhook.
     #[arg(long)]
     kind: String,
-    /// Where it is; for a webhook its URL, without a password in it.
+    /// The server's host:port, or the URL of a webhook without a password.
     #[arg(long, value_name = "HOST:PORT")]
     address: String,
-    /// The database to log in to; the system's own when left out.
+    /// The database to log in to (default: the server's own).
     #[arg(long)]
     database: Option<String>,
-    /// The secret of the administrator, in the same environment.
+    /// Path of the secret with the admin credentials, in the same environment.
     #[arg(long, value_name = "PATH")]
     admin: Option<String>,
-    /// Certificates (PEM) that the system's certificate must lead to; those that the nodes trust when left out.
+    /// CA certificates (PEM) for verifying the server (default: those that the nodes trust).
     #[arg(long, value_name = "FILE", conflicts_with = "no_tls")]
     ca: Option<PathBuf>,
-    /// Speak without TLS: passwords cross the network in the clear.
+    /// Disable TLS; passwords are then sent unencrypted.
     #[arg(long)]
     no_tls: bool,
-    /// Keep it without logging in, because the system is not there yet. `connection check` tries it later.
+    /// Store the connection without testing the login, for a server that does not exist yet. Run `connection check` later.
     #[arg(long)]
     unchecked: bool,
 }
@@ -112,10 +111,10 @@ impl Put {
         connection.warnings.iter().for_each(|warning| session.out.warn(warning));
         let (name, version) = (&connection.name, connection.version);
         let sentence = if connection.is_paused {
-            format!("connection {name} is at v{version}, and is not used before `holdfast connection check {name}` has passed")
+            format!("connection {name} is at v{version}, and is not used until `holdfast connection check {name}` passes")
         } else {
             format!(
-                "connection {name} is at v{version}; `holdfast rotate schedule --connection {name}` has passwords changed there"
+                "connection {name} is at v{version}; use `holdfast rotate schedule --connection {name}` to rotate passwords there"
             )
         };
         session.out.done(&document(&connection), &sentence)
@@ -134,7 +133,7 @@ async fn check(session: &Session, name: String) -> Result<(), Failure> {
             .done(&body, &format!("{name} lets Holdfast log in, and can rotate only its administrator's own password"));
     }
     if answer.missing.is_empty() {
-        return session.out.done(&body, &format!("{name} lets Holdfast in, and no right is missing"));
+        return session.out.done(&body, &format!("the admin login to {name} works, and no privilege is missing"));
     }
     session.out.show(&body, |out| table::rows(out, &["MISSING"], answer.missing.iter().map(|right| [right.clone()])))?;
     Err(Failure::told(Exit::Conflict))

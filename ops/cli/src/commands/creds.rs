@@ -18,7 +18,7 @@ Examples:
   holdfast creds create orders-db -e production --ttl 15m -o json
   PGPASSWORD=$(holdfast creds create orders-db -o raw)         # the password alone
 
-The user is gone from the database when the lease ends, or the token that asked for it.";
+The user is removed from the database when the lease ends, or when the token that requested it expires or is revoked.";
 
 const PUT_EXAMPLES: &str = "\
 Examples:
@@ -28,16 +28,16 @@ Examples:
 /// Credentials for a while.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a user of a database for a while. Its password is shown once and kept nowhere.
+    /// Create a temporary database user. Its password is shown once and not stored.
     #[command(after_help = CREATE_EXAMPLES)]
     Create {
-        /// The role for credentials; `creds role list` shows them.
+        /// The credentials role; `creds role list` shows them.
         role: String,
-        /// How long it lasts, such as 1h; as the role says when left out.
+        /// Lease TTL, such as 1h (default: the role's).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         ttl: Option<u64>,
     },
-    /// Which credentials can be asked for.
+    /// Manage the roles for dynamic credentials.
     #[command(subcommand, visible_alias = "roles")]
     Role(RoleCommand),
 }
@@ -45,35 +45,35 @@ pub(crate) enum Command {
 /// Roles for credentials.
 #[derive(Subcommand)]
 pub(crate) enum RoleCommand {
-    /// Make a role for credentials, or change the one of this name.
+    /// Create or update a credentials role.
     Put(Put),
-    /// List the roles for credentials of an environment.
+    /// List the credentials roles of an environment.
     #[command(after_help = "Examples:\n  holdfast creds role list -e production")]
     List,
-    /// Delete a role for credentials. Leases that came of it go on until they end.
+    /// Delete a credentials role. Its existing leases stay valid until they expire.
     #[command(after_help = "Examples:\n  holdfast creds role delete orders-db -e production")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }
 
-/// Which credentials can be asked for.
+/// Manage the roles for dynamic credentials.
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {
-    /// Its name, such as orders-db. Rules allow it by the path creds/NAME.
+    /// Name of the role, such as orders-db. Policies address it by the path creds/NAME.
     name: String,
-    /// The connection to the database in which users are made.
+    /// The connection to the database in which users are created.
     #[arg(long, value_name = "NAME")]
     connection: String,
-    /// The role of the database whose rights they get; in Redis another user.
+    /// The database role whose privileges the users get; for Redis, another user.
     #[arg(long, value_name = "ROLE")]
     rights_of: String,
-    /// How long a lease lasts where nobody says it, and how long a renewal does; an hour when left out.
+    /// Default lease TTL and renewal period (default: an hour).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     ttl: Option<u64>,
-    /// How long it lasts at most, renewals included; a day when left out.
+    /// Maximum lease lifetime, renewals included (default: a day).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     max_ttl: Option<u64>,
 }
@@ -93,7 +93,7 @@ async fn create(session: &Session, role: String, ttl: Option<u64>) -> Result<(),
     let request =
         v1::CreateCredentialsRequest { environment: session.environment()?, role: role.clone(), ttl_ms: ttl.unwrap_or(0) };
     let made = session.client().await?.credentials().create(request).await;
-    let made = made.doing(|| format!("make credentials of {role}"))?;
+    let made = made.doing(|| format!("create credentials for {role}"))?;
     let (password, lease) = (Zeroizing::new(made.password), made.lease.unwrap_or_default());
     if session.out.format() == Format::Raw {
         return session.out.text(&password);
@@ -108,7 +108,7 @@ async fn create(session: &Session, role: String, ttl: Option<u64>) -> Result<(),
         ];
         table::facts(out, facts)
     })?;
-    session.out.note("the password is shown this once");
+    session.out.note("the password is shown only once");
     Ok(())
 }
 
@@ -124,8 +124,8 @@ impl Put {
             ..Default::default()
         };
         let put = session.client().await?.credentials().put_role(role).await;
-        let put = put.doing(|| format!("put the role {} for credentials", self.name))?;
-        let sentence = format!("the role {} for credentials is at v{}", put.name, put.version);
+        let put = put.doing(|| format!("write the credentials role {}", self.name))?;
+        let sentence = format!("the credentials role {} is at v{}", put.name, put.version);
         session.out.done(&document(&put), &sentence)
     }
 }
@@ -134,7 +134,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListCredentialRolesRequest { environment: environment.clone() };
     let answer = session.client().await?.credentials().list_roles(request).await;
-    let answer = answer.doing(|| format!("list the roles for credentials of {environment}"))?;
+    let answer = answer.doing(|| format!("list the credentials roles of {environment}"))?;
     let roles: Vec<_> = answer.roles.iter().map(document).collect();
     session.out.show(&json!({ "roles": roles, "index": answer.index }), |out| {
         let row = |role: &v1::CredentialRole| {
@@ -148,9 +148,9 @@ async fn list(session: &Session) -> Result<(), Failure> {
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::DeleteCredentialRoleRequest { environment: session.environment()?, name: name.clone() };
     let answer = session.client().await?.credentials().delete_role(request).await;
-    let answer = answer.doing(|| format!("delete the role {name} for credentials"))?;
+    let answer = answer.doing(|| format!("delete the credentials role {name}"))?;
     answer.warning.iter().for_each(|warning| session.out.warn(warning));
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the role {name} for credentials"))
+    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the credentials role {name}"))
 }
 
 fn document(role: &v1::CredentialRole) -> Value {

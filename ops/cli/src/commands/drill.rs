@@ -25,7 +25,7 @@ use scratch::Scratch;
   holdfast drill --from ./backups --seal kit/node1 --report-to-cluster
 
 A canary is a line `environment:path BLAKE3-of-the-value`; `holdfast secret get PATH -o raw | b3sum` makes one.
-The scratch cluster listens on loopback, and everything of it is gone when the drill ends.")]
+The scratch cluster listens on loopback, and is deleted completely when the drill ends.")]
 pub(crate) struct Drill {
     /// Where the snapshots are: a directory, file:///path or s3://bucket/prefix.
     #[arg(long, value_name = "PLACE")]
@@ -33,19 +33,19 @@ pub(crate) struct Drill {
     /// Directory with seal.json and seal.key of the cluster.
     #[arg(long, value_name = "DIR")]
     seal: PathBuf,
-    /// As of this record; the newest when left out.
+    /// Restore to this journal record (default: the newest).
     #[arg(long, value_name = "RECORD")]
     at_revision: Option<u64>,
-    /// Known secrets: a file with lines `environment:path digest`.
+    /// Secrets to check after the restore: a file with lines `environment:path digest`.
     #[arg(long, value_name = "FILE")]
     canaries: Option<PathBuf>,
-    /// Where the signed report goes; drill-TIME.json here when left out.
+    /// File for the signed report (default: drill-TIME.json in the current directory).
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
-    /// Tell the cluster that the settings name what was found: its health shows the age of the last drill.
+    /// Report the result to the configured cluster, whose health shows the age of the last drill.
     #[arg(long)]
     report_to_cluster: bool,
-    /// The server's program; the one beside this program when left out.
+    /// Path of holdfastd (default: the one beside this program).
     #[arg(long, value_name = "PATH")]
     server: Option<PathBuf>,
 }
@@ -59,7 +59,7 @@ impl Drill {
         let outcome = tokio::select! {
             // Asked first: whoever interrupts must not leave servers behind.
             biased;
-            _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Partial, "the drill was interrupted", "somebody asked it to stop")),
+            _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Partial, "the drill was interrupted", "it received a signal to stop")),
             outcome = self.through(session, &mut scratch, &canaries, &mut report, started) => outcome,
         };
         scratch.stop();
@@ -77,8 +77,8 @@ impl Drill {
         if report.passed() {
             return Ok(());
         }
-        Err(Failure::new(Exit::Integrity, "the drill failed", format!("{} tells in which step", path.display()))
-            .next("these snapshots would not bring the cluster back: look into it now"))
+        Err(Failure::new(Exit::Integrity, "the drill failed", format!("{} shows which step failed", path.display()))
+            .next("these snapshots could not restore the cluster: investigate now"))
     }
 
     async fn through(
@@ -121,7 +121,7 @@ impl Drill {
         let answer = session.client().await?.snapshots().report_drill(request).await;
         let answer = answer.doing(|| "report the drill to the cluster".to_owned())?;
         session.out.note(&format!(
-            "the cluster has it as record {} (report {})",
+            "recorded in the cluster's journal as record {} (report {})",
             answer.index,
             hex::encode(&report::digest(signed))
         ));

@@ -19,9 +19,9 @@ pub(crate) enum Command {
     /// Create an environment with keys and a store of its own.
     #[command(after_help = "Examples:\n  holdfast env create production --description 'what customers use'")]
     Create {
-        /// Lower-case letters, digits and dashes.
+        /// Name of the environment: lower-case letters, digits and dashes.
         name: String,
-        /// What it is for.
+        /// A description of what it is for.
         #[arg(long, default_value = "")]
         description: String,
     },
@@ -30,25 +30,25 @@ pub(crate) enum Command {
         after_help = "Examples:\n  holdfast env set production --approvals 2\n  holdfast env set production --emergency-approvals 1"
     )]
     Set {
-        /// Its name.
+        /// The name.
         name: String,
-        /// Approvals that a promotion into it needs.
+        /// Number of approvals that a promotion into it needs.
         #[arg(long, required_unless_present = "emergency_approvals")]
         approvals: Option<u32>,
-        /// Approvals that an emergency needs before secrets change at once (`rotate now --emergency`); 0: nobody else is asked.
+        /// Number of approvals that an emergency rotation (`rotate now --emergency`) needs; 0 means none.
         #[arg(long)]
         emergency_approvals: Option<u32>,
     },
-    /// Seal an environment on all nodes: nobody reads or writes there, not even root, until it is unsealed.
+    /// Seal an environment on all nodes: nobody, not even root, can read or write it until it is unsealed.
     #[command(after_help = "Examples:\n  holdfast env seal production")]
     Seal {
-        /// Which one.
+        /// Name of the environment.
         name: String,
     },
-    /// Let an environment be read and written again.
+    /// Unseal an environment, so that it can be read and written again.
     #[command(after_help = "Examples:\n  holdfast env unseal production")]
     Unseal {
-        /// Which one.
+        /// Name of the environment.
         name: String,
     },
 }
@@ -76,7 +76,7 @@ impl Command {
                 let answer = session.client().await?.keys().unseal_environment(request).await;
                 let answer = answer.doing(|| format!("unseal the environment {name}"))?;
                 let document = json!({ "name": name, "sealed": false, "index": answer.index });
-                session.out.done(&document, &format!("{name} is open again"))
+                session.out.done(&document, &format!("{name} is unsealed"))
             }
         }
     }
@@ -107,7 +107,8 @@ async fn set(session: &Session, request: v1::SetEnvironmentRequest) -> Result<()
     let answer = session.client().await?.environments().set(request).await;
     let answer = answer.doing(|| format!("change the environment {name}"))?;
     let v1::Environment { approvals, emergency_approvals, .. } = &answer;
-    let sentence = format!("promotions into {name} need {approvals} approvals, and emergencies there {emergency_approvals}");
+    let sentence =
+        format!("promotions into {name} need {approvals} approvals, and emergency rotations there need {emergency_approvals}");
     session.out.done(&document(&answer), &sentence)
 }
 

@@ -38,34 +38,34 @@ Examples:
   holdfast export -e staging --prefix app --format docker --variables --out app.env
   holdfast export -e staging --prefix app --format dotenv --variables --reveal
 
-Each form is for certain readers:
+Formats and what reads them:
   dotenv   shells (set -a; . ./.env), the dotenv libraries of Node and Python, holdfast import
-  docker   docker run --env-file and kubectl create secret --from-env-file, which take quotes for a part of the value
-  json     every program that reads JSON; the only form besides yaml for values that are not text
+  docker   docker run --env-file and kubectl create secret --from-env-file, which treat quotes as part of the value
+  json     every program that reads JSON; the only format besides yaml for values that are not text
   yaml     libraries of YAML 1.1 (PyYAML) and 1.2
-A form that cannot hold a value names it, and the form that can. Importing what was exported as dotenv, json or yaml gives the
+If a format cannot represent a value, the error names one that can. Importing what was exported as dotenv, json or yaml gives the
 same secrets, those with fields too.";
 
 /// Writes many secrets to a document.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Export {
-    /// Folder whose secrets are meant; the names in the document are the paths below it.
+    /// Folder to export; the names in the output are the paths below it.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
-    /// The form of the document; otherwise the name of --out, or dotenv.
+    /// Output format (default: from the extension of --out, or dotenv).
     #[arg(long, value_enum)]
     format: Option<Form>,
-    /// Write to a new file that nobody else may read, not to standard output.
+    /// Write to a new private file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Write over the file where there is one.
+    /// Overwrite the file if it exists.
     #[arg(long, requires = "out")]
     overwrite: bool,
-    /// Names as variables: db/api-key becomes DB_API_KEY.
+    /// Convert paths to variable names: db/api-key becomes DB_API_KEY.
     #[arg(long)]
     variables: bool,
-    /// Allow values on the terminal.
+    /// Allow printing values to a terminal.
     #[arg(long)]
     reveal: bool,
 }
@@ -74,7 +74,7 @@ impl Export {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.out.is_none() && session.out.is_terminal && !self.reveal {
             let next = "give --out FILE, redirect the output, or give --reveal";
-            return Err(Failure::usage("values are not shown on a terminal unasked", "the output is a terminal", next));
+            return Err(Failure::usage("values are not shown on a terminal without --reveal", "the output is a terminal", next));
         }
         let client = session.client().await?;
         let (environment, prefix) = folder_of(session, &client, self.prefix.as_deref()).await?;
@@ -86,7 +86,7 @@ impl Export {
             let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
             let nothing = format!("there is no secret{below} in {environment}");
             if self.overwrite {
-                let next = "`holdfast ls` shows what there is; the file is as it was";
+                let next = "run `holdfast ls` to see what exists; the file is unchanged";
                 return Err(Failure::new(Exit::NotFound, "nothing was exported", nothing).next(next));
             }
             session.out.warn(&nothing);
@@ -101,10 +101,10 @@ impl Export {
         written.remarks.iter().for_each(|remark| session.out.note(remark));
         if !orders.is_empty() {
             let where_they_are = match self.variables {
-                true => "they are left out, and stand in the document without --variables",
-                false => "they stand in the document",
+                true => "they are left out; export without --variables to include them",
+                false => "they are included in the document",
             };
-            session.out.warn(&format!("programs take orders from {}: {where_they_are}", several(&orders)));
+            session.out.warn(&format!("the variables {} can change how programs run: {where_they_are}", several(&orders)));
         }
         session.out.note(&format!("exported {} of {environment}", secrets(done)));
         partial("exported", done, paths.len(), failed)
@@ -118,9 +118,11 @@ impl Export {
                 Format::Table | Format::Env => Ok(Form::Dotenv),
                 Format::Json => Ok(Form::Json),
                 Format::Yaml => Ok(Form::Yaml),
-                Format::Raw => {
-                    Err(Failure::usage("cannot export as raw", "many values need names", "use --format dotenv, json or yaml"))
-                }
+                Format::Raw => Err(Failure::usage(
+                    "cannot export as raw",
+                    "raw output cannot hold several values",
+                    "use --format dotenv, json or yaml",
+                )),
             },
         }
     }
@@ -137,11 +139,7 @@ impl Export {
             let name = name(&path);
             if let Some(other) = seen.insert(name.clone(), path.clone()) {
                 let why = format!("{other} and {path} would both be {name}");
-                return Err(Failure::usage(
-                    "cannot export as variables",
-                    why,
-                    "leave --variables out, or name a narrower --prefix",
-                ));
+                return Err(Failure::usage("cannot export as variables", why, "omit --variables, or give a narrower --prefix"));
             }
             named.push((name, plain));
         }
@@ -153,8 +151,8 @@ impl Export {
         let path = proto_text::at_home(path);
         write_private(&path, text, self.overwrite).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
-                let next = "give --overwrite to write over it, or another name";
-                Failure::usage(format!("cannot write {}", path.display()), "there is such a file", next)
+                let next = "give --overwrite to replace it, or choose another name";
+                Failure::usage(format!("cannot write {}", path.display()), "the file already exists", next)
             }
             _ => Failure::io(format!("cannot write {}", path.display()), &error),
         })
@@ -188,7 +186,7 @@ pub(super) async fn read(session: &Session, client: &Client, environment: &str, 
                 Some(get_many_result::Result::Refused(refusal)) => {
                     failed.push(exit::refused(&format!("read {path}"), refusal.code, &refusal.message));
                 }
-                None => failed.push(exit::refused(&format!("read {path}"), 2, "the node answered nothing")),
+                None => failed.push(exit::refused(&format!("read {path}"), 2, "the node returned an empty response")),
             }
         }
     }

@@ -9,22 +9,22 @@ use crate::{commands::warn_of_strangers, output::time, settings::Session};
 /// What the token of a login may, and how long it lasts.
 #[derive(Args, Debug)]
 pub(crate) struct Given {
-    /// What a login may.
+    /// Policies that a login gets.
     #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
     policies: Vec<String>,
-    /// What it may besides, by role.
+    /// Roles that a login gets.
     #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
     roles: Vec<String>,
-    /// How long a login lasts, and each renewal of it.
+    /// Lifetime of a login's token, and of each renewal.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "8h")]
     ttl: u64,
-    /// How long it lasts however often it is renewed; without it, it cannot be renewed.
+    /// Maximum lifetime, renewals included; without it, the token cannot be renewed.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     max_ttl: Option<u64>,
-    /// Networks from where one may log in, and from where the token counts, such as 10.0.0.0/8; any when left out.
+    /// Networks from which logins are allowed and the token is valid, such as 10.0.0.0/8 (default: any).
     #[arg(long = "bind-cidr", value_name = "NETWORK", value_delimiter = ',')]
     networks: Vec<String>,
-    /// Environments in which the token counts; as its policies say when left out.
+    /// Environments in which the token is valid (default: all that its policies allow).
     #[arg(long = "bind-env", value_name = "NAME", value_delimiter = ',')]
     environments: Vec<String>,
 }

@@ -35,13 +35,13 @@ Examples:
   holdfast import vault --dry-run                         all that a running Vault or OpenBao has
 
 NAME becomes the path PREFIX + NAME. In JSON and YAML a nested object becomes one structured secret, and of a Kubernetes
-Secret the data are taken. A table has a column `name` and one `value`, or one for each field. A value is kept as it was
-typed: 1.10, 0x1F, no and ${HOME} are texts. What cannot be kept so is refused with its line.";
+Secret the data entries are imported. A CSV table has the columns `name` and `value`, or one column for each field. Values are kept
+as typed: 1.10, 0x1F, no and ${HOME} stay strings. Anything that cannot be kept exactly is refused, with its line number.";
 
 /// What to do about secrets that are there.
-const WAY_ON: &str = "--overwrite adds a version where the value is another, --skip-existing leaves them as they are";
+const WAY_ON: &str = "--overwrite adds a version where the value differs, and --skip-existing leaves existing secrets unchanged";
 
-/// Brings in many secrets: those of a document, where no other place is named.
+/// Imports secrets from a file, unless another source is named.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub(crate) struct Command {
@@ -54,7 +54,7 @@ pub(crate) struct Command {
 /// Where secrets come from that are in no document.
 #[derive(Subcommand)]
 enum Place {
-    /// Bring in what a running Vault or OpenBao has: secrets with their versions, policies, roles and users.
+    /// Import from a running Vault or OpenBao: secrets with their versions, policies, roles and users.
     Vault(vault::Vault),
 }
 
@@ -64,7 +64,7 @@ impl Command {
             (Some(Place::Vault(vault)), _) => vault.run(session).await,
             (None, Some(document)) => document.run(session).await,
             (None, None) => {
-                Err(Failure::usage("nothing was imported", "no document is named", "`holdfast import --help` shows how"))
+                Err(Failure::usage("nothing was imported", "no file was given", "`holdfast import --help` shows how"))
             }
         }
     }
@@ -84,25 +84,25 @@ pub(crate) fn name_a_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 struct Import {
-    /// The document; - for standard input.
+    /// The file to import, or - for standard input.
     file: String,
-    /// Its form; otherwise its name tells.
+    /// Format of the file (default: from its extension).
     #[arg(long, value_enum)]
     format: Option<Form>,
-    /// Folder to put them below.
+    /// Folder to import into.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
-    /// Show what would be done, and end as the import would. Rules for values are asked only when something is written.
+    /// Show what would be done, with the exit code that the import would have. Value rules are not checked.
     #[arg(long)]
     dry_run: bool,
-    /// Add a version where there is a secret with another value; otherwise that is a conflict. A token that may not read the secret
-    /// adds one in any case.
+    /// Add a version if a secret exists with a different value, instead of reporting a conflict. A token that may not read the secret
+    /// always adds one.
     #[arg(long, conflicts_with = "skip_existing")]
     overwrite: bool,
-    /// Leave secrets that are there as they are.
+    /// Leave existing secrets unchanged.
     #[arg(long)]
     skip_existing: bool,
-    /// All or nothing, in one transaction: 128 secrets at most.
+    /// Import all or nothing, in one transaction of at most 128 secrets.
     #[arg(long, conflicts_with_all = ["skip_existing", "dry_run"])]
     atomic: bool,
 }
@@ -155,8 +155,8 @@ impl Import {
     /// Names and values of the document.
     fn entries(&self, session: &Session) -> Result<Vec<Entry>, Failure> {
         let unknown = || {
-            let next = "give --format dotenv, docker, json, yaml or csv; a spreadsheet is saved as CSV first";
-            Failure::usage(format!("cannot tell the form of {}", self.file), "its name does not say", next)
+            let next = "give --format dotenv, docker, json, yaml or csv; save a spreadsheet as CSV first";
+            Failure::usage(format!("cannot detect the format of {}", self.file), "its file name has no known extension", next)
         };
         let form = self.format.or_else(|| Form::of_file(&self.file)).ok_or_else(unknown)?;
         let contents = form.parse(&input::text(&self.file)?)?;
@@ -189,7 +189,7 @@ impl Import {
         let answer =
             answer.doing(|| format!("import {} (nothing was written)", self.file)).map_err(|failure| match failure.exit {
                 Exit::Conflict => failure.next(WAY_ON),
-                Exit::Usage => failure.next("mend that, or import without --atomic: then each secret is written by itself"),
+                Exit::Usage => failure.next("fix that, or import without --atomic to write each secret separately"),
                 _ => failure,
             })?;
         answer.warnings.iter().for_each(|warning| session.out.warn(warning));
@@ -269,15 +269,20 @@ impl Import {
 /// As [`partial`], with what to do about secrets that are there.
 fn ended(verb: &str, done: usize, asked: usize, failed: Vec<Failure>) -> Result<(), Failure> {
     let has_conflict = failed.iter().any(|failure| failure.exit == Exit::Conflict);
-    let next = if has_conflict { WAY_ON } else { "mend what failed, and import again: --skip-existing leaves what is there" };
+    let next = if has_conflict {
+        WAY_ON
+    } else {
+        "fix what failed, and import again: --skip-existing leaves existing secrets unchanged"
+    };
     partial(verb, done, asked, failed).map_err(|failure| failure.next(next))
 }
 
 fn warn_of_empty(session: &Session, paths: &[&str]) {
     if !paths.is_empty() {
-        session
-            .out
-            .warn(&format!("an empty value replaces the one of {}; `holdfast secret rollback` brings it back", several(paths)));
+        session.out.warn(&format!(
+            "an empty value replaces the current value of {}; `holdfast secret rollback` restores it",
+            several(paths)
+        ));
     }
 }
 

@@ -17,32 +17,32 @@ Examples:
   holdfast issuer put github --url https://token.actions.githubusercontent.com --audience holdfast --jwks-url https://token.actions.githubusercontent.com/.well-known/jwks --bound-claim repository=org/app --policy deploy --ttl 20m
   holdfast issuer put k8s --url https://kubernetes.default.svc --audience holdfast --jwks-file keys.json --bound-claim /kubernetes.io/namespace=web --role reader
 
-A claim below others is named by its place: /kubernetes.io/namespace.";
+Name a nested claim by its path: /kubernetes.io/namespace.";
 
 /// Issuers.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Say whose signed tokens (JWT) log in, and what that gives.
+    /// Add or update an issuer (identity provider) whose JWTs can log in, and set their policies.
     #[command(after_help = PUT_EXAMPLES)]
     Put {
-        /// Its name; jwt/NAME/… stands in the journal.
+        /// Name of the issuer; the journal records its logins as jwt/NAME/….
         name: String,
-        /// What `iss` must be.
+        /// The issuer URL, which the `iss` claim must equal.
         #[arg(long, value_name = "URL")]
         url: String,
-        /// What `aud` must hold.
+        /// The audience, which the `aud` claim must contain.
         #[arg(long, value_name = "AUDIENCE")]
         audience: String,
         /// File with its JSON Web Key Set.
         #[arg(long, value_name = "FILE", required_unless_present = "jwks_url", conflicts_with = "jwks_url")]
         jwks_file: Option<String>,
-        /// Address from where each node fetches its JSON Web Key Set.
+        /// URL from which each node fetches the issuer's JSON Web Key Set.
         #[arg(long, value_name = "URL")]
         jwks_url: Option<String>,
-        /// A claim that must have exactly this value: one at least that says whose token it is.
+        /// A claim that must have exactly this value. Bind at least one claim that identifies the caller.
         #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = claim)]
         bound_claims: Vec<(String, String)>,
-        /// Let everybody log in for whom the issuer signs a token for this audience.
+        /// Allow anyone with a token from this issuer for this audience to log in.
         #[arg(long)]
         any_subject: bool,
         #[command(flatten)]
@@ -51,10 +51,10 @@ pub(crate) enum Command {
     /// List issuers.
     #[command(after_help = "Examples:\n  holdfast issuer list")]
     List,
-    /// Delete an issuer, and end the tokens of its logins.
+    /// Delete an issuer, and revoke the tokens of its logins.
     #[command(after_help = "Examples:\n  holdfast issuer delete github")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }

@@ -15,16 +15,16 @@ use crate::{
 /// Keys.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Versions of all keys, how many values each wraps, and which environments are sealed.
+    /// Show all key versions, how many values each encrypts, and which environments are sealed.
     #[command(after_help = "Examples:\n  holdfast key status\n  holdfast key status -o json")]
     Status,
-    /// Add a version of an environment's key; its values come under it in the background.
+    /// Rotate an environment's key; its values are re-encrypted in the background.
     #[command(after_help = "Examples:\n  holdfast key rotate production\n  holdfast key rotate --system")]
     Rotate {
-        /// Which environment.
+        /// The environment whose key to rotate.
         #[arg(required_unless_present = "system")]
         environment: Option<String>,
-        /// The key of what the system keeps for itself.
+        /// Rotate the system key, which encrypts the cluster's own secrets.
         #[arg(long, conflicts_with = "environment")]
         system: bool,
     },
@@ -46,13 +46,13 @@ async fn rotate(session: &Session, environment: String, system: bool) -> Result<
     let document = json!({ "of": what, "version": answer.version, "index": answer.index });
     session.out.done(
         &document,
-        &format!("the key of {what} is at v{}; `holdfast key status` shows how its values follow", answer.version),
+        &format!("the key of {what} is at v{}; `holdfast key status` shows the progress of re-encryption", answer.version),
     )
 }
 
 async fn status(session: &Session) -> Result<(), Failure> {
     let answer = session.client().await?.keys().status(v1::KeyStatusRequest {}).await;
-    let status = answer.doing(|| "ask for the keys".to_owned())?;
+    let status = answer.doing(|| "get the status of the keys".to_owned())?;
     session.out.show(&document(&status), |out| people(out, &status))
 }
 
@@ -78,7 +78,7 @@ fn people(out: &mut dyn Write, status: &v1::KeyStatusResponse) -> io::Result<()>
             let standing = match (environment.sealed, version.version == newest) {
                 (true, _) => format!("sealed by {}", environment.sealed_by),
                 (false, true) => "newest".to_owned(),
-                (false, false) => "being left".to_owned(),
+                (false, false) => "being retired".to_owned(),
             };
             [environment.name.clone(), format!("v{}", version.version), version.values.to_string(), added, standing]
         })

@@ -18,10 +18,10 @@ Examples:
   holdfast lease list -e production --principal ci/build -o json
 
 States:
-  making        the user is being made
+  making        the user is being created
   active        its holder has the password
   ending        the user is being removed
-  irrevocable   it could not be removed several times; that is tried on and on";
+  irrevocable   removing the user has failed several times; it is still retried";
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
@@ -29,7 +29,7 @@ Examples:
   holdfast lease revoke --prefix orders-db/ -e production
   holdfast lease revoke --principal ci/build -e production
 
-A lease that is irrevocable is tried again now.";
+For an irrevocable lease, the removal is retried now.";
 
 /// Leases of credentials.
 #[derive(Subcommand)]
@@ -37,25 +37,25 @@ pub(crate) enum Command {
     /// List leases: your own, and those that you may list.
     #[command(after_help = LIST_EXAMPLES)]
     List {
-        /// What their names begin with; `orders-db/` are those of a role.
+        /// Only leases whose names start with this prefix; `orders-db/` selects one role.
         #[arg(default_value = "", hide_default_value = true)]
         prefix: String,
-        /// Only those of this user or program.
+        /// Only the leases of this principal.
         #[arg(long, value_name = "PRINCIPAL")]
         principal: Option<String>,
     },
-    /// Move the end of a lease, up to the maximum of its role.
+    /// Extend a lease, up to the maximum of its role.
     #[command(after_help = "Examples:
   holdfast lease renew orders-db/1842 -e production
   holdfast lease renew orders-db/1842 -e production --increment 30m")]
     Renew {
-        /// Its name.
+        /// The name.
         lease: String,
-        /// How long it lasts from now on; as its role said when left out.
+        /// The new TTL, counted from now (default: the role's).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         increment: Option<u64>,
     },
-    /// End leases: their users are removed from the database within moments.
+    /// Revoke leases; their users are removed from the database within moments.
     Revoke(Revoke),
 }
 
@@ -63,16 +63,16 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = REVOKE_EXAMPLES, group = ArgGroup::new("which").required(true))]
 pub(crate) struct Revoke {
-    /// The name of one.
+    /// The name of the lease to revoke.
     #[arg(group = "which", value_parser = NonEmptyStringValueParser::new())]
     lease: Option<String>,
-    /// All whose names begin so.
+    /// Revoke all leases whose names start with this prefix.
     #[arg(long, group = "which", value_parser = NonEmptyStringValueParser::new())]
     prefix: Option<String>,
-    /// All of this user or program.
+    /// Revoke all leases of this principal.
     #[arg(long, group = "which", value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     principal: Option<String>,
-    /// Forget them at once, for a database that is gone for good: where it is not, their users stay in it.
+    /// Force-remove the leases without removing their users, for a database that no longer exists.
     #[arg(long)]
     forget: bool,
 }
@@ -130,14 +130,14 @@ async fn renew(session: &Session, name: String, increment: Option<u64>) -> Resul
     lease.warnings.iter().for_each(|warning| session.out.warn(&format!("the lease: {warning}")));
     let mut shown = document(&lease);
     shown["index"] = json!(lease.index);
-    session.out.done(&shown, &format!("the lease {name} ends {}", time::local(lease.expires_at_ms)))
+    session.out.done(&shown, &format!("the lease {name} expires {}", time::local(lease.expires_at_ms)))
 }
 
 impl Revoke {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let environment = session.environment()?;
         if self.forget {
-            let question = "Their users stay in the database, unless that is gone, and nobody removes them any more.";
+            let question = "Their users will stay in the database, if it still exists, and will never be removed.";
             confirm(session, question)?;
         }
         let request = v1::RevokeLeasesRequest {
@@ -148,7 +148,7 @@ impl Revoke {
             forget: self.forget,
         };
         let answer = session.client().await?.leases().revoke(request).await;
-        let answer = answer.doing(|| format!("end leases of {environment}"))?;
+        let answer = answer.doing(|| format!("revoke leases of {environment}"))?;
         let leases = if answer.count == 1 { "lease" } else { "leases" };
         let done = if self.forget { "forgot" } else { "ended" };
         session.out.done(&json!({ "count": answer.count, "index": answer.index }), &format!("{done} {} {leases}", answer.count))

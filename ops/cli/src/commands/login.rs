@@ -24,20 +24,20 @@ Examples:
   holdfast login --issuer github --jwt-file -
   TOKEN=$(holdfast login ana -o raw)
 
-The token is kept in a file that nobody else may read, for this cluster; -o raw prints it instead.";
+The token is stored in a private file for this cluster; -o raw prints it instead.";
 
-/// Prove who is calling, and keep the token that it leads to.
+/// Log in and store the token.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Login {
-    /// The user; the password is asked for.
+    /// The user name; you are prompted for the password.
     #[arg(value_name = "USER", required_unless_present_any = ["role_id", "certificate", "issuer"],
           conflicts_with_all = ["role_id", "certificate", "issuer"])]
     user: Option<String>,
     /// File that holds the password, or - for standard input.
     #[arg(long, value_name = "FILE", requires = "user")]
     password_file: Option<String>,
-    /// The code of the authenticator, or a recovery code: each counts once.
+    /// The authenticator code or a recovery code; each works once.
     #[arg(long, value_name = "CODE", requires = "user")]
     code: Option<String>,
     /// Role id of a machine.
@@ -46,16 +46,16 @@ pub(crate) struct Login {
     /// File that holds the machine's secret id, or - for standard input.
     #[arg(long, value_name = "FILE")]
     secret_id_file: Option<String>,
-    /// Log in with the client certificate, by this role or by the first that fits.
+    /// Log in with the client certificate, using this role or the first that matches.
     #[arg(long, value_name = "ROLE", num_args = 0..=1, default_missing_value = "", conflicts_with = "issuer")]
     certificate: Option<String>,
-    /// Log in with a signed token (JWT) of this issuer.
+    /// Log in with a JWT from this issuer.
     #[arg(long, value_name = "NAME", requires = "jwt_file")]
     issuer: Option<String>,
-    /// File that holds the signed token, or - for standard input.
+    /// File that holds the JWT, or - for standard input.
     #[arg(long, value_name = "FILE")]
     jwt_file: Option<String>,
-    /// Keep the token in this file, which must be new, instead of where it is looked for.
+    /// Store the token in this new file instead of the default location.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -71,7 +71,7 @@ impl Login {
             let code = match (&self.code, &self.password_file) {
                 (Some(code), _) => Zeroizing::new(code.clone()),
                 (None, Some(_)) => Zeroizing::default(),
-                (None, None) => input::ask_once("code of the authenticator (empty where there is none)")?,
+                (None, None) => input::ask_once("authenticator code (leave empty if you have none)")?,
             };
             let request = v1::LoginPasswordRequest { user: user.clone(), password: password.to_string(), code: code.to_string() };
             client.login().password(request).await.doing(|| format!("log in as {user}"))?
@@ -82,10 +82,10 @@ impl Login {
         } else if let (Some(issuer), Some(file)) = (&self.issuer, &self.jwt_file) {
             let jwt = input::secret_line(file)?.to_string();
             let request = v1::LoginJwtRequest { issuer: issuer.clone(), jwt };
-            client.login().jwt(request).await.doing(|| format!("log in by a token of {issuer}"))?
+            client.login().jwt(request).await.doing(|| format!("log in with a token from {issuer}"))?
         } else {
             let request = v1::LoginCertificateRequest { role: self.certificate.clone().unwrap_or_default() };
-            client.login().certificate(request).await.doing(|| "log in by a certificate".to_owned())?
+            client.login().certificate(request).await.doing(|| "log in with a certificate".to_owned())?
         };
         self.keep(session, answer)
     }
@@ -105,7 +105,7 @@ impl Login {
         };
         if let Some(variable) = session.token_variable {
             let who = &details.principal;
-            session.out.warn(&format!("{variable} is set and counts before this login: unset {variable} to go on as {who}"));
+            session.out.warn(&format!("{variable} is set and overrides this login: unset {variable} to continue as {who}"));
         }
         let until = time::local(details.expires_at_ms);
         let sentence = format!("logged in as {} until {until}; the token is in {}", details.principal, path.display());
@@ -113,7 +113,7 @@ impl Login {
     }
 }
 
-/// End the token that `holdfast login` has kept, and forget it.
+/// Revoke the token that `holdfast login` stored, and delete it.
 #[derive(Args)]
 #[command(after_help = "Examples:\n  holdfast logout")]
 pub(crate) struct Logout {}
@@ -127,7 +127,7 @@ impl Logout {
         if let Err(error) = revoked
             && error.code != tonic::Code::Unauthenticated
         {
-            return Err(Failure::of_call("end the token", &error));
+            return Err(Failure::of_call("revoke the token", &error));
         }
         std::fs::remove_file(&path).map_err(|error| Failure::io(format!("cannot delete {}", path.display()), &error))?;
         session.out.done(&serde_json::json!({ "file": path.display().to_string() }), "logged out")

@@ -18,29 +18,29 @@ use crate::{
 /// Machines.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a machine: a program that logs in with a role id and a secret id.
+    /// Create a machine: a service account that logs in with a role id and a secret id.
     #[command(after_help = "Examples:
   holdfast machine create ci --policy deploy --ttl 20m --secret-id-ttl 30d --secret-id-uses 100
   holdfast machine create web --role reader --bind-cidr 10.0.0.0/8")]
     Create {
-        /// Its name; machine/NAME stands in the journal.
+        /// Name of the machine; the journal records it as machine/NAME.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
-        /// How long a secret id counts; until revoked when left out.
+        /// Lifetime of each secret id (default: until revoked).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         secret_id_ttl: Option<u64>,
-        /// How many logins a secret id is good for; any number when left out.
+        /// Number of logins that each secret id allows (default: unlimited).
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         secret_id_uses: Option<u32>,
     },
     /// List machines.
     #[command(after_help = "Examples:\n  holdfast machine list")]
     List,
-    /// Set what a login gives, all of it, and end the machine's tokens; its secret ids count on.
+    /// Replace the policies and limits of the machine's logins, and revoke its tokens; its secret ids stay valid.
     #[command(after_help = "Examples:\n  holdfast machine grant ci --policy deploy,read-config --ttl 20m")]
     Grant {
-        /// Its name.
+        /// The name.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
@@ -48,45 +48,45 @@ pub(crate) enum Command {
     /// Delete a machine, its secret ids and its tokens.
     #[command(after_help = "Examples:\n  holdfast machine delete ci --yes")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Make a secret id. Its text is shown once and kept nowhere.
+    /// Create a secret id. It is shown once and not stored.
     #[command(after_help = "Examples:
   holdfast machine secret-id ci --out ci.secret-id
   holdfast machine secret-id ci --uses 1 --for 1h --network 10.1.0.0/16
-  holdfast machine secret-id ci --wrap-ttl 5m      for hand-over: `holdfast unwrap` opens it once")]
+  holdfast machine secret-id ci --wrap-ttl 5m      prints a single-use token for `holdfast unwrap`")]
     SecretId {
-        /// Of which machine.
+        /// Name of the machine.
         name: String,
-        /// How long it counts, at most what the machine says.
+        /// Lifetime of the secret id, at most the machine's limit.
         #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
         duration: Option<u64>,
-        /// How many logins it is good for, at most what the machine says.
+        /// Number of logins that it allows, at most the machine's limit.
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         uses: Option<u32>,
-        /// A network from where it logs in, one of the machine's where that has some. Repeat it for more.
+        /// A network from which it can log in, within the machine's networks if it has any (repeatable).
         #[arg(long = "network", value_name = "NETWORK")]
         networks: Vec<String>,
-        /// Show a wrapping token instead, which waits so long and opens once.
+        /// Print a single-use wrapping token with this TTL instead.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "out")]
         wrap_ttl: Option<u64>,
-        /// Write it to a new file that nobody else may read.
+        /// Write it to a new private file.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
     /// List the secret ids of a machine by their accessors.
     #[command(after_help = "Examples:\n  holdfast machine secret-ids ci")]
     SecretIds {
-        /// Of which machine.
+        /// Name of the machine.
         name: String,
     },
     /// End a secret id.
     #[command(after_help = "Examples:\n  holdfast machine revoke-secret-id ci 0198f2c1")]
     RevokeSecretId {
-        /// Of which machine.
+        /// Name of the machine.
         name: String,
-        /// As `machine secret-ids` shows it.
+        /// The accessor, as `machine secret-ids` shows it.
         accessor: String,
     },
 }
@@ -102,9 +102,9 @@ impl Command {
                     secret_id_uses: secret_id_uses.unwrap_or(0),
                 };
                 let client = session.client().await?;
-                let made = client.machines().create(request).await.doing(|| format!("make machine {name}"))?;
+                let made = client.machines().create(request).await.doing(|| format!("create machine {name}"))?;
                 grants::warn(session, &client, made.grants.as_ref()).await;
-                session.out.done(&document(&made), &format!("made machine {name}; its role id is {}", made.role_id))
+                session.out.done(&document(&made), &format!("created machine {name}; its role id is {}", made.role_id))
             }
             Command::List => list(session).await,
             Command::Grant { name, grants } => {
@@ -112,10 +112,10 @@ impl Command {
                 let client = session.client().await?;
                 let machine = client.machines().set_grants(request).await.doing(|| format!("set grants of {name}"))?;
                 grants::warn(session, &client, machine.grants.as_ref()).await;
-                session.out.done(&document(&machine), &format!("machine {name} has other grants; its tokens have ended"))
+                session.out.done(&document(&machine), &format!("changed the grants of machine {name}; its tokens were revoked"))
             }
             Command::Delete { name } => {
-                super::confirm(session, &format!("Machine {name}, its secret ids and its tokens go for good."))?;
+                super::confirm(session, &format!("Machine {name}, its secret ids and its tokens will be deleted permanently."))?;
                 let request = v1::MachineRequest { name: name.clone() };
                 let done = session.client().await?.machines().delete(request).await.doing(|| format!("delete machine {name}"))?;
                 session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted machine {name}"))
@@ -149,7 +149,7 @@ impl Command {
 async fn issue(session: &Session, request: v1::IssueSecretIdRequest, out: Option<PathBuf>) -> Result<(), Failure> {
     let name = request.name.clone();
     let client = session.client().await?;
-    let made = client.machines().issue_secret_id(request).await.doing(|| format!("make a secret id of {name}"))?;
+    let made = client.machines().issue_secret_id(request).await.doing(|| format!("create a secret id for {name}"))?;
     made.warnings.iter().for_each(|warning| session.out.warn(&format!("the new secret id: {warning}")));
     if let Some(wrapped) = made.wrapped {
         return unwrap::hand_over(session, wrapped);
@@ -172,7 +172,7 @@ async fn issue(session: &Session, request: v1::IssueSecretIdRequest, out: Option
         let expires = time::local(details.expires_at_ms);
         table::facts(out, [("role id", made.role_id.clone()), ("accessor", details.accessor.clone()), ("expires", expires)])
     })?;
-    session.out.note("the secret id is shown this once");
+    session.out.note("the secret id is shown only once");
     Ok(())
 }
 

@@ -27,68 +27,68 @@ const PATIENCE: std::time::Duration = std::time::Duration::from_secs(4);
 /// The seal.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make the keys of a new cluster, on one node that has none, and hand the sealed file to the others.
+    /// Initialize a new cluster: generate its keys on one node, and send the seal file to the others.
     #[command(after_help = "Examples:
   holdfast operator init --shares 5 --threshold 3
   holdfast operator init --passphrase
   holdfast operator init --kms aws:alias/holdfast
   holdfast operator init --key-file ./seal.key")]
     Init(init::Init),
-    /// Give a share, a passphrase or a key to every node; asks for it without showing it.
+    /// Unseal every node with a share, a passphrase or a key; prompts without echoing it.
     #[command(after_help = "Examples:
   holdfast operator unseal
   holdfast operator unseal --node https://10.0.0.2:7100
   holdfast operator unseal --key-file ./seal.key
   holdfast operator unseal --reset")]
     Unseal(unseal::Unseal),
-    /// Where every node stands; exits 7 when one is sealed or does not answer.
+    /// Show the seal status of every node; exits 7 if one is sealed or unreachable.
     #[command(after_help = "Examples:\n  holdfast operator status\n  holdfast operator status -o json")]
     Status,
-    /// Make a node, or all of them, forget their keys: they serve nothing until they are unsealed.
+    /// Seal one node or all of them: they drop their keys and serve nothing until they are unsealed.
     #[command(after_help = "Examples:\n  holdfast operator seal --node https://10.0.0.2:7100\n  holdfast operator seal --all")]
     Seal {
         /// The address of the node.
         #[arg(long, required_unless_present = "all")]
         node: Option<String>,
-        /// Every node.
+        /// Seal every node.
         #[arg(long, conflicts_with = "node")]
         all: bool,
     },
-    /// Hand the cluster's sealed file to a node that is new.
+    /// Send the cluster's seal file to a new node.
     #[command(after_help = "Examples:\n  holdfast operator adopt https://10.0.0.4:7100")]
     Adopt {
         /// The address of the new node.
         node: String,
-        /// The sealed file, where no other node can be asked for it.
+        /// The seal file, if it cannot be fetched from another node.
         #[arg(long, value_name = "PATH")]
         file: Option<std::path::PathBuf>,
-        /// The setup code that the node asks for; the file setup-code beside the profile when left out.
+        /// File with the node's setup code (default: setup-code beside the profile).
         #[arg(long, value_name = "FILE")]
         setup_code: Option<std::path::PathBuf>,
     },
-    /// New shares, another passphrase, another kind of seal. The old one counts until the new one was shown.
+    /// Change the seal to new shares, a new passphrase or another kind. The old seal stays active until you confirm the new one.
     #[command(after_help = "Examples:
   holdfast operator rekey --shares 5 --threshold 3
   holdfast operator rekey --passphrase
   holdfast operator rekey --kms aws:arn:aws:kms:eu-west-1:111122223333:key/1234abcd
   holdfast operator rekey --key-file ./new-seal.key")]
     Rekey(rekey::Rekey),
-    /// A new root token, for whoever opens the seal: when the last one is lost or revoked. Alerted, and on the journal.
+    /// Generate a new root token with the unseal keys. This raises an alert and is recorded in the journal.
     #[command(after_help = "Examples:\n  holdfast operator root --out ./root-token\n  holdfast operator root --ttl 10m
   holdfastd seal-key --config node1/holdfast.toml | holdfast operator root --out ./root-token    where AWS KMS keeps the seal")]
     Root(root::Root),
-    /// After a majority was lost for good: which survivor is furthest, and going on with it alone.
+    /// Recover from permanent quorum loss: find the most up-to-date surviving node, and continue with it alone.
     #[command(after_help = "Examples:
   holdfastd inspect --config node3/holdfast.toml > node3.json
   holdfast operator recover --server-config node2/holdfast.toml --survivor node3.json
   holdfast operator recover --server-config node2/holdfast.toml --survivor node3.json --i-accept-loss
 
-While a majority can be started again, start it: nothing is lost then.")]
+If a majority of the nodes can still be started, start them instead: nothing is lost that way.")]
     Recover(recover::Recover),
-    /// A new root key, which every member gets, and all other keys are wrapped by.
+    /// Rotate the root key on every member, and re-encrypt all other keys with it.
     #[command(after_help = "Examples:\n  holdfast operator rotate\n  holdfast operator rotate --drop-old")]
     Rotate {
-        /// Make no new one; forget the older ones that nothing needs any more.
+        /// Do not rotate; remove older root keys that are no longer needed.
         #[arg(long, action = ArgAction::SetTrue)]
         drop_old: bool,
     },
@@ -98,19 +98,19 @@ While a majority can be started again, start it: nothing is lost then.")]
 #[derive(Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct Seal {
-    /// How many shares to make.
+    /// Number of unseal shares to create.
     #[arg(long, requires = "threshold", conflicts_with_all = ["passphrase", "key_file", "kms"], value_parser = clap::value_parser!(u32).range(1..=32))]
     pub(crate) shares: Option<u32>,
-    /// How many of them unseal.
+    /// Number of shares required to unseal.
     #[arg(long, requires = "shares", value_parser = clap::value_parser!(u32).range(1..=32))]
     pub(crate) threshold: Option<u32>,
-    /// Ask for a passphrase.
+    /// Seal with a passphrase, entered at a prompt.
     #[arg(long, conflicts_with_all = ["key_file", "kms"])]
     pub(crate) passphrase: bool,
-    /// Make a key file here, for every node's setting seal.key_file.
+    /// Create a key file here, for every node's setting seal.key_file.
     #[arg(long, value_name = "PATH", conflicts_with = "kms")]
     pub(crate) key_file: Option<std::path::PathBuf>,
-    /// Have AWS KMS keep it, by its key of this id, ARN or alias: every node must be allowed to decrypt with it, and unseals by itself.
+    /// Auto-unseal with this AWS KMS key (id, ARN or alias). Every node must be allowed to decrypt with it.
     #[arg(long, value_name = "aws:KEY_ID")]
     pub(crate) kms: Option<String>,
 }
@@ -143,8 +143,12 @@ async fn nodes(session: &Session, only: Option<&str>) -> Result<Vec<(String, Cli
     let found: Vec<_> =
         nodes.into_iter().filter(|(address, _)| address.trim_end_matches('/') == only.trim_end_matches('/')).collect();
     if found.is_empty() {
-        let why = format!("the settings name {}", known.join(", "));
-        return Err(Failure::usage(format!("{only} is no node of the settings"), why, "name one of them, or give --addr"));
+        let why = format!("the configured nodes are {}", known.join(", "));
+        return Err(Failure::usage(
+            format!("{only} is not one of the configured nodes"),
+            why,
+            "name one of them, or give --addr",
+        ));
     }
     Ok(found)
 }
@@ -152,7 +156,7 @@ async fn nodes(session: &Session, only: Option<&str>) -> Result<Vec<(String, Cli
 async fn standings(nodes: &[(String, Client)]) -> Vec<Standing> {
     let asked = nodes.iter().map(|(address, client)| async move {
         let answer = client.with_timeout(PATIENCE).seal().status(v1::SealStatusRequest {}).await;
-        (address.clone(), answer.doing(|| format!("ask {address} where it stands")))
+        (address.clone(), answer.doing(|| format!("get the seal status of {address}")))
     });
     futures::future::join_all(asked).await
 }
@@ -170,8 +174,8 @@ async fn status(session: &Session) -> Result<(), Failure> {
         return Ok(());
     }
     let why = format!("{sealed} of {} nodes are not unsealed", standings.len());
-    Err(Failure::new(Exit::Unavailable, "not every node serves", why)
-        .next("holdfast operator unseal, or operator init on a new cluster"))
+    Err(Failure::new(Exit::Unavailable, "not every node is serving requests", why)
+        .next("run holdfast operator unseal, or holdfast operator init on a new cluster"))
 }
 
 /// Says what health says of a root token that is left over.
@@ -268,12 +272,12 @@ async fn seal(session: &Session, only: Option<String>) -> Result<(), Failure> {
             Err(failure) => failed.push((address.as_str(), failure)),
         }
     }
-    let summary = format!("{} of {} nodes forgot their keys", sealed.len(), nodes.len());
+    let summary = format!("{} of {} nodes are sealed", sealed.len(), nodes.len());
     let Some((address, failure)) = failed.into_iter().next() else {
         return session.out.done(&json!({ "sealed": sealed }), &summary);
     };
-    Err(Failure::new(failure.exit, format!("{summary}; {address} did not"), failure.why().to_owned())
-        .next("holdfast operator status, then holdfast operator seal --node for each that is left"))
+    Err(Failure::new(failure.exit, format!("{summary}; {address} is not"), failure.why().to_owned())
+        .next("run holdfast operator status, then holdfast operator seal --node for each remaining node"))
 }
 
 async fn adopt(
@@ -290,12 +294,12 @@ async fn adopt(
         }
         None => {
             let answer = session.client().await?.keys().seal_file(v1::SealFileRequest {}).await;
-            answer.doing(|| "ask for the seal file".to_owned())?.seal_file
+            answer.doing(|| "fetch the seal file".to_owned())?.seal_file
         }
     };
     let new = session.client_of(std::slice::from_ref(&node)).await?;
     let request = v1::AdoptRequest { seal_file, setup_code };
-    let answer = new.seal().adopt(request).await.doing(|| format!("hand the seal file to {node}"));
+    let answer = new.seal().adopt(request).await.doing(|| format!("send the seal file to {node}"));
     let answer = answer.map_err(secrets::about_setup_code)?;
     session.out.done(
         &json!({ "node": node, "generation": answer.generation, "phase": answer.phase }),
@@ -308,12 +312,10 @@ async fn rotate(session: &Session) -> Result<(), Failure> {
     let answer = answer.doing(|| "rotate the root key".to_owned())?;
     let document = json!({ "version": answer.version, "index": answer.index });
     session.out.done(&document, &format!("the root key is at v{} on every node", answer.version))?;
+    session.out.note("back up a node's seal.json again: the copy that you keep for restores cannot decrypt new snapshots");
     session.out.note(
-        "put a node's seal.json aside anew, where you keep it for restores: the copy there does not open snapshots from now on",
-    );
-    session.out.note(
-        "whoever held an older seal still opens what the older root keys wrap: `holdfast operator rotate --drop-old` makes the nodes forget \
-         them, then `holdfast key rotate ENVIRONMENT` gives each environment a key that he never had",
+        "anyone who held an older seal can still decrypt what the older root keys protect: remove those with `holdfast operator \
+         rotate --drop-old`, then give each environment a new key with `holdfast key rotate ENVIRONMENT`",
     );
     Ok(())
 }
@@ -330,11 +332,11 @@ async fn drop_old(session: &Session) -> Result<(), Failure> {
     };
     session.out.done(&json!({ "dropped": answer.dropped, "kept": answer.kept }), &words)?;
     session.out.note(if answer.kept.is_empty() {
-        "snapshots and disks from before still open for whoever held an older seal: `holdfast key rotate ENVIRONMENT` keeps new values from \
-         him, and only new values at the sources end what he could read"
+        "anyone who held an older seal can still decrypt earlier snapshots and disks: `holdfast key rotate ENVIRONMENT` \
+         protects new values, and secrets that they could read must be changed at their source"
     } else {
-        "until those are dropped, whoever held an older seal still opens what they wrap: run `holdfast operator rotate --drop-old` again \
-         when the snapshots are gone"
+        "until those are dropped, anyone who held an older seal can still decrypt what they protect: run `holdfast operator \
+         rotate --drop-old` again once those snapshots are deleted"
     });
     Ok(())
 }

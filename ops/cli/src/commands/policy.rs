@@ -26,56 +26,56 @@ Examples:
   holdfast policy put deploy deploy.yaml
   holdfast policy get deploy -o yaml | holdfast policy put deploy-2 -
 
-A document has `rules`, each with environment, path, capabilities and, where it forbids, deny: true; and `when`, where it counts under
-conditions only: mfa: true, addresses: [10.0.0.0/8], hours: mon-fri/08:00-18:00 (UTC), token_age: 1h. All that are named must hold.
+A document has `rules`, each with environment, path, capabilities and, for a deny rule, deny: true. An optional `when` holds
+conditions: mfa: true, addresses: [10.0.0.0/8], hours: mon-fri/08:00-18:00 (UTC), token_age: 1h. All of them must be met.
 Paths: db/password, db/+/password (one segment), db/* (everything below), *.
 Capabilities: read, create, update, list, metadata, delete, destroy, promote, approve; tokens, policies, environments, audit, cluster,
 keys, identities, alerts, governance.
-What no rule allows is denied, and a rule that forbids wins over every rule that allows. `holdfast policy explain` tells which decide.";
+Anything that no rule allows is denied, and a deny rule overrides every allow rule. `holdfast policy explain` shows which one decides.";
 
 /// Policies.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Write a policy, instead of the one there is.
+    /// Create or replace a policy.
     #[command(after_help = PUT_EXAMPLES)]
     Put {
-        /// Its name.
+        /// The name.
         name: String,
-        /// Its rules as YAML or JSON; - for standard input.
+        /// File with the rules as YAML or JSON, or - for standard input.
         #[arg(value_name = "FILE", required_unless_present_any = ["allow", "deny"], conflicts_with_all = ["allow", "deny"])]
         file: Option<String>,
-        /// A rule that allows.
+        /// An allow rule.
         #[arg(long, value_name = "ENV:PATH:CAPABILITIES", value_parser = Rule::parse_allow)]
         allow: Vec<Rule>,
-        /// A rule that forbids; it wins over every rule that allows.
+        /// A deny rule; it overrides every allow rule.
         #[arg(long, value_name = "ENV:PATH:CAPABILITIES", value_parser = Rule::parse_deny)]
         deny: Vec<Rule>,
-        /// Conditions under which these rules count, all of them: mfa, address=NETWORK, hours=DAYS/FROM-TO, token-age=DURATION.
+        /// Conditions that must all hold for these rules to apply: mfa, address=NETWORK, hours=DAYS/FROM-TO, token-age=DURATION.
         #[arg(long, value_name = "CONDITION", value_delimiter = ',', conflicts_with = "file")]
         when: Vec<String>,
     },
     /// Show a policy.
     #[command(after_help = "Examples:\n  holdfast policy get deploy\n  holdfast policy get deploy -o yaml")]
     Get {
-        /// Its name.
+        /// The name.
         name: String,
     },
     /// List policies.
     #[command(after_help = "Examples:\n  holdfast policy list")]
     List,
-    /// Ask whether somebody may do something; the exit code is 0 when allowed and 4 when denied.
+    /// Test whether a request would be allowed; exits 0 if allowed and 4 if denied.
     #[command(after_help = test::TEST_EXAMPLES)]
     Test(test::Question),
-    /// Show every rule that is about a request, whether it counts and why, and which one decides.
+    /// Show every rule that matches a request, whether it applies and why, and which one decides.
     #[command(after_help = test::EXPLAIN_EXAMPLES)]
     Explain(test::Question),
-    /// Replay past requests against a policy that is not written yet, and show what would change.
+    /// Replay past requests against a proposed policy, and show what would change.
     #[command(after_help = simulate::EXAMPLES)]
     Simulate(simulate::Simulate),
-    /// Delete a policy. Tokens that have it may less from then on.
+    /// Delete a policy. Tokens that have it lose its permissions.
     #[command(after_help = "Examples:\n  holdfast policy delete deploy-2")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }
@@ -101,7 +101,7 @@ impl Command {
 fn rules_of(file: &str) -> Result<Vec<Rule>, Failure> {
     let text = input::text(file)?;
     if text.lines().any(|line| line.trim_start().starts_with("path \"")) {
-        let next = "`bao policy write NAME FILE` or `vault policy write` puts it here as it is";
+        let next = "write it unchanged with `bao policy write NAME FILE` or `vault policy write`";
         return Err(Failure::usage(
             format!("cannot use the policy in {file}"),
             "it is written in HCL, as policies of Vault are",
@@ -109,7 +109,8 @@ fn rules_of(file: &str) -> Result<Vec<Rule>, Failure> {
         ));
     }
     let document: Document = typed::read(&text).map_err(|flaw| {
-        let next = "a rule holds environment, path, capabilities, deny and when; `holdfast policy put --help` shows the form";
+        let next =
+            "a rule has the keys environment, path, capabilities, deny and when; `holdfast policy put --help` shows the format";
         Failure::usage(format!("cannot use the policy in {file}"), flaw.to_string(), next)
     })?;
     Ok(document.rules)

@@ -24,50 +24,50 @@ SOURCE=TARGET maps one secret to another; SOURCE alone keeps the path. No value 
 /// Promotions.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Plan which values go from one environment to another.
+    /// Plan a promotion of values from one environment to another.
     Plan(Plan),
-    /// Show a plan and where it stands.
+    /// Show a promotion plan and its status.
     #[command(after_help = "Examples:\n  holdfast promote show 4711")]
     Show {
-        /// The plan.
+        /// The id of the plan.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
     /// List plans.
     #[command(after_help = "Examples:\n  holdfast promote list\n  holdfast promote list --open")]
     List {
-        /// Only those that something can still come of.
+        /// Show only open plans.
         #[arg(long)]
         open: bool,
     },
-    /// Say yes to a plan that somebody else made.
+    /// Approve a plan that someone else made.
     #[command(after_help = "Examples:\n  holdfast promote approve 4711")]
     Approve {
-        /// The plan.
+        /// The id of the plan.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
-    /// Say no to a plan.
+    /// Reject a plan.
     #[command(after_help = "Examples:\n  holdfast promote reject 4711 --reason 'not before the release'")]
     Reject {
-        /// The plan.
+        /// The id of the plan.
         #[arg(value_parser = numbers::id)]
         id: u64,
-        /// Why.
+        /// The reason for the rejection.
         #[arg(long, default_value = "")]
         reason: String,
     },
-    /// Carry out an approved plan, all of it or nothing.
+    /// Apply an approved plan atomically.
     #[command(after_help = "Examples:\n  holdfast promote apply 4711")]
     Apply {
-        /// The plan.
+        /// The id of the plan.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
-    /// Take a plan of one's own back.
+    /// Cancel a plan that you made.
     #[command(after_help = "Examples:\n  holdfast promote cancel 4711")]
     Cancel {
-        /// The plan.
+        /// The id of the plan.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
@@ -77,16 +77,16 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = PLAN_EXAMPLES)]
 pub(crate) struct Plan {
-    /// Where the values are.
+    /// The source environment.
     #[arg(long, value_name = "ENVIRONMENT")]
     from: String,
-    /// Where they go.
+    /// The target environment.
     #[arg(long, value_name = "ENVIRONMENT")]
     to: String,
-    /// Which secret becomes which.
+    /// The secrets to promote, as SOURCE or SOURCE=TARGET.
     #[arg(value_name = "SOURCE[=TARGET]", required_unless_present = "prefix")]
     items: Vec<String>,
-    /// Every secret below this folder, at the same path.
+    /// Promote every secret below this folder to the same path.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
 }

@@ -13,33 +13,33 @@ use crate::{
 /// Roles.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Write a role, instead of the one there is. Every token that has it may from then on what its policies say.
+    /// Create or replace a role. The change applies immediately to every token that has it.
     #[command(after_help = "Examples:
   holdfast role put on-call --policy operator,read-production
-  holdfast role put on-call --policy operator --description 'whoever carries the pager'")]
+  holdfast role put on-call --policy operator --description 'the engineer on call'")]
     Put {
-        /// Its name.
+        /// The name.
         name: String,
-        /// What it gives; nothing when left out.
+        /// The policies of the role (default: none).
         #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
         policies: Vec<String>,
-        /// What it is for.
+        /// A description of what it is for.
         #[arg(long, default_value = "", hide_default_value = true)]
         description: String,
     },
     /// Show a role.
     #[command(after_help = "Examples:\n  holdfast role get on-call\n  holdfast role get on-call -o yaml")]
     Get {
-        /// Its name.
+        /// The name.
         name: String,
     },
     /// List roles.
     #[command(after_help = "Examples:\n  holdfast role list")]
     List,
-    /// Delete a role. Tokens that have it may less from then on.
+    /// Delete a role. Tokens that have it lose its permissions.
     #[command(after_help = "Examples:\n  holdfast role delete on-call")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }

@@ -15,15 +15,15 @@ use crate::{exit::Failure, numbers, settings::Session};
 /// Secrets that change by themselves.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Say which secrets change by themselves, when and how. Of several schedules that of the secret counts, then that of its longest
-    /// folder, then that of its type.
+    /// Set which secrets are rotated, when and how. If several schedules match, the secret's own applies, then that of its longest folder,
+    /// then that of its type.
     Schedule(Box<schedule::Put>),
     /// List the schedules of an environment.
     #[command(
         after_help = "Examples:\n  holdfast rotate schedules -e production\n  holdfast rotate schedules -e production -o json"
     )]
     Schedules,
-    /// Delete a schedule. Rotations under way are finished.
+    /// Delete a schedule. Rotations in progress still finish.
     #[command(after_help = "Examples:
   holdfast rotate unschedule db/orders -e production
   holdfast rotate unschedule db/ -e production
@@ -32,36 +32,36 @@ pub(crate) enum Command {
         #[command(flatten)]
         about: schedule::About,
     },
-    /// Have secrets changed as soon as possible, whatever their window. Each needs a schedule that says how.
+    /// Rotate secrets as soon as possible, ignoring their window. Each needs a schedule.
     Now(now::Now),
-    /// Show which secrets are due, under way, late or in their grace.
+    /// Show which secrets are due, being rotated, overdue or in their grace period.
     Status(status::Status),
-    /// Try a rotation that waits after a failure again now.
+    /// Retry a failed rotation now.
     #[command(after_help = "Examples:\n  holdfast rotate resume db/orders -e production")]
     Resume {
-        /// Where the secret is.
+        /// Path of the secret.
         path: String,
     },
-    /// Give a rotation up, as long as readers do not have the new value: the outside system gets the current one back.
+    /// Cancel a rotation before readers get the new value, and roll the rotation target back.
     #[command(after_help = "Examples:\n  holdfast rotate cancel db/orders -e production")]
     Cancel {
-        /// Where the secret is.
+        /// Path of the secret.
         path: String,
     },
-    /// Approve an emergency that somebody else asked for. With the last approval that it needs, its secrets change at once.
+    /// Approve an emergency rotation that someone else requested. The last required approval starts it.
     #[command(after_help = "Examples:\n  holdfast rotate approve 1842 -e production")]
     Approve {
-        /// The emergency, as `rotate status` and its alert name it.
+        /// The id of the emergency rotation, as `rotate status` and its alert show it.
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
-    /// Reject an emergency that waits for approval, or take one's own back.
+    /// Reject an emergency rotation that is waiting for approval, or cancel your own.
     #[command(after_help = "Examples:\n  holdfast rotate reject 1842 -e production --reason 'it was a drill'")]
     Reject {
-        /// The emergency, as `rotate status` and its alert name it.
+        /// The id of the emergency rotation, as `rotate status` and its alert show it.
         #[arg(value_parser = numbers::id)]
         id: u64,
-        /// Why; it stands in the journal.
+        /// The reason, which is recorded in the journal.
         #[arg(long, default_value = "")]
         reason: String,
     },

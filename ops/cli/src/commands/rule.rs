@@ -23,13 +23,13 @@ Examples:
   holdfast rule put db --path 'db/*' --json-schema @db.schema.json
   holdfast rule put own-values --in production --reuse refuse
 
-Length, classes and expression are about a value that is a text; of a value with fields, about password, secret,
-token, key or value, whichever is there first, and about every text where none is.";
+Length, classes and regex apply to a text value. In a value with fields they apply to the first of password, secret,
+token, key or value that exists, or to every string field if none does.";
 
 /// Rules for values.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Write a rule, instead of the one of this name.
+    /// Create or replace a value rule.
     Put(Box<Put>),
     /// List the rules.
     #[command(after_help = "Examples:\n  holdfast rule list\n  holdfast rule list -o yaml")]
@@ -37,10 +37,10 @@ pub(crate) enum Command {
     /// Delete a rule.
     #[command(after_help = "Examples:\n  holdfast rule delete strong")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Find secrets that break a rule, as far as metadata and fingerprints tell.
+    /// Find secrets that violate a rule, as far as their metadata and fingerprints show.
     #[command(after_help = "Examples:\n  holdfast rule check\n  holdfast rule check --in production -o json")]
     Check {
         /// Only in this environment.
@@ -53,36 +53,36 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {
-    /// Its name.
+    /// The name.
     name: String,
-    /// Only secrets of this type.
+    /// Apply only to secrets of this type.
     #[arg(long = "type", value_name = "TYPE", default_value = "")]
     kind: String,
     /// Only in this environment.
     #[arg(long = "in", value_name = "ENVIRONMENT", default_value = "")]
     environment: String,
-    /// Only at these paths, as in policies.
+    /// Apply only to paths that match this pattern, as in policies.
     #[arg(long, value_name = "PATTERN", default_value = "")]
     path: String,
-    /// Fewest characters.
+    /// Minimum number of characters.
     #[arg(long, default_value_t = 0)]
     min_length: u32,
-    /// Most characters.
+    /// Maximum number of characters.
     #[arg(long, default_value_t = 0)]
     max_length: u32,
-    /// Kinds of characters that must be there: lower, upper, digit, symbol.
+    /// Required character classes: lower, upper, digit, symbol.
     #[arg(long, value_delimiter = ',', value_name = "CLASS")]
     classes: Vec<String>,
-    /// What the whole text must match.
+    /// A regular expression that the whole value must match.
     #[arg(long, default_value = "")]
     regex: String,
-    /// A JSON schema that a value with fields must fit; - for standard input.
+    /// A JSON schema that a value with fields must match; - for standard input.
     #[arg(long, value_name = "@FILE")]
     json_schema: Option<String>,
-    /// What becomes of a value that another environment has too: allow, alert or refuse.
+    /// What to do when another environment has the same value: allow, alert or refuse.
     #[arg(long, default_value = "allow")]
     reuse: String,
-    /// Longest validity of a version.
+    /// Maximum lifetime of a version.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     ttl_max: Option<u64>,
 }
@@ -116,13 +116,14 @@ impl Put {
             ..Default::default()
         };
         if wants(&rule).is_empty() {
-            session.out.warn(&format!("the rule {} wants nothing of a value: --min-length and others say what", self.name));
+            session.out.warn(&format!("the rule {} has no constraints: add --min-length or another option", self.name));
         }
         let client = session.client().await?;
         let rule = client.value_rules().put(v1::PutValueRuleRequest { rule: Some(rule) }).await;
         let rule = rule.doing(|| format!("write the rule {}", self.name))?;
         warn_of_strangers(session, &client, std::slice::from_ref(&rule.environment)).await;
-        let next = "values are held against it when they are next written; `holdfast rule check` finds what it can before";
+        let next = "values are checked against it when they are next written; `holdfast rule check` finds existing violations where it \
+             can";
         session.out.done(&document(&rule), &format!("rule {} is at v{}; {next}", rule.name, rule.version))
     }
 }
@@ -131,13 +132,13 @@ impl Put {
 fn schema(file: &str) -> Result<Zeroizing<String>, Failure> {
     let text = input::text(file)?;
     let read = json::read(&text).and_then(|schema| keywords::check(&schema));
-    read.map_err(|flaw| Failure::usage(format!("cannot use the schema in {file}"), flaw.to_string(), "mend that line"))?;
+    read.map_err(|flaw| Failure::usage(format!("cannot use the schema in {file}"), flaw.to_string(), "fix that line"))?;
     Ok(text)
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
     let answer = session.client().await?.value_rules().list(v1::ListValueRulesRequest {}).await;
-    let answer = answer.doing(|| "list the rules for values".to_owned())?;
+    let answer = answer.doing(|| "list the value rules".to_owned())?;
     let rules: Vec<_> = answer.rules.iter().map(document).collect();
     session.out.show(&json!({ "rules": rules, "index": answer.index }), |out| {
         let any = |text: &str| if text.is_empty() { "*".to_owned() } else { text.to_owned() };
@@ -183,7 +184,7 @@ async fn check(session: &Session, environment: String) -> Result<(), Failure> {
             [found.environment.clone(), found.path.clone(), version, found.rule.clone(), found.why.clone()]
         };
         table::rows(out, &["IN", "PATH", "VERSION", "RULE", "WHY"], answer.findings.iter().map(row))?;
-        writeln!(out, "{} secrets looked at{}", answer.checked, if answer.more { "; there are more findings" } else { "" })
+        writeln!(out, "{} secrets checked{}", answer.checked, if answer.more { "; there are more findings" } else { "" })
     })
 }
 

@@ -26,7 +26,7 @@ use crate::{exit::Failure, numbers, output::time, settings::Session};
 /// Secrets.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Add a version, and the secret where there is none.
+    /// Write a secret, or a new version of an existing one.
     Put(put::Put),
     /// Read one secret, or several.
     #[command(visible_alias = "read")]
@@ -41,15 +41,15 @@ pub(crate) enum Command {
     Readers(Readers),
     /// Compare two versions; values stay masked.
     Diff(difference::Diff),
-    /// Show or change what is known of a secret besides its value.
+    /// Show or change the metadata of a secret.
     Metadata(metadata::Metadata),
-    /// Make a new version with the value of an older one.
+    /// Write the value of an older version as a new version.
     Rollback(change::Rollback),
-    /// Hide versions; `undelete` brings them back.
+    /// Soft-delete versions; `undelete` restores them.
     Delete(versions::Delete),
-    /// Bring hidden versions back.
+    /// Restore soft-deleted versions.
     Undelete(versions::Undelete),
-    /// Remove values and their keys for good; the record that they existed stays.
+    /// Permanently delete values and their keys; the record that they existed remains.
     Destroy(versions::Destroy),
     /// Copy the newest version to another path of the environment.
     #[command(visible_alias = "cp")]
@@ -83,10 +83,10 @@ impl Command {
 /// When to write.
 #[derive(Args, Clone, Copy, Default)]
 pub(crate) struct Expect {
-    /// Only when there is no secret at the path.
+    /// Write only if no secret exists at the path.
     #[arg(long, conflicts_with = "if_version")]
     if_absent: bool,
-    /// Only when the newest version is this one.
+    /// Write only if this is the newest version (check-and-set).
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
 }
@@ -115,12 +115,14 @@ fn wrote(session: &Session, path: &str, environment: &str, answer: &v1::PutRespo
         sentence.push_str("\nthe value is the same as before");
     }
     if answer.expires_at_ms > 0 {
-        sentence.push_str(&format!("\nit ends at {}: it cannot be read after that", time::local(answer.expires_at_ms)));
+        sentence.push_str(&format!("\nit expires at {}: it cannot be read after that", time::local(answer.expires_at_ms)));
     }
     if answer.rotation_due_at_ms > 0 {
         document["rotation_due"] = json!(time::utc(answer.rotation_due_at_ms));
-        sentence
-            .push_str(&format!("\nits type wants it rotated by {}; it stays readable", time::local(answer.rotation_due_at_ms)));
+        sentence.push_str(&format!(
+            "\nits type makes it due for rotation by {}; it stays readable",
+            time::local(answer.rotation_due_at_ms)
+        ));
     }
     session.out.done(&document, &sentence)
 }

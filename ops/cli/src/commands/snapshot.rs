@@ -21,79 +21,79 @@ use crate::{
 /// Snapshots.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a snapshot: into a place of your own, or where the nodes' setting backup.to says.
+    /// Save a snapshot to a location that you give, or to the nodes' backup.to.
     #[command(after_help = "Examples:
   holdfast snapshot save --to ./backups
   holdfast snapshot save --to ./backups --incremental
   holdfast snapshot save --to s3://bucket/holdfast
   holdfast snapshot save --incremental
 
-Keep the seal file (seal.json) and what opens it apart from the snapshots, and as safe: one without the other brings nothing back.")]
+Back up the seal file (seal.json) and its unseal keys separately from the snapshots: a restore needs both.")]
     Save {
-        /// Only what happened since the newest snapshot there; a full one where that cannot be, and it says why.
+        /// Save only the changes since the newest snapshot there; falls back to a full snapshot and says why.
         #[arg(long)]
         incremental: bool,
-        /// A directory, file:///path or s3://bucket/prefix; the setting backup.to of the node that answers when left out.
+        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
         #[arg(long, value_name = "PLACE")]
         to: Option<String>,
     },
-    /// What one file is, checked without any key.
+    /// Describe and check one snapshot file; no key is needed.
     #[command(after_help = "Examples:\n  holdfast snapshot inspect ./backups/000001-00000000000000000420-5f0c2a91.full")]
     Inspect {
-        /// The file.
+        /// The snapshot file.
         file: PathBuf,
     },
-    /// Check every file of a set: whole, signed, and that increments join; exits 8 when anything is wrong.
+    /// Check that all snapshots in a location are intact, signed and without gaps; exits 8 if not.
     #[command(after_help = "Examples:
   holdfast snapshot verify ./backups
   holdfast snapshot verify ./backups --signer 8d2f…
   holdfast snapshot verify s3://bucket/holdfast --seal-file seal.json --seal-key-file seal.key
 
-Without keys it checks that nothing changed since it was signed; with them it opens everything besides.
+Without keys it checks that nothing changed since it was signed; with them it also decrypts and checks the contents.
 `holdfast snapshot list` prints the signer to compare with.")]
     Verify {
         /// A directory, file:///path or s3://bucket/prefix.
         place: String,
-        /// Whose signature every file must bear: 64 hexadecimal digits.
+        /// The signing key that every file must be signed with: 64 hexadecimal digits.
         #[arg(long, value_name = "KEY")]
         signer: Option<String>,
-        /// The cluster's seal file: everything is opened.
+        /// The cluster's seal file, to also decrypt and check the contents.
         #[arg(long, value_name = "FILE", requires = "seal_key_file")]
         seal_file: Option<PathBuf>,
-        /// What opens that file, where a key file does.
+        /// The key file that unseals that seal file.
         #[arg(long, value_name = "FILE", requires = "seal_file")]
         seal_key_file: Option<PathBuf>,
     },
-    /// What a set holds: date, kind, record, secrets, size.
+    /// List snapshots with their date, kind, record, number of secrets and size.
     #[command(after_help = "Examples:\n  holdfast snapshot list\n  holdfast snapshot list --from ./backups -o json")]
     List {
-        /// A directory, file:///path or s3://bucket/prefix; the setting backup.to of the node that answers when left out.
+        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
         #[arg(long, value_name = "PLACE")]
         from: Option<String>,
     },
-    /// Bring back what an environment held, from the nodes' setting backup.to: old values come as new versions.
+    /// Restore an environment's secrets from the nodes' backup.to; old values are written as new versions.
     #[command(after_help = "Examples:
   holdfast snapshot restore -e production --dry-run
   holdfast snapshot restore -e production --secret db/password --at-time 2h
   holdfast snapshot restore -e production --prefix app/ --at-revision 4711
 
-Every value that comes back is a write in your name, and history stays. To bring back a lost cluster: holdfastd restore.")]
+Each restored value is a new write in your name, and history is kept. To restore a lost cluster, use holdfastd restore.")]
     Restore(restore::Restore),
-    /// Delete old snapshots, never one that others which stay need.
+    /// Delete old snapshots, except those that remaining ones depend on.
     #[command(after_help = "Examples:
   holdfast snapshot prune --keep 7 --dry-run
   holdfast snapshot prune --keep 7 --older-than 30d --from ./backups")]
     Prune {
-        /// So many of the newest full snapshots stay, with all that joins them; at least one always does.
+        /// Number of newest full snapshots to keep, with their incremental ones; at least one is always kept.
         #[arg(long, value_name = "COUNT")]
         keep: u32,
-        /// Only what is older goes.
+        /// Delete only snapshots older than this.
         #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "0s")]
         older_than: std::time::Duration,
-        /// A directory, file:///path or s3://bucket/prefix; the setting backup.to of the node that answers when left out.
+        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
         #[arg(long, value_name = "PLACE")]
         from: Option<String>,
-        /// Only say what would go.
+        /// Only show what would be deleted.
         #[arg(long)]
         dry_run: bool,
     },
@@ -122,7 +122,11 @@ impl Command {
 fn existing(place: &str) -> Result<Store, Failure> {
     let place = &at_home(place);
     if !place.contains("://") && !Path::new(place).is_dir() {
-        return Err(Failure::usage(format!("cannot use {place}"), "it is no directory", "name the directory of a backup set"));
+        return Err(Failure::usage(
+            format!("cannot use {place}"),
+            "it is not a directory",
+            "name the directory that contains the snapshots",
+        ));
     }
     Store::open(place).map_err(refused)
 }
@@ -142,5 +146,5 @@ fn refused(error: StoreError) -> Failure {
         StoreError::Store { .. } => Exit::Unavailable,
         StoreError::Disk { .. } => Exit::Unexpected,
     };
-    Failure::new(exit, "cannot use the place of the snapshots", error.to_string())
+    Failure::new(exit, "cannot use the snapshot location", error.to_string())
 }

@@ -22,75 +22,75 @@ use crate::{
 /// Tokens.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a token. Its text is shown once and kept nowhere.
+    /// Create a token. It is shown once and not stored.
     #[command(after_help = "Examples:
   holdfast token create ana --policy developer --ttl 8h
   holdfast token create ci/deploy --policy deploy,read-staging --ttl 1h --out ci.token
   holdfast token create ana --role on-call --ttl 8h
   TOKEN=$(holdfast token create ana --policy developer -o raw)")]
     Create {
-        /// The name that will stand in the journal.
+        /// The principal that the journal records for this token's requests.
         principal: String,
-        /// What it may.
+        /// Policies of the token.
         #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
         policies: Vec<String>,
-        /// What it may besides: what these roles give, whatever that is when it is used.
+        /// Roles of the token; later changes to a role also apply to it.
         #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
         roles: Vec<String>,
-        /// How long it is valid, such as 8h; until revoked when left out.
+        /// Lifetime of the token, such as 8h (default: until revoked).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         ttl: Option<u64>,
-        /// How long one renewal lasts; it cannot be renewed when left out.
+        /// Make the token renewable, by this much each time (default: not renewable).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         renewable: Option<u64>,
-        /// How long it lasts however often it is renewed; for ever when left out.
+        /// Maximum lifetime, renewals included (default: unlimited).
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         max_ttl: Option<u64>,
-        /// How many requests it is good for; any number when left out.
+        /// Maximum number of requests (default: unlimited).
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         uses: Option<u32>,
-        /// Networks from where it counts, such as 10.0.0.0/8; any when left out.
+        /// Networks from which the token is valid, such as 10.0.0.0/8 (default: any).
         #[arg(long = "bind-cidr", value_name = "NETWORK", value_delimiter = ',')]
         networks: Vec<String>,
-        /// Environments in which it counts; as its policies say when left out.
+        /// Environments in which the token is valid (default: all that its policies allow).
         #[arg(long = "bind-env", value_name = "NAME", value_delimiter = ',')]
         environments: Vec<String>,
-        /// Let it outlive the token that makes it. This needs the policy root, or the right to say who logs in.
+        /// Create an orphan token, which is not revoked with its parent. Requires the policy root or the capability identities.
         #[arg(long)]
         orphan: bool,
-        /// Show a wrapping token instead, which waits so long and opens once.
+        /// Print a single-use wrapping token with this TTL instead.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with = "out")]
         wrap_ttl: Option<u64>,
-        /// Write the token to a new file that nobody else may read.
+        /// Write the token to a new private file.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
     /// List tokens by their accessors.
     #[command(after_help = "Examples:\n  holdfast token list")]
     List,
-    /// End a token, and the tokens that it made.
+    /// Revoke a token and its child tokens.
     #[command(after_help = "Examples:\n  holdfast token revoke 0198f2c1\n  holdfast token revoke --self")]
     Revoke {
-        /// As `token list` shows it.
+        /// The token's accessor, as `token list` shows it.
         #[arg(required_unless_present = "own")]
         accessor: Option<String>,
-        /// The token in use.
+        /// Revoke the token in use.
         #[arg(long = "self", conflicts_with = "accessor")]
         own: bool,
     },
-    /// Make a token last longer, from now on.
+    /// Renew a token, counting from now.
     #[command(after_help = "Examples:\n  holdfast token renew\n  holdfast token renew 0198f2c1 --for 1h")]
     Renew {
-        /// As `token list` shows it; the token in use when left out.
+        /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
-        /// For how long, at most as long as one renewal lasts.
+        /// The new lifetime, at most one renewal period.
         #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
         increment: Option<u64>,
     },
-    /// What a token is and may.
+    /// Show a token's details and policies.
     #[command(after_help = "Examples:\n  holdfast token lookup\n  holdfast token lookup 0198f2c1 -o json")]
     Lookup {
-        /// As `token list` shows it; the token in use when left out.
+        /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
     },
 }
@@ -142,7 +142,7 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     let client = session.client().await?;
     // Before the token is made: between that and its output nothing may wait or fail.
     warn_of_strangers(session, &client, &request.environments).await;
-    let answer = client.tokens().create(request).await.doing(|| format!("make a token for {principal}"))?;
+    let answer = client.tokens().create(request).await.doing(|| format!("create a token for {principal}"))?;
     answer.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
     if let Some(wrapped) = answer.wrapped {
         return super::unwrap::hand_over(session, wrapped);
@@ -164,7 +164,7 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
         writeln!(out, "token       {}", text.as_str())?;
         facts(out, &details)
     })?;
-    session.out.note("the token is shown this once");
+    session.out.note("the token is shown only once");
     Ok(())
 }
 
@@ -180,7 +180,7 @@ pub(crate) fn new_private_file(path: &Path) -> Result<std::fs::File, Failure> {
     options.write(true).create_new(true);
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(path).map_err(|error| Failure::io(format!("cannot make {}", path.display()), &error))
+    options.open(path).map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
@@ -244,13 +244,13 @@ async fn revoke(session: &Session, accessor: Option<String>) -> Result<(), Failu
     if let Some(others) = others.filter(|others| *others > 0)
         && io::stdin().is_terminal()
     {
-        super::confirm(session, &format!("{others} other tokens were made with {accessor} and end with it."))?;
+        super::confirm(session, &format!("{others} other tokens were created with {accessor} and will be revoked with it."))?;
     }
     let answer = client.tokens().revoke(request).await.doing(|| format!("revoke {accessor}"))?;
     answer.warning.iter().for_each(|warning| session.out.warn(warning));
     let with_it = match others {
         None | Some(0) => String::new(),
-        Some(others) => format!(", and with it {others} other tokens that were made with it"),
+        Some(others) => format!(", and with it {others} other tokens that were created with it"),
     };
     let sentence = format!("revoked {accessor}{with_it} (record {})", answer.index);
     session.out.done(&json!({ "accessor": accessor, "index": answer.index, "ended_with_it": others }), &sentence)
@@ -262,7 +262,7 @@ async fn renew(session: &Session, accessor: Option<String>, increment: Option<u6
     let request = v1::RenewTokenRequest { accessor, increment_ms: increment.unwrap_or(0) };
     let token = client.tokens().renew(request).await.doing(|| "renew the token".to_owned())?;
     token.warnings.iter().for_each(|warning| session.out.warn(&format!("the token: {warning}")));
-    let sentence = format!("the token of {} lasts until {}", token.principal, time::local(token.expires_at_ms));
+    let sentence = format!("the token of {} is valid until {}", token.principal, time::local(token.expires_at_ms));
     session.out.done(&document(&token), &sentence)
 }
 
@@ -272,7 +272,7 @@ async fn lookup(session: &Session, accessor: Option<String>) -> Result<(), Failu
         Some(accessor) => client.tokens().lookup(v1::LookupTokenRequest { accessor }).await,
         None => client.tokens().lookup_self(v1::LookupSelfRequest {}).await,
     };
-    let token = token.doing(|| "look the token up".to_owned())?;
+    let token = token.doing(|| "look up the token".to_owned())?;
     session.out.show(&document(&token), |out| facts(out, &token))
 }
 
@@ -286,7 +286,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
             ("expires", time::end(token.expires_at_ms)),
-            ("came of", format!("{}{}", token.login, if token.mfa { ", with a second factor" } else { "" })),
+            ("login method", format!("{}{}", token.login, if token.mfa { ", with a second factor" } else { "" })),
             (
                 "renewal",
                 if token.renewal_ms == 0 { String::new() } else { format!("{} at a time", time::span(token.renewal_ms)) },
@@ -298,7 +298,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("uses left", token.uses_left.map_or_else(String::new, |left| left.to_string())),
             ("networks", token.networks.join(", ")),
             ("environments", token.environments.join(", ")),
-            ("ends with", token.parent.clone()),
+            ("parent", token.parent.clone()),
             ("last used", last_used(token.last_used_at_ms)),
         ],
     )

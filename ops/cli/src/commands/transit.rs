@@ -25,7 +25,7 @@ Examples:
   holdfast transit encrypt cards @order.json > order.sealed
   generate-key | holdfast transit encrypt cards -
 
-The text is at most 1 MiB. Larger files are encrypted elsewhere, and their key here.";
+The input can be at most 1 MiB. Encrypt larger files with another tool, and encrypt their key here.";
 
 const DECRYPT_EXAMPLES: &str = "\
 Examples:
@@ -44,37 +44,37 @@ Examples:
 /// Keys that encrypt and sign, and never leave.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a key.
+    /// Create a transit key.
     Create(Create),
     /// List the keys of an environment.
     #[command(after_help = "Examples:\n  holdfast transit list -e production")]
     List {
-        /// Only those whose names begin so.
+        /// List only keys whose names start with this prefix.
         #[arg(default_value = "", hide_default_value = true)]
         prefix: String,
     },
-    /// Show a key: its terms, its versions and their public halves.
+    /// Show a key's settings, versions and public keys.
     #[command(after_help = "Examples:\n  holdfast transit show releases -e production -o json")]
     Show {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Add a version, by which all is encrypted and signed from now on. Older ones still decrypt and verify.
+    /// Add a key version for all new encryption and signing. Older versions still decrypt and verify.
     #[command(after_help = "Examples:\n  holdfast transit rotate cards -e production")]
     Rotate {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Encrypt a text.
+    /// Encrypt data.
     #[command(after_help = ENCRYPT_EXAMPLES)]
     Encrypt(Given),
-    /// Decrypt what was encrypted by a key.
+    /// Decrypt a ciphertext.
     #[command(after_help = DECRYPT_EXAMPLES)]
     Decrypt(Given),
-    /// Sign a text.
+    /// Sign data.
     #[command(after_help = SIGN_EXAMPLES)]
     Sign(Sign),
-    /// See whether a signature is that of a text; the exit code is 6 where it is not.
+    /// Verify a signature; exits 6 if it is not valid.
     #[command(after_help = VERIFY_EXAMPLES)]
     Verify {
         #[command(flatten)]
@@ -89,16 +89,16 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = CREATE_EXAMPLES)]
 pub(crate) struct Create {
-    /// Its name, such as cards. Rules allow its use by paths such as transit/encrypt/cards.
+    /// Name of the key, such as cards. Policies address it by paths such as transit/encrypt/cards.
     name: String,
     /// aes256-gcm96, aes128-gcm96 or chacha20-poly1305 to encrypt; ed25519, ecdsa-p256, ecdsa-p384 or ecdsa-p521 to sign; rsa-2048,
     /// rsa-3072 or rsa-4096 for both.
     #[arg(long = "type", value_name = "TYPE", default_value = "aes256-gcm96")]
     kind: String,
-    /// Each use names a context, and has a key of its own by it.
+    /// Enable key derivation: each use gives a context, from which a separate key is derived.
     #[arg(long)]
     derived: bool,
-    /// Have the cluster add a version when the newest is so old.
+    /// Rotate the key automatically at this interval.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     rotate_every: Option<u64>,
 }
@@ -106,12 +106,12 @@ pub(crate) struct Create {
 /// What a key is used on.
 #[derive(Args)]
 pub(crate) struct Given {
-    /// The key.
+    /// Name of the key.
     name: String,
-    /// Where the text is: @FILE, or - for standard input.
+    /// Where to read the input: @FILE, or - for standard input.
     #[arg(value_name = "FROM")]
     from: String,
-    /// The context, where the key is derived: the same to decrypt as to encrypt.
+    /// The context for a derived key; use the same one to encrypt and decrypt.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     context: String,
 }
@@ -124,10 +124,10 @@ pub(crate) struct Sign {
     /// The hash that is signed: sha2-256, sha2-384, sha2-512, sha3-256 and others. Ed25519 has its own.
     #[arg(long, default_value = "sha2-256")]
     hash: String,
-    /// What is given is the hash already.
+    /// The input is already a hash.
     #[arg(long)]
     prehashed: bool,
-    /// How RSA signs: pss or pkcs1v15.
+    /// The RSA signature scheme: pss or pkcs1v15.
     #[arg(long, value_name = "PADDING", default_value = "pss")]
     rsa: String,
 }
@@ -158,8 +158,8 @@ impl Create {
             ..Default::default()
         };
         let key = session.client().await?.transit().create(request).await;
-        let key = key.doing(|| format!("make the key {}", self.name))?;
-        session.out.done(&document(&key), &format!("made the key {} of type {}", key.name, key.r#type))
+        let key = key.doing(|| format!("create the key {}", self.name))?;
+        session.out.done(&document(&key), &format!("created the key {} of type {}", key.name, key.r#type))
     }
 }
 
@@ -167,7 +167,7 @@ async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::ListTransitKeysRequest { environment: environment.clone(), prefix };
     let answer = session.client().await?.transit().list(request).await;
-    let answer = answer.doing(|| format!("list the keys for encryption of {environment}"))?;
+    let answer = answer.doing(|| format!("list the transit keys of {environment}"))?;
     session.out.show(&json!({ "keys": answer.names, "index": answer.index }), |out| {
         table::rows(out, &["KEY"], answer.names.iter().map(|name| [name.clone()]))
     })
@@ -213,7 +213,7 @@ impl Given {
 async fn encrypt(session: &Session, given: Given) -> Result<(), Failure> {
     let item = v1::PlainText { text: given.text()?, context: given.context(), ..Default::default() };
     let request = v1::EncryptRequest { environment: session.environment()?, name: given.name.clone(), items: vec![item] };
-    let doing = || format!("encrypt by the key {}", given.name);
+    let doing = || format!("encrypt with the key {}", given.name);
     let answer = session.client().await?.transit().encrypt(request).await.doing(doing)?;
     let sealed = answer.items.into_iter().next().unwrap_or_default();
     refused(&sealed.error, doing)?;
@@ -225,7 +225,7 @@ async fn decrypt(session: &Session, given: Given) -> Result<(), Failure> {
     let ciphertext = input::text(&given.from)?.trim().to_owned();
     let item = v1::SealedText { ciphertext, context: given.context(), ..Default::default() };
     let request = v1::DecryptRequest { environment: session.environment()?, name: given.name.clone(), items: vec![item] };
-    let doing = || format!("decrypt by the key {}", given.name);
+    let doing = || format!("decrypt with the key {}", given.name);
     let answer = session.client().await?.transit().decrypt(request).await.doing(doing)?;
     let opened = answer.items.into_iter().next().unwrap_or_default();
     refused(&opened.error, doing)?;
@@ -255,7 +255,7 @@ impl Sign {
 
 async fn sign(session: &Session, signed: Sign) -> Result<(), Failure> {
     let request = signed.request(session, String::new())?;
-    let doing = || format!("sign by the key {}", signed.given.name);
+    let doing = || format!("sign with the key {}", signed.given.name);
     let answer = session.client().await?.transit().sign(request).await.doing(doing)?;
     let made = answer.items.into_iter().next().unwrap_or_default();
     refused(&made.error, doing)?;
@@ -265,11 +265,11 @@ async fn sign(session: &Session, signed: Sign) -> Result<(), Failure> {
 async fn verify(session: &Session, signed: Sign, signature: &str) -> Result<(), Failure> {
     let signature = input::text(signature)?.trim().to_owned();
     let request = signed.request(session, signature)?;
-    let doing = || format!("verify by the key {}", signed.given.name);
+    let doing = || format!("verify with the key {}", signed.given.name);
     let answer = session.client().await?.transit().verify(request).await.doing(doing)?;
     let seen = answer.items.into_iter().next().unwrap_or_default();
     refused(&seen.error, doing)?;
-    let sentence = if seen.valid { "the signature is right" } else { "the signature is not that of this text by this key" };
+    let sentence = if seen.valid { "the signature is valid" } else { "the signature does not match this input and key" };
     session.out.done(&json!({ "valid": seen.valid }), sentence)?;
     if seen.valid { Ok(()) } else { Err(Failure::told(Exit::Conflict)) }
 }

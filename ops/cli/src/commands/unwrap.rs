@@ -23,16 +23,16 @@ Examples:
   holdfast unwrap --lookup @handed-over       what is in it, without opening it
   TOKEN=$(holdfast unwrap @handed-over -o raw)
 
-It opens once. Where somebody has opened it before, take that for an interception.";
+A token can be unwrapped once. If it was already unwrapped, assume that it was intercepted.";
 
-/// Open what was wrapped for hand-over. No other token is needed.
+/// Unwrap a single-use wrapping token. No other token is needed.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Unwrap {
-    /// Where the wrapping token is: @FILE, - for standard input, ? to be asked, or the token itself: it counts once.
+    /// Where to read the wrapping token: @FILE, - for standard input, ? for a prompt, or the token itself.
     #[arg(value_name = "FROM")]
     from: String,
-    /// Say what is in it, who made it and until when it waits, and leave it closed.
+    /// Show what the token contains, who created it and when it expires, without unwrapping it.
     #[arg(long)]
     lookup: bool,
 }
@@ -43,7 +43,7 @@ impl Unwrap {
         let request = v1::UnwrapRequest { token: token.to_string() };
         let client = session.client().await?;
         if self.lookup {
-            let found = client.wrapping().lookup(request).await.doing(|| "look into the wrapping".to_owned())?;
+            let found = client.wrapping().lookup(request).await.doing(|| "look up the wrapping token".to_owned())?;
             return session.out.show(&document(&found), |out| facts(out, &found));
         }
         let opened = client.wrapping().unwrap(request).await.doing(|| "unwrap".to_owned())?;
@@ -66,7 +66,7 @@ fn facts(out: &mut dyn Write, wrapped: &v1::WrapToken) -> std::io::Result<()> {
     let rows = [
         ("holds", wrapped.about.clone()),
         ("made", format!("{} by {}", time::local(wrapped.created_at_ms), wrapped.created_by)),
-        ("waits until", time::local(wrapped.expires_at_ms)),
+        ("expires", time::local(wrapped.expires_at_ms)),
     ];
     table::facts(out, rows)
 }
@@ -83,7 +83,7 @@ pub(crate) fn hand_over(session: &Session, wrapped: v1::WrapToken) -> Result<(),
         writeln!(out, "wrapping token  {}", text.as_str())?;
         facts(out, &wrapped)
     })?;
-    session.out.note("hand it over: `holdfast unwrap` opens it once");
+    session.out.note("give it to the recipient: `holdfast unwrap` can open it once");
     Ok(())
 }
 
@@ -96,7 +96,7 @@ fn show(session: &Session, opened: v1::UnwrapResponse) -> Result<(), Failure> {
         Some(Contents::SecretId(made)) => (Zeroizing::new(made.secret_id.into_bytes()), json!({ "role_id": made.role_id })),
         Some(Contents::Secret(read)) => (Plain::from(read.value).raw(), json!({})),
         Some(Contents::Given(bytes)) => (Zeroizing::new(bytes.to_vec()), json!({})),
-        None => return Err(Failure::new(crate::exit::Exit::Unexpected, "cannot unwrap", "there was nothing in it")),
+        None => return Err(Failure::new(crate::exit::Exit::Unexpected, "cannot unwrap", "the wrapping token contained no data")),
     };
     if session.out.format_of_value() == Format::Raw {
         return session.out.raw(&text);

@@ -19,13 +19,13 @@ use crate::{
 /// Users.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Make a user. The password is asked for.
+    /// Create a user; you are prompted for the password.
     #[command(after_help = "Examples:
   holdfast user create ana --policy developer --ttl 8h --max-ttl 24h
   holdfast user create bob --role operator --require-totp --bind-cidr 10.0.0.0/8
   holdfast user create ana --policy developer --password-file ana.password")]
     Create {
-        /// The name that stands in the journal.
+        /// The user name, as the journal records it.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
@@ -42,58 +42,58 @@ pub(crate) enum Command {
     /// Show a user.
     #[command(after_help = "Examples:\n  holdfast user get ana")]
     Get {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Set what a login gives, all of it, and end the user's tokens.
+    /// Replace the policies and limits of the user's logins, and revoke their tokens.
     #[command(after_help = "Examples:
   holdfast user grant ana --policy developer,on-call --ttl 8h --max-ttl 24h
   holdfast user grant bob --role operator --bind-cidr 10.0.0.0/8")]
     Grant {
-        /// Its name.
+        /// The name.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
     },
-    /// Refuse every login of a user, and end its tokens.
+    /// Disable a user, and revoke their tokens.
     #[command(after_help = "Examples:\n  holdfast user disable ana")]
     Disable {
-        /// Its name.
+        /// The name.
         name: String,
     },
     /// Let a user log in again.
     #[command(after_help = "Examples:\n  holdfast user enable ana")]
     Enable {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Take away the lock of a user who has failed too often.
+    /// Unlock a user who was locked out after too many failed logins.
     #[command(after_help = "Examples:\n  holdfast user unlock ana")]
     Unlock {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Delete a user, and end its tokens.
+    /// Delete a user, and revoke their tokens.
     #[command(after_help = "Examples:\n  holdfast user delete ana --yes")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
-    /// Set a password, and end the user's tokens.
+    /// Set a user's password, and revoke their tokens.
     #[command(after_help = "Examples:
   holdfast user password ana
   holdfast user password ana --current       for your own")]
     Password {
-        /// Whose.
+        /// The user name.
         name: String,
-        /// Show the password that there is: whoever may not change every user's needs it.
+        /// Prompt for the current password; required unless you may change any user's password.
         #[arg(long)]
         current: bool,
         /// File that holds the new password, or - for standard input.
         #[arg(long, value_name = "FILE")]
         password_file: Option<String>,
     },
-    /// The second factor of a user.
+    /// Manage a user's second factor (TOTP).
     #[command(subcommand)]
     Totp(Totp),
 }
@@ -101,24 +101,24 @@ pub(crate) enum Command {
 /// The second factor: codes of an authenticator.
 #[derive(Subcommand)]
 pub(crate) enum Totp {
-    /// Make a second factor. It is shown once, and counts from its first code on.
+    /// Enrol a second factor. It is shown once, and is activated by its first code.
     #[command(after_help = "Examples:\n  holdfast user totp enrol ana\n  holdfast user totp enrol ana -o json")]
     Enrol {
-        /// Whose.
+        /// The user name.
         name: String,
     },
-    /// Show the first code of a second factor.
+    /// Activate a second factor with its first code.
     #[command(after_help = "Examples:\n  holdfast user totp confirm ana 123456")]
     Confirm {
-        /// Whose.
+        /// The user name.
         name: String,
-        /// What the authenticator shows.
+        /// The code that the authenticator shows.
         code: String,
     },
-    /// Take a second factor away.
+    /// Remove a second factor.
     #[command(after_help = "Examples:\n  holdfast user totp remove ana --yes")]
     Remove {
-        /// Whose.
+        /// The user name.
         name: String,
     },
 }
@@ -135,9 +135,9 @@ impl Command {
                     requires_totp: require_totp,
                 };
                 let client = session.client().await?;
-                let user = client.users().create(request).await.doing(|| format!("make user {name}"))?;
+                let user = client.users().create(request).await.doing(|| format!("create user {name}"))?;
                 grants::warn(session, &client, user.grants.as_ref()).await;
-                session.out.done(&document(&user), &format!("made user {name}"))
+                session.out.done(&document(&user), &format!("created user {name}"))
             }
             Command::List => list(session).await,
             Command::Get { name } => {
@@ -150,7 +150,7 @@ impl Command {
                 let client = session.client().await?;
                 let user = client.users().set_grants(request).await.doing(|| format!("set grants of {name}"))?;
                 grants::warn(session, &client, user.grants.as_ref()).await;
-                session.out.done(&document(&user), &format!("user {name} has other grants; its tokens have ended"))
+                session.out.done(&document(&user), &format!("changed the grants of user {name}; their tokens were revoked"))
             }
             Command::Password { name, current, password_file } => password(session, name, current, password_file).await,
             Command::Totp(command) => command.run(session).await,
@@ -176,7 +176,7 @@ impl Command {
                 (name, "unlocked", changed)
             }
             Command::Delete { name } => {
-                super::confirm(session, &format!("User {name} and its tokens go for good."))?;
+                super::confirm(session, &format!("User {name} and their tokens will be deleted permanently."))?;
                 let changed = users.delete(request(&name)).await;
                 (name, "deleted", changed)
             }
@@ -200,7 +200,9 @@ async fn password(session: &Session, name: String, current: bool, file: Option<S
     let request = v1::SetPasswordRequest { name: name.clone(), password: password.to_string(), current: current.to_string() };
     let index =
         session.client().await?.users().set_password(request).await.doing(|| format!("set the password of {name}"))?.index;
-    session.out.done(&json!({ "name": name, "index": index }), &format!("the password of {name} is set; its tokens have ended"))
+    session
+        .out
+        .done(&json!({ "name": name, "index": index }), &format!("the password of {name} is set; their tokens were revoked"))
 }
 
 async fn list(session: &Session) -> Result<(), Failure> {
@@ -272,10 +274,12 @@ impl Totp {
             Totp::Confirm { name, code } => {
                 let request = v1::ConfirmTotpRequest { name: name.clone(), code };
                 let done = client.users().confirm_totp(request).await.doing(|| format!("confirm the second factor of {name}"))?;
-                session.out.done(&json!({ "name": name, "index": done.index }), &format!("the second factor of {name} counts"))
+                session
+                    .out
+                    .done(&json!({ "name": name, "index": done.index }), &format!("two-factor login is enabled for {name}"))
             }
             Totp::Remove { name } => {
-                super::confirm(session, &format!("{name} logs in with the password alone from then on."))?;
+                super::confirm(session, &format!("{name} will then log in with the password alone."))?;
                 let request = v1::UserRequest { name: name.clone() };
                 let done = client.users().remove_totp(request).await.doing(|| format!("remove the second factor of {name}"))?;
                 session.out.done(&json!({ "name": name, "index": done.index }), &format!("{name} has no second factor"))
@@ -293,6 +297,6 @@ fn enrolled(session: &Session, name: &str, made: &v1::EnrolTotpResponse) -> Resu
         writeln!(out, "{}\n\nRecovery codes, each good for one login:", made.uri)?;
         made.recovery_codes.iter().try_for_each(|code| writeln!(out, "  {code}"))
     })?;
-    session.out.note(&format!("this is shown once; `holdfast user totp confirm {name} CODE` makes it count"));
+    session.out.note(&format!("this is shown only once; activate it with `holdfast user totp confirm {name} CODE`"));
     Ok(())
 }

@@ -18,10 +18,10 @@ use crate::{
   holdfast watch db
   holdfast watch --after 1200 -o json")]
 pub(crate) struct Watch {
-    /// Below this folder; everything when left out.
+    /// Watch only this folder (default: everything).
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
-    /// Changes after this record first, then new ones.
+    /// Start with the changes after this record, then show new ones.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     after: u64,
 }
@@ -40,11 +40,11 @@ impl Watch {
                 after_index = after_index.max(event.index);
                 show(session, &event)
             };
-            let broke = until_broken(&mut events, "go on watching", show_next).await?;
+            let broke = until_broken(&mut events, "continue watching", show_next).await?;
             let from = if after_index == 0 { "from now on".to_owned() } else { format!("after record {after_index}") };
-            session.out.note(&format!("going on {from}, by another node: {broke}"));
+            session.out.note(&format!("continuing {from} on another node: {broke}"));
             let opened = opened_again(async || client.secrets().watch(request(after_index)).await).await;
-            events = opened.doing(|| format!("go on watching {}", self.prefix))?;
+            events = opened.doing(|| format!("continue watching {}", self.prefix))?;
         }
     }
 }

@@ -144,10 +144,12 @@ impl<'a> Reader<'a> {
             }
         }
         if is_heredoc(value) {
-            return Err(self.flaw("the value stands on the lines below: write it here, in quotes over several lines"));
+            return Err(
+                self.flaw("the value is on the following lines: start it on this line, in quotes that span several lines")
+            );
         }
         if value.contains('\r') {
-            return Err(self.flaw("a carriage return stands in the value: it needs quotes, or the file other line ends"));
+            return Err(self.flaw("the value contains a carriage return: put it in quotes, or change the file's line endings"));
         }
         self.remark_references(value);
         self.skip_line();
@@ -264,9 +266,9 @@ pub(crate) fn is_entry(line: &str) -> bool {
 /// Why a line without `=` is refused.
 fn why_no_entry(line: &str) -> &'static str {
     match line.as_bytes() {
-        [b'[', .., b']'] => "a section begins here, and this form has none: import what stands in it by itself",
-        [b';', ..] => "a comment begins with # in this form",
-        _ => "there is no `=`: a value of several lines stands in quotes",
+        [b'[', .., b']'] => "a section begins here, but dotenv files have no sections: import its contents separately",
+        [b';', ..] => "comments begin with # in dotenv files",
+        _ => "there is no `=`: a multi-line value must be in quotes",
     }
 }
 
@@ -278,13 +280,13 @@ fn is_heredoc(value: &str) -> bool {
 
 /// Why what stands left of `=` is no name.
 fn why_no_name(left: &str) -> String {
-    let known = "a name holds letters, digits and _ . / -";
+    let known = "a name may contain only letters, digits and _ . / -";
     match unseen(left) {
-        Some(sign) => format!("a sign that nobody sees ({}) stands left of `=`: write the line anew", called(sign)),
+        Some(sign) => format!("there is an invisible character ({}) before `=`: retype the line", called(sign)),
         None if left.starts_with(['"', '\'']) => {
-            format!("a quote stands before the name: quotes belong around the value; {known}")
+            format!("there is a quote before the name: quotes belong around the value; {known}")
         }
-        None => format!("more than a name stands left of `=`: {known}"),
+        None => format!("invalid variable name before `=`: {known}"),
     }
 }
 
@@ -398,8 +400,8 @@ mod tests {
             ("A=\"C:\\new\\hunter2\"", 1, "single quotes"),
             ("A='1' hunter2", 1, "other kind"),
             ("A='1\nB='hunter2'", 1, "other kind"),
-            ("A B=hunter2", 1, "more than a name"),
-            ("$env:A = \"hunter2\"", 1, "more than a name"),
+            ("A B=hunter2", 1, "invalid variable name"),
+            ("$env:A = \"hunter2\"", 1, "invalid variable name"),
             ("\"A=hunter2,5\"", 1, "quotes belong around the value"),
             ("A=1\n\u{feff}B=hunter2", 2, "U+FEFF"),
             ("OPTIONS=-a \\\n  -b=hunter2", 1, "on one line"),
@@ -407,11 +409,11 @@ mod tests {
             ("A=“hunter2”", 1, "typographic"),
             ("A=1\n[hunter2]\nB=1", 2, "a section"),
             ("; hunter2\nB=1", 1, "begins with #"),
-            ("A = <<-EOT\nhunter2=1\nEOT\n", 1, "lines below"),
+            ("A = <<-EOT\nhunter2=1\nEOT\n", 1, "the following lines"),
             ("export A=hunter2 B=2", 1, "a line of its own"),
             ("export A=hunter2; export B=2", 1, "a line of its own"),
             ("A=1\nB=hunter2\rC=1\n", 2, "carriage return"),
-            ("\n\nA=1\nB=2\nA=3", 5, "A stands on line 3 already"),
+            ("\n\nA=1\nB=2\nA=3", 5, "A is already defined on line 3"),
         ];
         for (text, line, named) in cases {
             let flaw = parse(text).err().unwrap_or_else(|| panic!("{text:?} was read"));

@@ -15,17 +15,17 @@ const DEPTH_MAX: usize = 64;
 
 /// What the library says of a text that is no JSON, and what a person can do.
 const CAUSES: [(&str, &str); 12] = [
-    ("trailing comma", "a comma stands before the closing bracket: take it away"),
+    ("trailing comma", "there is a comma before the closing bracket: remove it"),
     ("expected `,`", "a comma or a closing bracket is missing here"),
-    ("expected `:`", "a colon is missing behind the name"),
-    ("key must be a string", "a name stands in double quotes"),
-    ("expected value", "a value is missing here, or text stands without double quotes"),
-    ("expected ident", "text stands without double quotes"),
+    ("expected `:`", "a colon is missing after the name"),
+    ("key must be a string", "a name must be in double quotes"),
+    ("expected value", "a value is missing here, or a string lacks its double quotes"),
+    ("expected ident", "a string must be in double quotes"),
     ("EOF while parsing", "the file ends too early: a quote or a bracket is not closed"),
-    ("control character", "a line break or tab stands inside quotes: write \\n or \\t"),
-    ("invalid escape", "a backslash is written twice in JSON"),
-    ("trailing characters", "there is text behind the end of the document"),
-    ("invalid number", "this is no number: text stands in double quotes"),
+    ("control character", "there is a line break or tab inside quotes: write \\n or \\t"),
+    ("invalid escape", "a backslash must be written twice in JSON"),
+    ("trailing characters", "there is text after the end of the document"),
+    ("invalid number", "this is not a valid number: a string must be in double quotes"),
     ("number out of range", "this number is out of range: put it in double quotes"),
 ];
 
@@ -47,7 +47,7 @@ fn no_json(text: &str, error: &serde_json::Error) -> Flaw {
     let (before, here) = text.split_at(offset);
     let cause = match here.as_bytes() {
         [b'}' | b']', ..] if before.trim_end().ends_with(',') => CAUSES[0].1,
-        [b'/' | b'#', ..] => "JSON has no comments: take this one away",
+        [b'/' | b'#', ..] => "JSON has no comments: remove this one",
         _ if text.trim().is_empty() => "the document is empty",
         _ => strange(here).unwrap_or(known),
     };
@@ -68,7 +68,7 @@ impl<'a> Reader<'a> {
         let (line, column) = self.places.at(self.at);
         let kind = match first {
             b'{' | b'[' if depth == DEPTH_MAX => {
-                return Err(Flaw::new(line, column, format!("objects and lists stand at most {DEPTH_MAX} deep")));
+                return Err(Flaw::new(line, column, format!("objects and lists can be nested at most {DEPTH_MAX} deep")));
             }
             b'{' => Kind::Members(self.members(depth)?),
             b'[' => Kind::List(self.items(depth)?),
@@ -90,7 +90,7 @@ impl<'a> Reader<'a> {
             let (line, column) = self.places.at(self.at);
             let name = self.string()?;
             if let Some(first) = lines.insert(name.clone(), line) {
-                return Err(Flaw::new(line, column, format!("{name} stands on line {first} already")));
+                return Err(Flaw::new(line, column, format!("{name} is already defined on line {first}")));
             }
             self.skip(b':');
             members.push(Member { name, line, column, value: self.node(depth + 1)? });
@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         self.at = (start + length).min(self.text.len());
         serde_json::from_str(&self.text[start..self.at]).map_err(|_| {
             let (line, column) = self.places.at(start);
-            Flaw::new(line, column, "this text holds half a character (\\ud800 to \\udfff): write both halves")
+            Flaw::new(line, column, "this string contains an unpaired surrogate (\\ud800 to \\udfff): write both halves")
         })
     }
 
@@ -176,11 +176,11 @@ mod tests {
             ("{\"a\": \"hunter2\" \"b\": 1}", 1, "comma"),
             ("{\"a\": \"C:\\Users\"}", 1, "backslash"),
             ("{\"a\": \"hunter2", 1, "ends too early"),
-            ("{\"a\": 1} hunter2", 1, "behind the end"),
-            ("{\"a\": 007}", 1, "no number"),
-            ("{\"a\": \"hunter2\",\n \"b\": {\"c\": 1,\n \"c\": 2}}", 3, "c stands on line 2 already"),
-            ("{\"a\": \"\\ud800\"}", 1, "half a character"),
-            ("{\n\u{a0}\u{a0}\"a\": \"hunter2\"}", 2, "nobody sees"),
+            ("{\"a\": 1} hunter2", 1, "after the end"),
+            ("{\"a\": 007}", 1, "not a valid number"),
+            ("{\"a\": \"hunter2\",\n \"b\": {\"c\": 1,\n \"c\": 2}}", 3, "c is already defined on line 2"),
+            ("{\"a\": \"\\ud800\"}", 1, "unpaired surrogate"),
+            ("{\n\u{a0}\u{a0}\"a\": \"hunter2\"}", 2, "invisible character"),
             ("{“a”: \"hunter2\"}", 1, "typographic quote"),
             ("{\"a\": “hunter2”}", 1, "typographic quote"),
             (" \n", 2, "is empty"),

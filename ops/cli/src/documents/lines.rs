@@ -27,7 +27,7 @@ const DOCKER_LINE_BYTES_MAX: usize = (64 << 10) - 1;
 /// When no variable can hold the value.
 pub(crate) fn for_shells(name: &str, value: &str) -> Result<Line, &'static str> {
     if value.contains('\0') {
-        return Err("it holds a zero byte, and no variable can");
+        return Err("it contains a zero byte, which a variable cannot hold");
     }
     let (written, is_common) = quoted(value);
     Ok(Line { text: format!("{name}={written}\n"), is_common })
@@ -54,7 +54,7 @@ pub(crate) fn for_shells_with_fields(name: &str, json: &str) -> Line {
 /// When there is no way to write the value.
 pub(crate) fn for_docker(name: &str, value: &str) -> Result<String, &'static str> {
     if value.contains(['\n', '\r', '\0']) {
-        return Err("it has several lines, and Docker reads one");
+        return Err("it has several lines, and Docker reads only one");
     }
     if name.len() + 1 + value.len() > DOCKER_LINE_BYTES_MAX {
         return Err("it is longer than the 64 KiB that Docker reads");
@@ -76,8 +76,7 @@ pub(crate) fn of_docker(text: &str) -> Result<Vec<dotenv::Entry>, Flaw> {
             continue;
         }
         let entry = text.split_once('=').filter(|(name, _)| dotenv::is_name(name));
-        let (name, value) =
-            entry.ok_or_else(|| Flaw::new(line, 0, "here NAME=value was expected, without blanks in the name"))?;
+        let (name, value) = entry.ok_or_else(|| Flaw::new(line, 0, "expected NAME=value, without spaces in the name"))?;
         names.add(name, line)?;
         entries.push(dotenv::Entry { name: name.to_owned(), value: value.to_owned(), line, has_fields: false });
     }
@@ -160,7 +159,7 @@ pub(crate) mod tests {
             assert_eq!(of_docker(&text).ok().unwrap()[0].value, value);
         }
         assert!(for_docker("A", "a\nb").is_err() && for_docker("A", &"x".repeat(1 << 16)).is_err());
-        assert_eq!(of_docker("\u{20}# x\n\nA=1\nA=2").err().unwrap().to_string(), "line 4: A stands on line 3 already");
+        assert_eq!(of_docker("\u{20}# x\n\nA=1\nA=2").err().unwrap().to_string(), "line 4: A is already defined on line 3");
         assert!(of_docker("A").is_err() && of_docker("A B=1").is_err());
     }
 

@@ -66,7 +66,7 @@ struct Typed(Node);
 
 impl Typed {
     fn wants(&self, what: &str) -> Flaw {
-        Flaw::new(self.0.line, self.0.column, format!("{what} belongs here"))
+        Flaw::new(self.0.line, self.0.column, format!("expected {what} here"))
     }
 }
 
@@ -118,7 +118,7 @@ impl<'de> Deserializer<'de> for Typed {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Flaw> {
         match self.0.kind {
             Kind::List(_) => self.deserialize_any(visitor),
-            _ => Err(self.wants("a list, such as [a, b],")),
+            _ => Err(self.wants("a list such as [a, b]")),
         }
     }
 
@@ -213,10 +213,7 @@ mod tests {
     fn what_does_not_fit_is_named_with_its_place() {
         let cases = [
             ("name: a\nopne: true\n", "line 2, column 1: opne is unknown here: did you mean open?"),
-            (
-                "name: a\ncolour: red\n",
-                "line 2, column 1: colour is unknown here: what may stand here is name, open, hours, keys",
-            ),
+            ("name: a\ncolour: red\n", "line 2, column 1: colour is unknown here: expected name, open, hours, keys"),
             ("name: a\nopen: yes\n", "line 2, column 7: true or false belongs here"),
             ("name: a\nkeys: b\n", "line 2, column 7: a list, such as [a, b], belongs here"),
             ("name: [a]\n", "line 1, column 7: a text belongs here"),

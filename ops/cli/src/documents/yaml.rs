@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
             match event {
                 Event::StreamStart { .. } | Event::DocumentEnd { .. } => {}
                 Event::DocumentStart { .. } if node.is_some() => {
-                    return Err(Flaw::new(line, column, "a second document begins here: put each into a file of its own"));
+                    return Err(Flaw::new(line, column, "a second document begins here: put each into a separate file"));
                 }
                 Event::DocumentStart { .. } => {
                     let (event, span) = self.event()?;
@@ -145,13 +145,15 @@ impl<'a> Reader<'a> {
             }
             Event::Alias { anchor_id, .. } => {
                 self.unused.remove(&anchor_id);
-                let Some(named) = self.anchored.get(&anchor_id) else { return Err(wrong("this refers to what it stands in")) };
+                let Some(named) = self.anchored.get(&anchor_id) else {
+                    return Err(wrong("this alias refers to the node that contains it"));
+                };
                 if self.depth + height(named) > DEPTH_MAX {
                     return Err(wrong(TOO_DEEP));
                 }
                 self.copied += weight(named);
                 if self.copied > COPIED_BYTES_MAX {
-                    return Err(wrong("references make this document too large: write out what they name"));
+                    return Err(wrong("aliases expand to a document that is too large: write out the values that they refer to"));
                 }
                 Ok(Node { line, column, kind: named.kind.clone() })
             }
@@ -196,7 +198,11 @@ impl<'a> Reader<'a> {
                     (name, style)
                 }
                 _ => {
-                    return Err(Flaw::new(line, column, "a name is one word or a text: where this is a value, put it in quotes"));
+                    return Err(Flaw::new(
+                        line,
+                        column,
+                        "a name must be a plain word or string: if this is a value, put it in quotes",
+                    ));
                 }
             };
             let (event, span) = self.event()?;
@@ -208,12 +214,12 @@ impl<'a> Reader<'a> {
             match &value.kind {
                 Kind::Nothing => drop(self.left_out.insert(line, name.clone())),
                 Kind::Plain(text) if value.line > line && lacks_blank(text) => {
-                    return Err(Flaw::new(value.line, value.column, "a blank is missing behind the colon"));
+                    return Err(Flaw::new(value.line, value.column, "a space is missing after the colon"));
                 }
                 _ => {}
             }
             if let Some(first) = lines.insert(name.clone(), line) {
-                return Err(Flaw::new(line, column, format!("{name} stands on line {first} already")));
+                return Err(Flaw::new(line, column, format!("{name} is already defined on line {first}")));
             }
             members.push(Member { name, line, column, value });
         }
@@ -262,14 +268,14 @@ fn lacks_blank(text: &str) -> bool {
 
 /// Why a name is refused that was copied from a web page: no-break spaces and typographic quotes around it would be part of the name.
 fn strange_name(name: &str) -> Option<&'static str> {
-    const UNSEEN: &str = "a sign that nobody sees stands in this name, such as a no-break space: write this line anew";
+    const UNSEEN: &str = "this name contains an invisible character, such as a no-break space: retype this line";
     strange(name).or_else(|| unseen(name).map(|_| UNSEEN))
 }
 
 /// Word processors and web pages put a no-break space where a blank belongs, and nobody sees the difference.
 fn no_break_space(text: &str) -> Option<Flaw> {
     let (line, column) = super::place(text, text.find(":\u{a0}")?);
-    Some(Flaw::new(line, column, "a no-break space stands behind this colon: write a blank"))
+    Some(Flaw::new(line, column, "there is a no-break space after this colon: replace it with a normal space"))
 }
 
 /// About how many bytes a copy of the node takes.
@@ -314,7 +320,7 @@ fn scalar(value: String, style: &ScalarStyle, tag: Option<&Tag>) -> Result<Kind,
         (Some("null"), _) => Ok(Kind::Null),
         (_, Some("binary")) => {
             let packed: String = value.split_whitespace().collect();
-            STANDARD.decode(packed).map(Kind::Bytes).map_err(|_| "what stands behind !!binary is not base64".to_owned())
+            STANDARD.decode(packed).map(Kind::Bytes).map_err(|_| "the value after !!binary is not base64".to_owned())
         }
         _ => Err(NEEDS_QUOTES.to_owned()),
     }
@@ -325,19 +331,19 @@ fn mergeable(node: Node) -> Result<Vec<Member>, Flaw> {
     match node.kind {
         Kind::Members(members) => Ok(members),
         Kind::List(items) => items.into_iter().map(mergeable).collect::<Result<Vec<_>, _>>().map(|lists| lists.concat()),
-        _ => Err(Flaw::new(node.line, node.column, "<< merges mappings: as a name of its own it needs quotes")),
+        _ => Err(Flaw::new(node.line, node.column, "<< merges mappings: to use it as a name, put it in quotes")),
     }
 }
 
-const NOT_YAML: &str = "this is not YAML: a value with special signs needs quotes";
-const TOO_DEEP: &str = "mappings and lists stand at most 64 deep in each other";
+const NOT_YAML: &str = "this is not YAML: a value with special characters needs quotes";
+const TOO_DEEP: &str = "mappings and lists can be nested at most 64 deep";
 const NEEDS_QUOTES: &str = "a value that begins with ! needs quotes";
 
 fn flaw(error: &ScanError) -> Flaw {
     use ErrorKind as E;
     let reason = match error.kind() {
         E::TabNotAllowed | E::TabInBlockIndentation | E::TabAtBlockScalarStart | E::TabInIndentation | E::TabInPlainScalar => {
-            "a tab stands here: YAML is indented with blanks"
+            "there is a tab here: YAML must be indented with spaces"
         }
         E::UnknownAnchor | E::MissingAnchorOrAliasName => "a value that begins with * or & needs quotes",
         E::UnexpectedCharacter { .. } => "a value that begins with @, % or ` needs quotes",
@@ -345,18 +351,18 @@ fn flaw(error: &ScanError) -> Flaw {
             NEEDS_QUOTES
         }
         E::MappingValueNotAllowed | E::InvalidColonPlacement => {
-            "a colon stands here that belongs to no name: a value with a colon and a blank needs quotes"
+            "unexpected colon: a value that contains a colon followed by a space needs quotes"
         }
         E::SimpleKeyExpected | E::ExpectedBlockMappingKey | E::InvalidSimpleKey | E::ExpectedBlockSequenceEntry => {
-            "here NAME: and a blank were expected, indented as the lines above"
+            "expected NAME: followed by a space, indented like the lines above"
         }
         E::InvalidIndentation | E::InvalidBlockScalarIndent | E::InvalidQuotedScalarIndent | E::InvalidFlowScalarIndent => {
-            "the indentation does not fit the lines above"
+            "the indentation does not match the lines above"
         }
         E::UnclosedQuotedScalar | E::DocumentIndicatorInQuotedScalar => "a quote is not closed",
-        E::InvalidTrailingSingleQuotedScalar | E::InvalidTrailingDoubleQuotedScalar => "there is text behind the closing quote",
+        E::InvalidTrailingSingleQuotedScalar | E::InvalidTrailingDoubleQuotedScalar => "there is text after the closing quote",
         E::UnknownQuotedScalarEscape | E::InvalidQuotedScalarHexEscape | E::InvalidUnicodeEscape => {
-            "this backslash means nothing in double quotes: single quotes keep it"
+            "this backslash is not a valid escape in double quotes: use single quotes to keep it"
         }
         E::UnclosedFlowCollection { .. }
         | E::MismatchedFlowCollectionEnd { .. }
@@ -432,13 +438,13 @@ mod tests {
             ("A: 1\nP: 'x' hunter2\n", 2, "quote"),
             ("A: 1\nP: x: hunter2\n", 2, "colon"),
             ("A:\n\tb: hunter2\n", 2, "tab"),
-            ("A: 1\nB: 2\nA: hunter2\n", 3, "A stands on line 1 already"),
+            ("A: 1\nB: 2\nA: hunter2\n", 3, "A is already defined on line 1"),
             ("A: 1\n---\nA: hunter2\n", 2, "second document"),
             ("A: \"C:\\Users\"\n", 1, "backslash"),
             ("A: 1\nB:\u{a0}hunter2\nC: 1\n", 2, "no-break space"),
             ("A:\n  b:\u{a0}hunter2\n", 2, "blank"),
             ("A:\n  b:hunter2\n", 2, "blank"),
-            ("A:\n\u{a0}\u{a0}b: hunter2\n", 2, "nobody sees"),
+            ("A:\n\u{a0}\u{a0}b: hunter2\n", 2, "invisible character"),
             ("A: 1\n“B”: hunter2\n", 2, "typographic quote"),
             ("", 1, "empty"),
         ];

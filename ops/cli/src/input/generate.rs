@@ -25,9 +25,9 @@ impl Generate {
     pub(crate) fn parse(text: &str) -> Result<Generate, String> {
         let (length, name) = text.split_once(',').unwrap_or((text, "alnum"));
         let length = length.trim().parse().ok().filter(|length| (8..=4096).contains(length));
-        let length = length.ok_or("the length is a number from 8 to 4096")?;
+        let length = length.ok_or("the length must be a number from 8 to 4096")?;
         let alphabet = ALPHABETS.iter().find(|(known, _)| *known == name.trim());
-        let (_, alphabet) = alphabet.ok_or("the alphabet is alnum, hex, digits or symbols")?;
+        let (_, alphabet) = alphabet.ok_or("the alphabet must be alnum, hex, digits or symbols")?;
         Ok(Generate { length, alphabet })
     }
 

@@ -91,7 +91,7 @@ impl<W: Write> Writer<W> {
 
     pub(crate) fn push(&mut self, seq: u64, leaf: &[u8], chain: &Link) -> io::Result<()> {
         let length = u32::try_from(leaf.len()).ok().filter(|length| *length <= LEAF_BYTES_MAX);
-        let length = length.ok_or_else(|| io::Error::other(format!("record {seq} is larger than any record may be")))?;
+        let length = length.ok_or_else(|| io::Error::other(format!("record {seq} exceeds the maximum record size")))?;
         self.frame(RECORD, seq, length, chain)?;
         self.out.write_all(leaf)?;
         self.last = (seq, *chain);

@@ -126,7 +126,7 @@ fn sentences_name_record_and_byte() {
     let (mut bytes, starts) = written(&header, &records);
     bytes[starts[16] + FRAME_BYTES + 32 + 50] ^= 1;
     let sentence = verdict(&bytes).findings[0].sentence(Unit::Byte);
-    assert_eq!(sentence, format!("record 17 was changed: its content does not give its link (byte {})", starts[16]));
+    assert_eq!(sentence, format!("record 17 was changed: its content does not match its chain hash (byte {})", starts[16]));
 }
 
 #[test]

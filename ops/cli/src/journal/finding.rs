@@ -127,18 +127,18 @@ impl fmt::Display for Damage {
             Damage::Changed { seq, how } => write!(formatter, "record {seq} was changed: {how}"),
             Damage::Missing { first, last } if first == last => write!(formatter, "record {first} is missing"),
             Damage::Missing { first, last } => write!(formatter, "records {first} to {last} are missing"),
-            Damage::OutOfPlace { seq, instead_of } => write!(formatter, "record {seq} stands where {instead_of} should"),
-            Damage::Late { seq, after } => write!(formatter, "record {seq} stands after {after}"),
-            Damage::Inserted { seq } => write!(formatter, "a record was inserted: it calls itself {seq}"),
+            Damage::OutOfPlace { seq, instead_of } => write!(formatter, "found record {seq} where record {instead_of} should be"),
+            Damage::Late { seq, after } => write!(formatter, "record {seq} is out of order, after {after}"),
+            Damage::Inserted { seq } => write!(formatter, "a record was inserted: it claims to be record {seq}"),
             Damage::Frame { first, last } if first == last => write!(formatter, "record {first} is damaged and cannot be read"),
             Damage::Frame { first, last } => write!(formatter, "records {first} to {last} are damaged and cannot be read"),
-            Damage::Foreign => formatter.write_str("there are bytes that are no record"),
+            Damage::Foreign => formatter.write_str("there are bytes that are not part of any record"),
             Damage::CutOff { lost: Some((first, last)) } if first == last => {
                 write!(formatter, "cut off: record {first} is missing")
             }
             Damage::CutOff { lost: Some((first, last)) } => write!(formatter, "cut off: records {first} to {last} are missing"),
             Damage::CutOff { lost: None } => formatter.write_str("cut off: the end marker is missing"),
-            Damage::Header => formatter.write_str("the head of the bundle is damaged"),
+            Damage::Header => formatter.write_str("the header of the bundle is damaged"),
             Damage::End => formatter.write_str("the end marker is damaged"),
             Damage::AfterEnd => formatter.write_str("there are bytes after the end marker"),
             Damage::Head { seq, found, expected } => {

@@ -310,7 +310,9 @@ impl Verifier {
             Ok(leaf) if leaf.epoch < self.epoch || self.origin.epoch.is_some_and(|epoch| epoch < leaf.epoch) => {
                 Some(format!("it belongs to epoch {}", leaf.epoch))
             }
-            Ok(leaf) if leaf.stamp_us <= self.stamp_us => Some("its stamp is not after that of the record before".to_owned()),
+            Ok(leaf) if leaf.stamp_us <= self.stamp_us => {
+                Some("its timestamp is not after that of the previous record".to_owned())
+            }
             Ok(leaf) => {
                 (self.stamp_us, self.epoch) = (leaf.stamp_us, leaf.epoch);
                 None
@@ -387,7 +389,7 @@ impl Verifier {
 }
 
 fn changed(seq: u64) -> Damage {
-    Damage::Changed { seq, how: "its content does not give its link".to_owned() }
+    Damage::Changed { seq, how: "its content does not match its chain hash".to_owned() }
 }
 
 #[cfg(test)]

@@ -70,5 +70,5 @@ fn a_stamp_that_goes_back_is_named() {
     verifier.take(second);
     let texts: Vec<_> =
         verifier.finish(End::Stream { place: 3 }).findings.iter().map(|finding| finding.damage.to_string()).collect();
-    assert_eq!(texts, ["record 2 was changed: its stamp is not after that of the record before"]);
+    assert_eq!(texts, ["record 2 was changed: its timestamp is not after that of the previous record"]);
 }

@@ -56,13 +56,15 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let no_duration = || match text.parse::<u64>() {
         Ok(number) => format!("`{text}` has no unit: write {number}s, {number}h or {number}d"),
         Err(_) if is_unclear => format!("`{text}` may mean minutes or months: write 5m or 30d"),
-        Err(_) if text.contains(['.', ',']) => format!("`{text}` is not a duration: of a day there are no parts, write 36h"),
+        Err(_) if text.contains(['.', ',']) => {
+            format!("`{text}` is not a duration: fractions of a day are not supported, write 36h")
+        }
         Err(_) => format!("`{text}` is not a duration: write 10s, 2h or 30d"),
     };
     let span = if is_unclear { None } else { text.to_lowercase().parse::<Span>().ok() };
     let span = span.ok_or_else(no_duration)?;
     let duration = span.to_duration(SpanRelativeTo::days_are_24_hours());
-    let duration = duration.map_err(|_| format!("`{text}` is not the same length everywhere: write it in days, such as 30d"))?;
+    let duration = duration.map_err(|_| format!("`{text}` varies in length: write it in days, such as 30d"))?;
     Duration::try_from(duration).map_err(|_| format!("`{text}` is negative"))
 }
 
@@ -75,7 +77,7 @@ pub(crate) fn parse_duration_ms(text: &str) -> Result<u64, String> {
 /// As `parse_duration_ms`, for a bound: none at all would be taken for no bound.
 pub(crate) fn parse_bound_ms(text: &str) -> Result<u64, String> {
     match parse_duration_ms(text)? {
-        0 => Err(format!("`{text}` is no time at all: leave it out where nothing is to be bounded")),
+        0 => Err(format!("`{text}` is zero: omit the option if you want no limit")),
         ms => Ok(ms),
     }
 }
@@ -90,7 +92,7 @@ fn parse_moment_at(text: &str, now: Timestamp) -> Result<u64, String> {
     // The parser of durations takes `09:00:00` for nine hours, but who asks for a moment means nine o'clock.
     if text.contains(':') && text.chars().all(|sign| sign.is_ascii_digit() || ":.".contains(sign)) {
         let today = now.to_zoned(TimeZone::system()).date();
-        return Err(format!("`{text}` names no day: write {today}T09:00, or 9h for so long ago"));
+        return Err(format!("`{text}` has no date: write {today}T09:00, or 9h for nine hours ago"));
     }
     let stamp = if let Ok(stamp) = text.parse::<Timestamp>() {
         stamp
@@ -154,7 +156,7 @@ mod tests {
         assert!(parse_moment_at("2026-11-22", now).is_ok());
         assert!(parse_moment_at("yesterday-ish", now).is_err());
         for clock in ["09:00:00", "9:00"] {
-            assert!(parse_moment_at(clock, now).unwrap_err().contains("names no day"), "{clock}");
+            assert!(parse_moment_at(clock, now).unwrap_err().contains("has no date"), "{clock}");
         }
     }
 

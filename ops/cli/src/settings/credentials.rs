@@ -32,7 +32,10 @@ impl TokenFrom {
             TokenFrom::Variable(name) => {
                 format!("the cluster does not accept the token of {name}: set another, or unset it and use `holdfast login`")
             }
-            TokenFrom::Login => "the login has ended: `holdfast login` again, or `holdfast logout` to go on without".into(),
+            TokenFrom::Login => {
+                "the login has expired or was revoked: run `holdfast login` again, or `holdfast logout` to continue without it"
+                    .into()
+            }
             TokenFrom::File(path) => {
                 format!("the cluster does not accept the token in {}: `holdfast login` gets one", path.display())
             }
@@ -78,7 +81,7 @@ pub(super) fn token(
     }
     let [text, file] = TOKEN_VARIABLES;
     if let Some(found) = variables(text).filter(|text| !text.is_empty()) {
-        let next = format!("set {text} to the text of a token, or unset it");
+        let next = format!("set {text} to a token, or unset it");
         let token = Token::parse(found).map_err(|error| Failure::from(error).next(next))?;
         return Ok((Some(token), TokenFrom::Variable(text)));
     }
@@ -90,7 +93,7 @@ pub(super) fn token(
     }
     // That of a kit is revoked one day, and its file deleted.
     if let Some(path) = of_profile.as_ref().filter(|path| !path.exists()) {
-        out.note(&format!("{} is not there: no token is shown", path.display()));
+        out.note(&format!("{} does not exist, so no token is sent", path.display()));
     }
     let kept = || home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file());
     match of_profile.filter(|path| path.exists()).or_else(kept) {
@@ -105,7 +108,7 @@ pub(super) fn read_token(path: &Path, out: &Output) -> Result<Token, Failure> {
         out.warn(&format!("{0} can be read by others: chmod 600 {0}", path.display()));
     }
     Token::parse(text.as_str()).map_err(|error| {
-        let next = format!("{} holds the text of one token and nothing else; `holdfast login` gets one", path.display());
+        let next = format!("{} must contain one token and nothing else; `holdfast login` gets one", path.display());
         Failure::from(error).next(next)
     })
 }

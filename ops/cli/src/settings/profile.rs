@@ -32,7 +32,7 @@ const SETUP_CODE_FILE: &str = "setup-code";
 
 /// A list, or one text in which, as on the command line, commas separate several.
 #[derive(Debug, Deserialize)]
-#[serde(untagged, expecting = "an address in quotes, or a list of them, is needed")]
+#[serde(untagged, expecting = "expected an address in quotes, or a list of addresses")]
 pub(super) enum Addresses {
     Several(Vec<String>),
     Text(String),

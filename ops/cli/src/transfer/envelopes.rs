@@ -53,11 +53,11 @@ const ENVELOPES: [(&[&str], Origin); 17] = [
     (&["header", "kvs"], Answer("etcd", "`jq '.kvs | map({(.key | @base64d): (.value | @base64d)}) | add' FILE`")),
     (
         &["SecretList"],
-        File("these are secrets of AWS without their values: `aws secretsmanager batch-get-secret-value` has them"),
+        File("this lists AWS secrets without their values: get them with `aws secretsmanager batch-get-secret-value`"),
     ),
     (
         &["type", "project_id", "private_key_id", "private_key"],
-        File("this is one key of Google Cloud, of use only as a whole: `holdfast put PATH @FILE` keeps it"),
+        File("this is a Google Cloud key, which only works as a whole: store it with `holdfast put PATH @FILE`"),
     ),
 ];
 
@@ -83,7 +83,7 @@ const INSIDE: [(&str, &[&str], Origin); 3] = [
 ];
 
 const OF_COMPOSE: Origin =
-    File("this is a Compose file: import the file that `env_file` names, or what stands below `environment` by itself");
+    File("this is a Compose file: import the file that `env_file` names, or only the entries below `environment`");
 
 /// What the items of a list call the name and the value of a secret.
 const LISTED: [[&str; 2]; 4] = [["name", "value"], ["key", "value"], ["Name", "Value"], ["label", "value"]];
@@ -92,7 +92,7 @@ impl Origin {
     fn reason(&self) -> String {
         match self {
             Answer(whose, inside) => {
-                format!("this is an answer of {whose}, with the secrets inside: import what {inside} prints")
+                format!("this is a response from {whose}, with the secrets nested inside: import the output of {inside}")
             }
             File(said) => (*said).to_owned(),
         }
@@ -128,14 +128,15 @@ pub(super) fn check_list(node: &Node) -> Result<(), Flaw> {
     let listed = LISTED.iter().find(|names| !items.is_empty() && items.iter().all(|item| holds(item, *names)));
     let reason = match listed {
         Some(_) if items.iter().all(|item| holds(item, &["key", "flags", "value"])) => {
-            "this is an export of Consul, whose values are base64: `jq 'map({(.key): (.value | @base64d)}) | add'` makes one object of it"
+            "this is an export of Consul, whose values are base64: convert it with `jq 'map({(.key): (.value | @base64d)}) | \
+             add'`"
                 .to_owned()
         }
         Some([name, value]) => {
-            format!("this is a list of names and values: `jq 'map({{(.{name}): .{value}}}) | add'` makes one object of it")
+            format!("this is a list of names and values: convert it to an object with `jq 'map({{(.{name}): .{value}}}) | add'`")
         }
         None if !items.is_empty() && items.iter().all(|item| item.text().is_some_and(is_entry)) => {
-            "this is a list of NAME=value: on lines of their own, --format docker reads them".to_owned()
+            "this is a list of NAME=value: put each on its own line, and import it with --format docker".to_owned()
         }
         None => return Ok(()),
     };

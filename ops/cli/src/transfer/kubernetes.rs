@@ -31,13 +31,13 @@ pub(super) fn data(members: Vec<Member>) -> Result<Vec<Member>, Flaw> {
             known if KNOWN.contains(&known) => continue,
             _ => {
                 let meant = nearest(&name, KNOWN).map(|meant| format!(": did you mean {meant}?")).unwrap_or_default();
-                return Err(Flaw::new(line, column, format!("a Kubernetes Secret has no member {name}{meant}")));
+                return Err(Flaw::new(line, column, format!("a Kubernetes Secret has no field {name}{meant}")));
             }
         };
         let entries = match value.kind {
             Kind::Members(entries) => entries,
             Kind::Nothing | Kind::Null => continue,
-            _ => return Err(Flaw::new(line, column, format!("{name} holds names with values"))),
+            _ => return Err(Flaw::new(line, column, format!("{name} must be a mapping of names to values"))),
         };
         for entry in entries {
             let entry = if is_packed { unpacked(entry)? } else { entry };
@@ -53,7 +53,7 @@ pub(super) fn data(members: Vec<Member>) -> Result<Vec<Member>, Flaw> {
 
 fn unpacked(member: Member) -> Result<Member, Flaw> {
     let wrong = || {
-        let reason = format!("{} is not base64, as below data: plain text stands below stringData", member.name);
+        let reason = format!("{} is not base64, which data requires: put plain text below stringData", member.name);
         Flaw::new(member.line, member.column, reason)
     };
     let bytes = match &member.value.kind {

@@ -37,12 +37,18 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
         }
         (2, ..) => (0, Some(1), rows.as_slice()),
         (3.., Some(name), _) => (name, None, below),
-        (0 | 1, ..) => return Err(Flaw::new(titles.line, 0, "a table has a column with names and one with values")),
-        _ => return Err(Flaw::new(titles.line, 0, "the first line says what the columns are: one of them is `name`")),
+        (0 | 1, ..) => return Err(Flaw::new(titles.line, 0, "a table needs a column of names and a column of values")),
+        _ => {
+            return Err(Flaw::new(
+                titles.line,
+                0,
+                "the first line must contain the column headers, and one of them must be `name`",
+            ));
+        }
     };
     let is_title = |row: &&Row| matches!(&*row.cells, [one, other] if is_pair_of_titles(one, other));
     if let Some(row) = rows.iter().find(is_title).filter(|_| names.is_none() || values.is_none()) {
-        return Err(Flaw::new(row.line, 0, "the columns get their titles here: take the lines above away"));
+        return Err(Flaw::new(row.line, 0, "the column headers are on this line: remove the lines above it"));
     }
     let mut remarks = Remarks::new();
     // A column called `value` is most likely meant as the whole secret, and not as one of its fields.
@@ -61,10 +67,10 @@ pub(super) fn read(text: &str) -> Result<(Vec<Entry>, Remarks), Flaw> {
     let entry = |row: &Row| -> Result<Entry, Flaw> {
         let wrong = |reason: &str| Flaw::new(row.line, 0, reason);
         let name = row.cells.get(name_at).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| wrong("a value stands here without a name"))?;
+        let name = name.ok_or_else(|| wrong("this row has a value but no name"))?;
         known.add(&name, row.line)?;
         let value = match value_at {
-            Some(at) => row.cells.get(at).cloned().ok_or_else(|| wrong("a name stands here without a value"))?,
+            Some(at) => row.cells.get(at).cloned().ok_or_else(|| wrong("this row has a name but no value"))?,
             None => fields(&titles.cells, &row.cells, name_at).map_err(wrong)?,
         };
         Ok(Entry { name, value, line: row.line, has_fields: value_at.is_none() })
@@ -87,12 +93,12 @@ fn rows(text: &str) -> Result<Vec<Row>, Flaw> {
         _ => (separator(text), text, 0),
     };
     if !body.matches('"').count().is_multiple_of(2) {
-        return Err(Flaw::new(0, 0, "a quote is not closed in this table: in quotes it is written twice"));
+        return Err(Flaw::new(0, 0, "a quote is not closed in this table: inside quotes, write a quote twice"));
     }
     let mut reader = ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(body.as_bytes());
     let (mut rows, mut places) = (Vec::new(), Places::of(body));
     for record in reader.records() {
-        let record = record.map_err(|_| Flaw::new(0, 0, "this is no table"))?;
+        let record = record.map_err(|_| Flaw::new(0, 0, "this is not a CSV table"))?;
         let start = record.position().map_or(0, |position| usize::try_from(position.byte()).unwrap_or_default());
         // Empty lines before a row are none of it.
         let skipped = body[start..].bytes().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
@@ -156,9 +162,9 @@ fn fields(titles: &[String], cells: &[String], name_at: usize) -> Result<String,
     let mut members: Vec<(String, Node)> = Vec::new();
     for (at, cell) in cells.iter().enumerate().filter(|(at, cell)| *at != name_at && !cell.is_empty()) {
         let title = titles.get(at).map(|title| title.trim()).filter(|title| !title.is_empty());
-        let title = title.ok_or("a value stands in a column without a title")?;
+        let title = title.ok_or("there is a value in a column without a header")?;
         if members.iter().any(|(known, _)| known == title) {
-            return Err("two values stand here in columns with one title: give each column its own");
+            return Err("this row has two values in columns with the same header: give each column its own");
         }
         members.push((title.to_owned(), Node::from(cell.as_str())));
     }
@@ -215,25 +221,25 @@ mod tests {
         assert_eq!(entries[0].1.field("password").unwrap().as_slice(), b"x,1");
         assert_eq!((entries[1].0.as_str(), entries[1].1.field_names()), ("mail", vec!["password"]));
         let commented = read("name,value,comment\nA,1,of the shop\n");
-        assert!(commented.remarks[0].contains("each column is a field"), "{:?}", commented.remarks);
+        assert!(commented.remarks[0].contains("each column becomes a field"), "{:?}", commented.remarks);
         assert!(read("name,value,\nA,1,\n").entries[0].1 == crate::value::Plain::bytes("1"), "an empty column is none");
     }
 
     #[test]
     fn what_a_table_does_not_say_is_not_guessed() {
         for (table, named) in [
-            ("A,1,2\nB,hunter2,3\n", "line 1: the first line says"),
-            ("A\nB\n", "a column with names"),
+            ("A,1,2\nB,hunter2,3\n", "line 1: the first line must contain"),
+            ("A\nB\n", "a column of names"),
             ("key,hunter2\nB,1\n", "line 1: call the two columns"),
             ("username,password\nana,hunter2\n", "line 1: call the two columns"),
-            ("name,password,password\nana,hunter2,x\n", "line 2: two values stand here in columns with one title"),
-            ("name,value\n\n\nA,1\n\n,hunter2\n", "line 6: a value stands here"),
-            ("A,1\nB\n", "line 2: a name stands here without a value"),
-            ("name,value\n,hunter2\n", "line 2: a value stands here without a name"),
-            ("name,value\nA,1\nA,hunter2\n", "line 3: A stands on line 2 already"),
+            ("name,password,password\nana,hunter2,x\n", "line 2: this row has two values in columns with the same header"),
+            ("name,value\n\n\nA,1\n\n,hunter2\n", "line 6: this row has a value but no"),
+            ("A,1\nB\n", "line 2: this row has a name but no value"),
+            ("name,value\n,hunter2\n", "line 2: this row has a value but no name"),
+            ("name,value\nA,1\nA,hunter2\n", "line 3: A is already defined on line 2"),
             ("name,value\nA,\"hunter2\nB,1\n", "a quote is not closed"),
-            ("name,user,\nA,b,hunter2\n", "line 2: a value stands in a column without a title"),
-            ("Secrets of the shop,\nname,value\nA,hunter2\n", "line 2: the columns get their titles here"),
+            ("name,user,\nA,b,hunter2\n", "line 2: there is a value in a column without a header"),
+            ("Secrets of the shop,\nname,value\nA,hunter2\n", "line 2: the column headers are on this line"),
             ("name, value\nA, \"hunter2\"\n", "line 2: a blank stands before a quote"),
             ("name,value\nA,1\nB,#NAME?\n", "line 3: a spreadsheet took this value for a formula"),
         ] {

@@ -99,7 +99,7 @@ fn an_empty_value_is_empty_and_null_is_refused() {
         assert_eq!(texts(form, text), [("A".to_owned(), String::new())], "{text}");
     }
     for (form, text) in [(Form::Yaml, "A: null\n"), (Form::Yaml, "A: ~\n"), (Form::Json, "{\"A\": null}")] {
-        assert!(refused(form, text).contains("A: null is no value"), "{text}");
+        assert!(refused(form, text).contains("A: null is not a value"), "{text}");
     }
 }
 
@@ -129,7 +129,7 @@ fn what_a_reader_does_with_a_file_is_said() {
         assert!(said(form, text).contains("line 1 is kept as it is"), "{text}");
     }
     assert!(said(Form::Yaml, "A: [a, b]\n").contains("list"));
-    assert!(said(Form::Dotenv, "A=\"x \\\ny\"\n").contains("a backslash ends line 1: it joins"));
+    assert!(said(Form::Dotenv, "A=\"x \\\ny\"\n").contains("line 1 ends with a backslash, which joins it"));
     assert_eq!(said(Form::Dotenv, "# x\nA='1' # y\nB=\n"), "");
 }
 

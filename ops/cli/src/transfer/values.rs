@@ -17,7 +17,7 @@ const ENCRYPTED: [(&str, &str, &str); 3] = [
 /// Why a text is no secret yet: a value, or a whole document.
 fn encrypted(text: &str) -> Option<String> {
     let (_, whose, way) = ENCRYPTED.iter().find(|(start, ..)| text.starts_with(start))?;
-    Some(format!("this is encrypted by {whose}: import what {way} prints"))
+    Some(format!("this is encrypted by {whose}: import the output of {way}"))
 }
 
 /// # Errors
@@ -127,7 +127,7 @@ mod tests {
             (Form::Json, "{\"B\": 1,\n\"A\": \"x\\r\"}"),
             (Form::Json, "{\"B\": 1,\n\"A\": {\"b\": \"\\u001b[32mx\"}}"),
         ] {
-            assert!(said(form, text).contains("the value on line 2 holds a sign that nobody sees"), "{text:?}");
+            assert!(said(form, text).contains("the value on line 2 contains an invisible character"), "{text:?}");
         }
         for (form, text) in [
             (Form::Json, r#"{"A": "C:\temp"}"#),
@@ -147,7 +147,7 @@ mod tests {
             (Form::Json, r#"{"A": {"b": "[REDACTED]"}}"#),
             (Form::Csv, "name,value\nA,••••••••\n"),
         ] {
-            assert!(said(form, text).contains("in the place of a secret"), "{text}");
+            assert!(said(form, text).contains("a placeholder or a masked secret"), "{text}");
         }
         for (form, text) in [
             (Form::Yaml, "A: |\n  x\n"),
@@ -162,10 +162,10 @@ mod tests {
             (Form::Dotenv, r"A='-----BEGIN KEY-----\nQUJD\n-----END KEY-----\n'"),
             (Form::Json, r#"{"A": "-----BEGIN KEY-----\\nQUJD\\n-----END KEY-----"}"#),
         ] {
-            assert!(said(form, text).contains("as two signs, not line breaks"), "{text}");
+            assert!(said(form, text).contains("instead of line breaks: put it"), "{text}");
         }
         for (form, text) in [(Form::Yaml, "A: op://a/b/c\n"), (Form::Json, r#"{"A": "ref+awssecrets://a"}"#)] {
-            assert!(said(form, text).contains("nothing is filled in"), "{text}");
+            assert!(said(form, text).contains("variables are not expanded"), "{text}");
         }
         assert_eq!(said(Form::Json, r#"{"A": "C:\\temp", "B": "one\ntwo\nthree", "C": "**", "D": "<x>"}"#), "");
     }

@@ -18,17 +18,17 @@ Examples:
   holdfast alert sink put log --log --least note
 
 A webhook gets a POST with x-holdfast-signature: v1=HMAC-SHA256(key, timestamp \".\" body), in hexadecimal;
-the timestamp stands in x-holdfast-timestamp. No redirect is followed. Alerts arrive at least once.";
+the timestamp is in x-holdfast-timestamp. Redirects are not followed. Alerts are delivered at least once.";
 
-/// Where alerts go.
+/// Manage alert sinks, the destinations of alerts.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Send alerts to one more place, or to another one under the same name.
+    /// Add an alert sink, or replace the one of this name.
     Put(Box<Put>),
-    /// Send alerts there no more.
+    /// Delete an alert sink.
     #[command(after_help = "Examples:\n  holdfast alert sink delete chat")]
     Delete {
-        /// Its name.
+        /// The name.
         name: String,
     },
 }
@@ -37,33 +37,33 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(after_help = PUT_EXAMPLES)]
 pub(crate) struct Put {
-    /// Its name.
+    /// The name.
     name: String,
-    /// The address that alerts are posted to.
+    /// Post alerts to this webhook URL.
     #[arg(long, value_name = "URL", conflicts_with_all = ["smtp", "log"], required_unless_present_any = ["smtp", "log"])]
     webhook: Option<String>,
-    /// Read from standard input what signs webhooks, or the password of the mail server.
+    /// Read the webhook signing key or the SMTP password from standard input.
     #[arg(long)]
     secret_stdin: bool,
-    /// The mail server.
+    /// Send alerts through this SMTP server.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "log", requires_all = ["from", "to"])]
     smtp: Option<String>,
-    /// Who writes.
+    /// The sender's email address.
     #[arg(long, value_name = "ADDRESS")]
     from: Option<String>,
-    /// Whom to write to.
+    /// A recipient's email address.
     #[arg(long, value_name = "ADDRESS")]
     to: Vec<String>,
-    /// How the mail server is reached: starttls, tls or none.
+    /// Encryption for the SMTP connection: starttls, tls or none.
     #[arg(long, default_value = "starttls")]
     tls: String,
-    /// The user at the mail server.
+    /// The SMTP user name.
     #[arg(long, default_value = "")]
     user: String,
-    /// Write alerts to the log of the node that leads.
+    /// Write alerts to the leader's log.
     #[arg(long)]
     log: bool,
-    /// Alerts that matter less are not sent there: note, warning or critical.
+    /// Minimum severity to send: note, warning or critical.
     #[arg(long, default_value = "warning")]
     least: String,
 }
@@ -109,19 +109,21 @@ impl Put {
         let request = v1::PutSinkRequest { name: self.name.clone(), least: self.least, to: Some(to) };
         let sink = session.client().await?.alerts().put_sink(request).await;
         let sink = sink.doing(|| format!("send alerts to {}", self.name))?;
-        session.out.done(&document(&sink), &format!("alerts of at least {} go to {} ({})", sink.least, sink.name, sink.place))
+        session
+            .out
+            .done(&document(&sink), &format!("alerts of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place))
     }
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let answer = session.client().await?.alerts().delete_sink(v1::DeleteSinkRequest { name: name.clone() }).await;
     let answer = answer.doing(|| format!("delete the sink {name}"))?;
-    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("alerts go to {name} no more"))
+    session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the alert sink {name}"))
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let answer = session.client().await?.alerts().list_sinks(v1::ListSinksRequest {}).await;
-    let answer = answer.doing(|| "list where alerts go".to_owned())?;
+    let answer = answer.doing(|| "list the alert sinks".to_owned())?;
     let sinks: Vec<_> = answer.sinks.iter().map(document).collect();
     session.out.show(&json!({ "sinks": sinks, "index": answer.index }), |out| {
         let row = |sink: &v1::AlertSink| {

@@ -28,15 +28,15 @@ use crate::{
   holdfast audit export --out november.hfj --from-seq 120000
   holdfast audit verify --bundle journal.hfj
 
-Keep the chain that it prints apart from the bundle: whoever changes one cannot change the other.")]
+Store the chain hash that it prints separately from the bundle, so that nobody can tamper with both.")]
 pub(crate) struct Export {
-    /// The bundle, a new file.
+    /// The bundle file to create.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// From this record; the first that the node holds when left out.
+    /// First record to export (default: the oldest that the node holds).
     #[arg(long, value_name = "RECORD")]
     from_seq: Option<u64>,
-    /// To this record; the newest when left out.
+    /// Last record to export (default: the newest).
     #[arg(long, value_name = "RECORD")]
     to_seq: Option<u64>,
 }
@@ -53,7 +53,7 @@ impl Head {
     pub(super) fn archived_from(&self, first: u64, session: &Session) -> u64 {
         let archived = self.message.held_seq.saturating_sub(first);
         if archived > 0 {
-            session.out.note(&format!("{archived} of the records lie in the backup store: reading them takes longer"));
+            session.out.note(&format!("{archived} of the records are archived in the backup store: reading them takes longer"));
         }
         archived
     }
@@ -61,8 +61,8 @@ impl Head {
 
 /// Asks a client for its head.
 pub(super) async fn head(client: &Client) -> Result<Head, Failure> {
-    let message = client.audit().head(v1::HeadRequest {}).await.doing(|| "ask for the head of the journal".to_owned())?;
-    let bad = || Failure::new(Exit::Unexpected, "cannot use the head of the journal", "the node sent a malformed one");
+    let message = client.audit().head(v1::HeadRequest {}).await.doing(|| "get the head of the journal".to_owned())?;
+    let bad = || Failure::new(Exit::Unexpected, "cannot use the head of the journal", "the node sent a malformed head");
     let cluster = message.cluster_id.as_ref().try_into().map_err(|_| bad())?;
     let chain = message.chain.as_ref().try_into().map_err(|_| bad())?;
     Ok(Head { cluster, chain, message })
@@ -78,7 +78,7 @@ pub(super) async fn one_node(client: &Client) -> Result<(String, Client, Head), 
             Err(failure) => return Err(failure),
         }
     }
-    Err(failed.unwrap_or_else(|| Failure::usage("no node is named", "--addr is empty", "give --addr")))
+    Err(failed.unwrap_or_else(|| Failure::usage("no node address was given", "--addr is empty", "give --addr")))
 }
 
 impl Export {
@@ -127,7 +127,7 @@ pub(super) async fn export(
 
 /// The link of a record as it came.
 pub(super) fn link_of(record: &v1::ExportedRecord) -> Result<Link, Failure> {
-    let why = || format!("record {} came with a malformed link", record.seq);
+    let why = || format!("record {} has a malformed chain hash", record.seq);
     record.chain.as_ref().try_into().map_err(|_| Failure::new(Exit::Integrity, "cannot use the journal", why()))
 }
 
@@ -141,7 +141,7 @@ async fn link_before(node: &Client, head: &Head, first: u64) -> Result<Option<Li
     }
     let mut before = export(node, first - 1, first - 1).await?;
     match before.next().await {
-        Some(record) => link_of(&record.doing(|| "read the record before".to_owned())?).map(Some),
+        Some(record) => link_of(&record.doing(|| "read the preceding record".to_owned())?).map(Some),
         None => Ok(None),
     }
 }

@@ -14,7 +14,7 @@ use crate::{
 /// From when on records count.
 #[derive(Args)]
 struct Since {
-    /// From this time: 7d (ago), 2026-11-22, or RFC 3339; everything when left out.
+    /// Start of the time range: 7d (ago), 2026-11-22, or RFC 3339 (default: all records).
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
     since: Option<u64>,
 }
@@ -23,9 +23,9 @@ struct Since {
 fn note_uncounted(session: &Session, counted_from_ms: u64) {
     if counted_from_ms > 0 {
         let from = time::local(counted_from_ms);
-        session
-            .out
-            .note(&format!("counted from {from} on: older records lie in the backup store (holdfast audit query finds them)"));
+        session.out.note(&format!(
+            "counted from {from} on: older records are archived in the backup store (holdfast audit query finds them)"
+        ));
     }
 }
 
@@ -35,7 +35,7 @@ fn note_uncounted(session: &Session, counted_from_ms: u64) {
   holdfast secret readers db/password
   holdfast secret readers production:db/password --since 7d -o json")]
 pub(crate) struct Readers {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
     #[command(flatten)]
     since: Since,
@@ -46,7 +46,7 @@ impl Readers {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
         let request = v1::ReadersRequest { environment, path, from_ms: self.since.since.unwrap_or(0) };
-        let answer = client.audit().readers(request).await.doing(|| format!("ask who has read {}", self.path))?;
+        let answer = client.audit().readers(request).await.doing(|| format!("list who has read {}", self.path))?;
         let reader = |reader: &v1::SecretReader| {
             let last = time::utc(reader.last_at_ms);
             json!({ "principal": reader.principal, "version": reader.version, "count": reader.count, "last": last })
@@ -86,7 +86,7 @@ impl Readers {
   holdfast audit seen ana --since 7d
   holdfast audit seen machine/ci -o json")]
 pub(crate) struct Seen {
-    /// The name that stands in the journal, such as ana or machine/ci.
+    /// The principal as the journal records it, such as ana or machine/ci.
     principal: String,
     #[command(flatten)]
     since: Since,
@@ -96,7 +96,7 @@ impl Seen {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::SeenRequest { principal: self.principal.clone(), from_ms: self.since.since.unwrap_or(0) };
         let answer = session.client().await?.audit().seen(request).await;
-        let v1::SeenResponse { secrets, counted_from_ms } = answer.doing(|| format!("ask what {} has read", self.principal))?;
+        let v1::SeenResponse { secrets, counted_from_ms } = answer.doing(|| format!("list what {} has read", self.principal))?;
         let document = |seen: &v1::SeenSecret| {
             json!({
                 "environment": seen.environment,
@@ -129,7 +129,7 @@ impl Seen {
   holdfast audit totals -e production --since 30d
   holdfast audit totals production:db -o json")]
 pub(crate) struct Totals {
-    /// A folder such as db; the whole environment when left out.
+    /// A folder such as db (default: the whole environment).
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
     #[command(flatten)]

@@ -24,13 +24,13 @@ use crate::{
   holdfast audit tail -f -o json | jq .outcome
   holdfast audit tail -f --from-seq 48211 -o json")]
 pub(crate) struct Tail {
-    /// How many.
+    /// Number of records to show.
     #[arg(short = 'n', long = "last", value_name = "COUNT", default_value_t = 10)]
     last: u32,
-    /// Go on with records as they are made, whichever nodes are restarted meanwhile.
+    /// Keep printing new records, even across node restarts.
     #[arg(short, long)]
     follow: bool,
-    /// Begin with this record, to go on where an earlier call ended.
+    /// Start at this record, to resume an earlier run.
     #[arg(long, value_name = "RECORD", requires = "follow", conflicts_with = "last")]
     from_seq: Option<u64>,
 }
@@ -58,16 +58,16 @@ impl Tail {
                 next = record.seq + 1;
                 session.out.show_item(&document(&record), &row(&record).map(|cell| harmless(&cell)).join("  "))
             };
-            let broke = until_broken(&mut records, "go on following the journal", show_new).await?;
-            session.out.note(&format!("going on at record {next}, by another node: {broke}"));
+            let broke = until_broken(&mut records, "continue following the journal", show_new).await?;
+            session.out.note(&format!("continuing at record {next} on another node: {broke}"));
             let again = async || client.audit().tail(v1::TailRequest { last: OVERLAP, from_seq: next }).await;
             let opened = opened_again(again).await;
-            records = opened.doing(|| format!("go on following the journal at record {next}"))?;
+            records = opened.doing(|| format!("continue following the journal at record {next}"))?;
         }
     }
 }
 
-/// Finds records; all that is given must fit.
+/// Searches records; all filters must match.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast audit query --actor ana --since 2h
@@ -75,43 +75,43 @@ impl Tail {
   holdfast audit query -e production --subject db/ --operation secret.read --limit 100 -o json
   holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab")]
 pub(crate) struct Query {
-    /// Who asked.
+    /// Only requests made by this principal.
     #[arg(long, default_value = "", hide_default_value = true)]
     actor: String,
-    /// A path or folder; all that begins so when it ends in / or *. Or a token, policy or member.
+    /// Only this path, token, policy or member; a trailing / or * matches a prefix.
     #[arg(long, default_value = "", hide_default_value = true)]
     subject: String,
-    /// What was asked, such as secret.read or secret.put.
+    /// Only this operation, such as secret.read or secret.put.
     #[arg(long, default_value = "", hide_default_value = true)]
     operation: String,
-    /// done, denied, refused or violation.
+    /// Only this outcome: done, denied, refused or violation.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = ["", "done", "denied", "refused", "violation"], hide_possible_values = true)]
     outcome: String,
-    /// From this time: 2h (ago), 2026-11-22, or RFC 3339.
+    /// Start of the time range: 2h (ago), 2026-11-22, or RFC 3339.
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
     since: Option<u64>,
-    /// To this time.
+    /// End of the time range.
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
     until: Option<u64>,
-    /// From this record.
+    /// First record to search.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     from_seq: u64,
-    /// To this record.
+    /// Last record to search.
     #[arg(long, value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     to_seq: u64,
-    /// The records of this request.
+    /// Only the records of this request id.
     #[arg(long, value_name = "UUID", value_parser = request_id)]
     request: Option<uuid::Uuid>,
-    /// The records of this token, by its accessor as `token list` shows it.
+    /// Only the records of the token with this accessor, as `token list` shows it.
     #[arg(long, value_name = "ACCESSOR", default_value = "", hide_default_value = true)]
     accessor: String,
-    /// The records of the secret with this id, wherever it stood.
+    /// Only the records of the secret with this id, even if it was moved.
     #[arg(long, value_name = "ID", default_value_t = 0, hide_default_value = true)]
     secret_id: u64,
-    /// At most this many.
+    /// Maximum number of records to show.
     #[arg(long, value_name = "COUNT", default_value_t = 1_000)]
     limit: u32,
-    /// The oldest first.
+    /// Show the oldest records first.
     #[arg(long)]
     oldest_first: bool,
 }
@@ -144,7 +144,7 @@ fn is_answer(record: &v1::AuditRecord) -> bool {
 }
 
 fn request_id(text: &str) -> Result<uuid::Uuid, String> {
-    text.parse().map_err(|_| "write it as refusals show it: 32 digits with dashes".to_owned())
+    text.parse().map_err(|_| "write the request id as error messages show it: 32 hexadecimal digits with dashes".to_owned())
 }
 
 impl Query {
@@ -172,7 +172,7 @@ impl Query {
         };
         let records = found(session, &request).await?;
         if records.is_empty() {
-            session.out.note("no record fits all that is asked for, the environment included");
+            session.out.note("no record matches all filters, including the environment");
         }
         show(session, &records)
     }
@@ -200,7 +200,7 @@ async fn found(session: &Session, request: &v1::QueryRequest) -> Result<Vec<v1::
         if more.iter().any(is_answer) {
             session
                 .out
-                .note(&format!("no record tells what was done with {}: those of {subject} are shown, too", request.subject));
+                .note(&format!("no record is about {} itself, so the records of {subject} are shown too", request.subject));
             records.extend(more);
             records.sort_unstable_by_key(|record| record.seq);
             if !request.oldest_first {
@@ -238,7 +238,7 @@ fn show(session: &Session, records: &[v1::AuditRecord]) -> Result<(), Failure> {
     })?;
     let archived = records.iter().filter(|record| record.archived).count();
     if archived > 0 {
-        session.out.note(&format!("{archived} of these records lie in the backup store: looking through it takes longer"));
+        session.out.note(&format!("{archived} of these records are archived in the backup store: searching them takes longer"));
     }
     Ok(())
 }

@@ -32,25 +32,25 @@ Examples:
   holdfast audit verify --bundle december.hfj --from-head 120000:9f2c…
   holdfast audit verify --expect-head 90:4be1…
 
-Without a head kept elsewhere the chain proves that nothing was changed in part; with one, that nothing was rewritten.";
+The chain alone proves that no single record was changed. With a head hash saved elsewhere, it also proves that the journal was not rewritten.";
 
 /// Recomputes the chain.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Verify {
-    /// A bundle, not the cluster. Nothing is asked of anybody.
+    /// Verify an exported bundle offline, instead of the cluster.
     #[arg(long, value_name = "FILE", conflicts_with = "all_nodes")]
     bundle: Option<PathBuf>,
-    /// Every node of --addr, and that their chains are the same.
+    /// Verify every node in --addr, and check that their chains match.
     #[arg(long)]
     all_nodes: bool,
-    /// From this record; the first that the node holds when left out.
+    /// First record to export (default: the oldest that the node holds).
     #[arg(long, value_name = "RECORD", conflicts_with = "bundle")]
     from_seq: Option<u64>,
-    /// The link after a record, kept elsewhere, from which the first one here must follow.
+    /// A record number and its chain hash, saved earlier, that the first record must follow from.
     #[arg(long, value_name = "RECORD:HEX", value_parser = Anchor::parse)]
     from_head: Option<Anchor>,
-    /// The link kept elsewhere that the chain must reach: at a record, or at the end.
+    /// A chain hash, saved earlier, that the chain must reach at the given record or at its end.
     #[arg(long, value_name = "[RECORD:]HEX", value_parser = Anchor::parse_expected)]
     expect_head: Option<Anchor>,
 }
@@ -65,10 +65,10 @@ pub(crate) struct Anchor {
 impl Anchor {
     fn parse_expected(text: &str) -> Result<Anchor, String> {
         let (seq, link) = match text.split_once(':') {
-            Some((seq, link)) => (Some(seq.parse().map_err(|_| "the record is a number")?), link),
+            Some((seq, link)) => (Some(seq.parse().map_err(|_| "the record must be a number")?), link),
             None => (None, text),
         };
-        let link = unhex(link).ok_or("a link has 64 hexadecimal digits")?;
+        let link = unhex(link).ok_or("a chain hash must have 64 hexadecimal digits")?;
         Ok(Anchor { seq, link })
     }
 
@@ -139,7 +139,9 @@ impl Verify {
             }
         }
         let Some(common) = heads.iter().map(|(_, _, head)| head.message.seq).min() else {
-            return Err(absent.pop().unwrap_or_else(|| Failure::usage("no node is named", "--addr is empty", "give --addr")));
+            return Err(absent
+                .pop()
+                .unwrap_or_else(|| Failure::usage("no node address was given", "--addr is empty", "give --addr")));
         };
         let mut reports = Vec::new();
         for (address, node, head) in &heads {
@@ -264,7 +266,10 @@ impl Report {
             writeln!(out, "  {} of them were read from the backup store", self.archived)?;
         }
         if let (true, Some(first), true) = (self.unanchored, self.first_seq, self.verdict.records > 0) {
-            writeln!(out, "  record {first} is taken as given: no link before it is known (--from-head gives one)")?;
+            writeln!(
+                out,
+                "  record {first} is trusted as it is: the chain hash before it is unknown (give it with --from-head)"
+            )?;
         }
         for finding in &self.verdict.findings {
             writeln!(out, "  {}", finding.sentence(self.unit))?;
@@ -295,7 +300,9 @@ fn conclude(session: &Session, reports: &[Report], common: Option<u64>) -> Resul
     }
     let damaged = reports.iter().find_map(|report| Some((report, report.verdict.findings.first()?)));
     let (what, why) = match damaged {
-        Some((report, finding)) => (format!("the journal of {} is not sound", report.source), finding.sentence(report.unit)),
+        Some((report, finding)) => {
+            (format!("the journal of {} failed verification", report.source), finding.sentence(report.unit))
+        }
         None => ("the nodes hold different journals".to_owned(), "their chains differ at the same record".to_owned()),
     };
     Err(Failure::new(Exit::Integrity, what, why))

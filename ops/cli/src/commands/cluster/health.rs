@@ -31,14 +31,14 @@ pub(super) async fn run(session: &Session) -> Result<(), Failure> {
     if unwell == 0 {
         return Ok(());
     }
-    let why = format!("{unwell} of {} nodes do not answer requests, or something on them fails", said.len());
-    Err(Failure::new(Exit::Unavailable, "not every node is well", why)
-        .next("see what each node says; holdfast operator status for a sealed one"))
+    let why = format!("{unwell} of {} nodes do not answer requests or have a failing health check", said.len());
+    Err(Failure::new(Exit::Unavailable, "not every node is healthy", why)
+        .next("see each node's details above; for a sealed node, run holdfast operator status"))
 }
 
 async fn ask((address, client): &(String, Client)) -> Said {
     let answer = client.with_timeout(PATIENCE).cluster().health(v1::HealthRequest {}).await;
-    (address.clone(), answer.doing(|| format!("ask {address} how it is")))
+    (address.clone(), answer.doing(|| format!("get the health of {address}")))
 }
 
 fn people(out: &mut dyn Write, said: &[Said]) -> io::Result<()> {

@@ -29,20 +29,20 @@ Examples:
   holdfast cluster invite kit/node4
   holdfast cluster invite kit/node4 --ttl 15m --out node4.ticket
 
-`holdfastd kit --out kit --add --node id=4,…` makes the directory. Its files wait in the cluster, sealed, and the ticket hands them over
-once: `holdfast cluster join` on the node's machine. Whoever has the ticket gets the node's keys. Where it was lost or has ended, invite again.";
+`holdfastd kit --out kit --add --node id=4,…` creates the directory. Its files are stored encrypted in the cluster, and the ticket fetches
+them once: run `holdfast cluster join` on the node's machine. Anyone with the ticket gets the node's keys. If it is lost or expires, invite again.";
 
-/// Hand a new node its files by a ticket that opens once, and add it as a learner.
+/// Add a new node as a learner, and create a single-use ticket (join token) for its files.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Invite {
     /// The node's directory in the kit.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// How long the ticket waits, a week at most.
+    /// How long the ticket is valid, at most a week.
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
     ttl: u64,
-    /// Write the ticket to this new file, which nobody else may read, instead of showing it.
+    /// Write the ticket to this new private file instead of printing it.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -51,14 +51,18 @@ impl Invite {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let home = self.directory.display();
         let unfit = |why: String| {
-            let next = "`holdfastd kit --out kit --add --node id=…` makes a new node's directory";
+            let next = "`holdfastd kit --out kit --add --node id=…` creates a new node's directory";
             Failure::usage(format!("cannot invite the node in {home}"), why, next)
         };
         let files = NodeFiles::read(&self.directory).map_err(unfit)?;
         let guest = guest(files.file(SETTINGS).unwrap_or_default()).map_err(unfit)?;
         let authority = session.authority()?.and_then(|pem| String::from_utf8(pem).ok());
         let authority = authority.ok_or_else(|| {
-            Failure::usage("cannot make a ticket", "no authority is named that it could trust", "give --ca-file FILE")
+            Failure::usage(
+                "cannot create a ticket",
+                "no CA certificate is configured for the new node to trust",
+                "give --ca-file FILE",
+            )
         })?;
         let client = session.client().await?;
         let members = members(&client).await?;
@@ -79,7 +83,8 @@ impl Invite {
             let written = writeln!(file, "{}", text.as_str()).and_then(|()| file.sync_all());
             written.map_err(|error| {
                 drop(std::fs::remove_file(path));
-                Failure::io(format!("cannot write {}", path.display()), &error).next("nobody has the ticket: invite again")
+                Failure::io(format!("cannot write {}", path.display()), &error)
+                    .next("the ticket was not saved: invite the node again")
             })?;
         }
         self.show(session, &guest, &wrapped, &text)?;
@@ -98,7 +103,8 @@ impl Invite {
         shown["node_id"] = json!(guest.node_id);
         if let Some(path) = &self.out {
             let until = time::local(wrapped.expires_at_ms);
-            let sentence = format!("the ticket of node {} is in {}; it opens once, until {until}", guest.node_id, path.display());
+            let sentence =
+                format!("the ticket of node {} is in {}; it can be used once, until {until}", guest.node_id, path.display());
             return session.out.done(&shown, &sentence);
         }
         if session.out.format() == Format::Raw {
@@ -112,13 +118,13 @@ impl Invite {
         let out = &session.out;
         let home = self.directory.display();
         if is_there {
-            let earlier = "an earlier ticket opens until its time is up, and nothing may run that came by it";
+            let earlier = "an earlier ticket stays valid until it expires, so do not run a node that joined with it";
             out.note(&format!("node {id} is a learner already: {earlier}"));
         }
         let ticket = self.out.as_deref().map_or(Path::new("FILE"), |path| path).display();
         out.note(&format!("on the machine of node {id}: holdfast cluster join --ticket @{ticket} --out DIR"));
         out.note(&format!("when it has caught up: holdfast cluster promote {id}, or replace OLD --by {id}"));
-        out.note(&format!("delete {home}/data once it is up: a node that lost its data must not come back under its number"));
+        out.note(&format!("delete {home}/data once the node is up: a node that lost its data must not rejoin under the same id"));
     }
 }
 
@@ -140,8 +146,8 @@ async fn wrap_and_add(
         // It was added by a try whose answer was lost, or by somebody else at the same time.
         Err(error) if error.code == Code::AlreadyExists && is_there_now(client, guest).await? => Ok(wrapped),
         Err(error) => {
-            let next = "nobody has the ticket, and what was wrapped ends by itself: mend that and invite again; a learner that is there \
-                        already is no hindrance";
+            let next = "no ticket was issued, and the wrapped files will expire: fix the problem and invite again, even if the learner \
+                 was already added";
             Err(Failure::of_call(&format!("add node {id}"), &error).next(next))
         }
     }
@@ -153,7 +159,7 @@ async fn is_there_now(client: &Client, guest: &v1::AddLearnerRequest) -> Result<
 
 async fn members(client: &Client) -> Result<Vec<v1::Member>, Failure> {
     let status = client.cluster().status(v1::StatusRequest {}).await;
-    Ok(status.doing(|| "ask who is a member".to_owned())?.members)
+    Ok(status.doing(|| "list the members".to_owned())?.members)
 }
 
 /// Whether the guest is a learner already, as its settings say.
@@ -166,8 +172,8 @@ fn is_there(guest: &v1::AddLearnerRequest, members: &[v1::Member]) -> Result<boo
     let refused =
         |why: String, next: String| Err(Failure::new(Exit::Conflict, format!("cannot invite node {id}"), why).next(next));
     if member.voter {
-        let why = format!("node {id} votes: it has its files, and a node that lost its data does not come back under its number");
-        return refused(why, "holdfastd kit --add with a number that no node ever had, and invite that one".into());
+        let why = format!("node {id} is already a voter, and a node that lost its data cannot rejoin under the same id");
+        return refused(why, "run holdfastd kit --add with a node id that was never used, and invite that node".into());
     }
     let known = (&member.zone, &member.client_address, &member.peer_address);
     let says = (&guest.zone, &guest.client_address, &guest.peer_address);
@@ -177,7 +183,7 @@ fn is_there(guest: &v1::AddLearnerRequest, members: &[v1::Member]) -> Result<boo
     let words =
         |(zone, client, peer): (&String, &String, &String)| format!("zone {zone:?}, clients at {client}, nodes at {peer}");
     let why = format!("it is a learner already, with {}; its settings say {}", words(known), words(says));
-    refused(why, format!("mend {SETTINGS}, or `holdfast cluster remove {id}` and invite another number"))
+    refused(why, format!("correct {SETTINGS}, or run `holdfast cluster remove {id}` and invite another node id"))
 }
 
 /// Where the new node asks for its files: at those who vote, then where this machine reaches them.
@@ -220,9 +226,9 @@ fn guest(settings: &[u8]) -> Result<v1::AddLearnerRequest, String> {
     let Settings { node, listen, advertise } =
         toml::read(text).and_then(typed::of).map_err(|flaw| format!("{SETTINGS}: {flaw}"))?;
     let address = |name: &str, told: Option<String>, heard: Option<String>| {
-        let address = told.or(heard).ok_or_else(|| format!("{SETTINGS} does not say listen.{name}"))?;
+        let address = told.or(heard).ok_or_else(|| format!("{SETTINGS} does not set listen.{name}"))?;
         if address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified()) {
-            return Err(format!("nobody reaches it at {address}: say advertise.{name} in {SETTINGS}"));
+            return Err(format!("other machines cannot reach it at {address}: set advertise.{name} in {SETTINGS}"));
         }
         Ok(address)
     };
@@ -261,7 +267,7 @@ mod tests {
         let everywhere = PLAIN.replace("10.0.0.4:2", "0.0.0.0:2");
         assert_eq!(
             guest(everywhere.as_bytes()).unwrap_err(),
-            "nobody reaches it at 0.0.0.0:2: say advertise.peer in holdfast.toml"
+            "other machines cannot reach it at 0.0.0.0:2: set advertise.peer in holdfast.toml"
         );
         assert!(guest(&[0xff]).is_err() && guest(b"[node]").is_err());
     }

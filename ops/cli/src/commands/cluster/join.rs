@@ -24,13 +24,13 @@ Examples:
   holdfast cluster join --ticket @node4.ticket --out /var/lib/holdfast/node4
   holdfast cluster join --ticket ? --out node4
 
-The ticket says where the cluster is and whom to trust: no token is needed, and connection settings do not count. It opens once.";
+The ticket contains the cluster's addresses and CA: no token is needed, and connection settings are ignored. It works once.";
 
-/// Take the files of a new node by its ticket, on its machine. No token and no settings are needed.
+/// Fetch a new node's files with its ticket. Run it on that machine; no token or settings are needed.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Join {
-    /// Where the ticket is: @FILE, - for standard input, or ? to be asked.
+    /// Where to read the ticket: @FILE, - for standard input, or ? for a prompt.
     #[arg(long, value_name = "FROM")]
     ticket: String,
     /// The node's directory; it must not exist, or be empty.
@@ -43,7 +43,7 @@ impl Join {
         let ticket = self.ticket()?;
         let client = client_of(&ticket, session).await?;
         let home = self.out.as_path();
-        let no_room = |error| Failure::io(format!("cannot make a node's directory in {}", home.display()), &error);
+        let no_room = |error| Failure::io(format!("cannot create a node's directory in {}", home.display()), &error);
         let is_new = node_files::make_room(home)
             .map_err(no_room)
             .map_err(|failure| failure.next("the ticket was not used: name a directory that is empty or does not exist"))?;
@@ -62,10 +62,10 @@ impl Join {
 
     fn ticket(&self) -> Result<Ticket, Failure> {
         let text = input::line_from(&self.ticket, "ticket")?.ok_or_else(|| {
-            let why = "every process of this machine can see it there, and the shell keeps it";
+            let why = "arguments are visible to other processes and are saved in the shell history";
             Failure::usage("a ticket was given on the command line", why, "give @FILE, - or ?, and have the node invited again")
         })?;
-        let next = "`holdfast cluster invite` makes a ticket: one line of text";
+        let next = "`holdfast cluster invite` creates a ticket, which is one line of text";
         Ticket::parse(&text).map_err(|why| Failure::usage("cannot use the ticket", why, next))
     }
 }
@@ -86,7 +86,7 @@ async fn open(client: &Client, ticket: &Ticket) -> Result<Zeroizing<Vec<u8>>, Fa
     let opened = client.wrapping().unwrap(request()).await.map_err(|error| refused(&error))?;
     match opened.contents {
         Some(Contents::Given(package)) => Ok(Zeroizing::new(package.to_vec())),
-        _ => Err(refused_with("what the ticket opened are not the files of a node".into())),
+        _ => Err(refused_with("the ticket does not contain the files of a node".into())),
     }
 }
 
@@ -94,7 +94,7 @@ fn unused(error: &ClientError) -> Failure {
     if matches!(error.code, Code::Unauthenticated | Code::PermissionDenied) {
         return refused(error);
     }
-    let next = "the ticket was not used: see that this machine reaches the cluster, and that the ticket is from it";
+    let next = "the ticket was not used: check that this machine can reach the cluster, and that the ticket is from that cluster";
     Failure::of_call("reach the cluster of the ticket", error).next(next)
 }
 
@@ -108,15 +108,18 @@ fn refused_with(why: String) -> Failure {
 }
 
 /// What to do about a ticket that does not open.
-const LOOK: &str = "have the journal looked at (`holdfast audit query --operation wrap.unwrap`) and be invited again; where somebody else opened \
-                    it, he has the node's keys: the number is removed, the seal rekeyed";
+const LOOK: &str = "check the journal (`holdfast audit query --operation wrap.unwrap`) and ask for a new ticket; if someone else used this \
+     one, they have the node's keys: remove the node id and rekey the seal";
 
 fn tell(session: &Session, home: &Path, has_seal: bool) -> Result<(), Failure> {
     let start = format!("holdfastd server --config {}/holdfast.toml", home.display());
     session.out.done(&json!({ "directory": home, "start": start }), &start)?;
-    session.out.note(&format!("the node's files are in {}, readable by whoever ran this: start the node as him", home.display()));
+    session.out.note(&format!(
+        "the node's files are in {}, readable only by the current user: start the node as that user",
+        home.display()
+    ));
     if !has_seal {
-        session.out.note("it has no keys yet: when it runs, holdfast operator adopt https://ITS-ADDRESS, then unseal it");
+        session.out.note("the node has no keys yet: start it, run holdfast operator adopt https://ITS-ADDRESS, then unseal it");
     }
     Ok(())
 }

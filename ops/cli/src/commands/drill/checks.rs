@@ -56,7 +56,7 @@ pub(super) async fn chain(clients: &[Client], restored: &Restored, report: &mut 
         let record = records.next().await.transpose().doing(|| "read the journal".to_owned())?;
         goes_on &= record.is_some_and(|record| record.chain.as_ref() == chain::next(&before, &record.leaf));
     }
-    report.checked("the journal of every node goes on from the chain of the snapshot", goes_on, "");
+    report.checked("the journal of every node continues the snapshot's hash chain", goes_on, "");
     Ok(())
 }
 
@@ -66,7 +66,7 @@ pub(super) async fn same_state(clients: &[Client], report: &mut Report) -> Resul
     for _ in 0..50 {
         let mut standings = Vec::new();
         for client in clients {
-            let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "ask for the status".to_owned())?;
+            let status = client.cluster().status(v1::StatusRequest {}).await.doing(|| "get the cluster status".to_owned())?;
             standings.push((status.seq, status.chain, status.state_digest));
         }
         // Each asked after the one before: the state of the earlier record is not at hand, digests of states are the same where only
@@ -108,7 +108,7 @@ pub(super) async fn first_secret(
 ) -> Result<(), Failure> {
     if let Some((environment, path)) = first {
         get(client, environment, path).await?;
-        report.step("a secret is answered", Step::took(started));
+        report.step("a secret can be read", Step::took(started));
     }
     report.recovered_ms = Step::took(started);
     Ok(())
@@ -128,7 +128,7 @@ pub(super) async fn canaries(client: &Client, canaries: &[Canary], report: &mut 
             Ok(answer) => {
                 let bytes = Plain::from(answer.value).raw();
                 let same = hex::encode(blake3::hash(&bytes).as_bytes()) == *digest;
-                report.checked(&what, same, if same { "" } else { "its value is another one" });
+                report.checked(&what, same, if same { "" } else { "its value does not match the canary" });
             }
             Err(failure) => report.fail(&what, failure.why()),
         }

@@ -72,7 +72,7 @@ impl Report {
         (self.revision, self.secrets, self.values) = (restored.revision, restored.secrets, restored.values);
         (self.bytes, self.files) = (restored.bytes, restored.files.clone());
         (self.chain, self.state_digest) = (restored.chain.clone(), restored.state_digest.clone());
-        self.step("snapshots whole, signed, and folded to the state that they name", after_ms);
+        self.step("the snapshots are intact, signed, and restore to the expected state", after_ms);
     }
 
     pub(super) fn step(&mut self, what: &str, after_ms: u64) {

@@ -50,7 +50,7 @@ impl Scratch {
     /// Lays out three nodes around the cluster's seal.
     pub(super) fn prepare(server: Option<PathBuf>, seal: &Path) -> Result<Scratch, Failure> {
         let server = server::program(server)?;
-        let directory = tempfile::tempdir().map_err(|error| Failure::io("cannot make a temporary directory", &error))?;
+        let directory = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
         let (cluster, ring) = open_seal(seal)?;
         let scratch = Scratch { server, directory, addresses: addresses()?, cluster, ring, children: Vec::new() };
         let mut arguments = vec!["kit".to_owned(), "--out".to_owned(), scratch.kit().display().to_string()];
@@ -101,7 +101,7 @@ impl Scratch {
         arguments.extend(at_revision.into_iter().flat_map(|revision| ["--at-revision".to_owned(), revision.to_string()]));
         let said = self.run(&arguments)?;
         serde_json::from_slice(&said)
-            .map_err(|error| Failure::new(Exit::Unexpected, "cannot use what the restore says", error.to_string()))
+            .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the output of the restore", error.to_string()))
     }
 
     /// Starts all nodes and waits until they agree; a client of each.
@@ -128,7 +128,7 @@ impl Scratch {
                 if child.try_wait().is_ok_and(|ended| ended.is_some()) {
                     let log = std::fs::read_to_string(self.kit().join(format!("node{number}.log"))).unwrap_or_default();
                     let last = log.lines().last().unwrap_or_default().to_owned();
-                    return Err(Failure::new(Exit::Unexpected, "a node of the scratch cluster ended", last));
+                    return Err(Failure::new(Exit::Unexpected, "a node of the scratch cluster exited", last));
                 }
             }
             if Instant::now() > deadline {

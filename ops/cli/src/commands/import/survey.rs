@@ -158,7 +158,7 @@ impl Import {
             There::Other(_) | There::Something(_) if self.overwrite => ("add version", None),
             There::Other(_) | There::Something(_) if self.skip_existing => ("skip", None),
             There::Other(version) | There::Something(version) => {
-                ("conflict", failure(Exit::Conflict, format!("{path} is at v{version}, not absent")))
+                ("conflict", failure(Exit::Conflict, format!("{path} already exists (version {version})")))
             }
         }
     }
@@ -170,7 +170,7 @@ fn check_size(path: &str, plain: &Plain) -> Result<(), Failure> {
     if bytes <= VALUE_BYTES_MAX {
         return Ok(());
     }
-    let why = format!("its value has {bytes} bytes, and at most {VALUE_BYTES_MAX} are taken");
+    let why = format!("its value has {bytes} bytes; the limit is {VALUE_BYTES_MAX}");
     Err(Failure::new(Exit::Usage, format!("cannot write {path}"), why))
 }
 
@@ -183,7 +183,7 @@ fn flaw_of_path(path: &str) -> Option<&'static str> {
     } else if segments.iter().any(|segment| ["", ".", "..", "+"].contains(segment)) {
         Some("no segment of a path may be empty, or . or .. or +")
     } else if !segments.iter().all(|segment| segment.chars().all(legal)) {
-        Some("a path holds letters, digits and -_.@:=,+~ between its slashes")
+        Some("a path may contain only letters, digits and -_.@:=,+~ between its slashes")
     } else {
         None
     }

@@ -42,25 +42,25 @@ const IN_FLIGHT: usize = 32;
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast import vault --dry-run                          VAULT_ADDR and VAULT_TOKEN say where from
+  holdfast import vault --dry-run                          reads VAULT_ADDR and VAULT_TOKEN
   holdfast import vault --vault-addr https://vault.example.org:8200 --vault-token-file token
-  holdfast import vault --yes                              again: what is there is not written again
+  holdfast import vault --yes                              a second run skips what is imported
   holdfast import vault -e staging --vault-namespace staging
 
-It brings the secrets of all kv mounts with their versions and metadata, policies, roles of AppRole, and users of userpass, to where
-clients of Vault find them here. Roles need new secret ids, and users new passwords: Vault shows neither.
-With -e the secrets of secret/ go into that environment. What is not taken is listed with its reason.";
+It imports the secrets of all kv mounts with their versions and metadata, policies, AppRole roles and userpass users, at the paths
+where Vault clients expect them. Roles need new secret ids, and users new passwords, because Vault does not reveal them.
+With -e the secrets of secret/ go into that environment. Anything that is not imported is listed with the reason.";
 
-/// Bring in what a running Vault or OpenBao has.
+/// Import from a running Vault or OpenBao.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Vault {
     #[command(flatten)]
     origin: Origin,
-    /// Show what would be done, and do nothing.
+    /// Show what would be done, without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Take what Vault has where there is something else here: a value as a new version; otherwise it is left and told.
+    /// Replace what differs here with what Vault has (a value becomes a new version), instead of skipping and reporting it.
     #[arg(long)]
     overwrite: bool,
 }
@@ -78,7 +78,10 @@ impl Vault {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let source = self.origin.open(&|name| std::env::var(name).ok())?;
         if source.is_open {
-            session.out.warn(&format!("whoever is between here and {} can read what it sends: it has no TLS", source.address));
+            session.out.warn(&format!(
+                "the connection to {} does not use TLS, so anyone on the network path can read the secrets",
+                source.address
+            ));
         }
         check_source(&source).await?;
         let target = Target::of(session).await?;
@@ -97,7 +100,7 @@ impl Vault {
             return Ok(());
         }
         if outlook.written() > 0 || self.overwrite {
-            confirm(session, &format!("Bring this from {} into {}?", way.source.address, session.addresses.join(", ")))?;
+            confirm(session, &format!("Import this from {} into {}?", way.source.address, session.addresses.join(", ")))?;
         }
 
         let done = Ledger::new(&session.out, session.out.progress(0, "importing"));
@@ -117,7 +120,7 @@ impl Vault {
             0 => "some things were not taken, or mean something else here".to_owned(),
             left => format!("{left} of {} were not taken, or not whole", done.all()),
         };
-        let next = "mend what can be mended, and import again: what is there is not written again";
+        let next = "fix what you can, and import again: what is already imported is not written again";
         Err(Failure::new(Exit::Partial, what, "each is listed above with its reason").next(next))
     }
 }
@@ -125,14 +128,14 @@ impl Vault {
 /// Vault is there, open, and not the cluster that everything is to go to.
 async fn check_source(source: &Source) -> Result<(), Failure> {
     let wrong = |why: &str, next: &str| Failure::usage(format!("cannot import from {}", source.address), why, next);
-    let address = "name Vault by --vault-addr or VAULT_ADDR";
+    let address = "give the address of Vault with --vault-addr or VAULT_ADDR";
     match source.read("sys/seal-status").await {
         Ok(Some(told)) if told["version"].as_str().is_some_and(|version| version.ends_with("holdfast")) => {
             Err(wrong("that is Holdfast itself", address))
         }
         Ok(Some(told)) if told["sealed"] == false => Ok(()),
         Ok(Some(told)) if told["sealed"] == true => Err(wrong("it is sealed", "unseal it first")),
-        Ok(_) | Err(Trouble::Refused(_)) => Err(wrong("what answers there is no Vault", address)),
+        Ok(_) | Err(Trouble::Refused(_)) => Err(wrong("the server at that address is not Vault", address)),
         Err(Trouble::Over(failure)) => Err(failure.next(address)),
     }
 }

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) struct Init {
     #[command(flatten)]
     seal: Seal,
-    /// The kit's setup code, which its nodes ask for; the file setup-code beside the profile when left out.
+    /// File with the kit's setup code (default: setup-code beside the profile).
     #[arg(long, value_name = "FILE")]
     setup_code: Option<PathBuf>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Init {
 pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> Result<(), Failure> {
     let nodes = nodes(session, None).await?;
     let Some(((first, client), others)) = nodes.split_first() else {
-        return Err(Failure::usage("no node is known", "the settings name none", "give --addr for every node"));
+        return Err(Failure::usage("no node address is known", "none is configured", "give --addr for every node"));
     };
     check_uninitialized(&standings(&nodes).await)?;
     let setup_code = secrets::setup_code(session, setup_code.as_deref())?;
@@ -43,7 +43,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         kms: seal.kms.clone().unwrap_or_default(),
         setup_code: String::clone(&setup_code),
     };
-    let made = client.seal().init(request).await.doing(|| format!("make the keys of the cluster on {first}"));
+    let made = client.seal().init(request).await.doing(|| format!("initialize the cluster on {first}"));
     let made = made.map_err(secrets::about_setup_code)?;
     if let Some(file) = key_file {
         file.write(&made.key_file)?;
@@ -56,23 +56,22 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
         writeln!(out, "Root token: {}", made.root_token)?;
         writeln!(out)?;
         if !made.shares.is_empty() {
-            writeln!(out, "Give every share to another person. They are shown this once and are kept nowhere.")?;
+            writeln!(out, "Give each share to a different person. They are shown only once and are not stored anywhere.")?;
         }
         match seal.kms {
-            Some(_) => writeln!(out, "Every node unseals by itself. Next: holdfast operator status"),
+            Some(_) => writeln!(out, "Every node unseals automatically. Next: holdfast operator status"),
             None => writeln!(out, "Next: holdfast operator unseal"),
         }
     })?;
     let request = v1::AdoptRequest { seal_file: made.seal_file, setup_code: String::clone(&setup_code) };
     for (address, client) in others {
-        let adopted = client.seal().adopt(request.clone()).await.doing(|| format!("hand the seal file to {address}"));
+        let adopted = client.seal().adopt(request.clone()).await.doing(|| format!("send the seal file to {address}"));
         if let Err(failure) = adopted {
             // Without it the other nodes could not join.
             let place = format!("holdfast-seal-{}.json", storage_crypto::hex::encode(&made.cluster_id));
             new_private_file(Path::new(&place))?.write_all(&request.seal_file)?;
-            return Err(
-                failure.next(format!("holdfast operator adopt {address} --file {place}, and the same for the nodes after it"))
-            );
+            return Err(failure
+                .next(format!("run holdfast operator adopt {address} --file {place}, and the same for the remaining nodes")));
         }
     }
     Ok(())
@@ -86,8 +85,10 @@ fn check_uninitialized(standings: &[Standing]) -> Result<(), Failure> {
             Ok(status) => format!("{address} is {}", status.phase),
             Err(failure) => format!("{address}: {}", failure.why()),
         };
-        let next = "start every node of a kit made with `holdfastd kit --seal none`, and begin again";
-        return Err(Failure::new(Exit::Conflict, "no keys were made: every node must be there, and new", why).next(next));
+        let next = "start every node of a kit created with `holdfastd kit --seal none`, and try again";
+        return Err(
+            Failure::new(Exit::Conflict, "no keys were generated: every node must be running and uninitialized", why).next(next)
+        );
     }
     Ok(())
 }

@@ -20,22 +20,22 @@ use crate::{
 /// Runs on the machine of a survivor, while no node runs.
 #[derive(Args)]
 pub(crate) struct Recover {
-    /// Settings of the node on this machine.
+    /// Settings file of the node on this machine.
     #[arg(long, value_name = "PATH")]
     server_config: PathBuf,
-    /// What `holdfastd inspect` said on another survivor: a file (repeatable).
+    /// A file with the output of `holdfastd inspect` on another surviving node (repeatable).
     #[arg(long = "survivor", value_name = "FILE")]
     survivors: Vec<PathBuf>,
-    /// A new, empty node that is a member from now on (repeatable); others join later.
+    /// A new, empty node to add as a member (repeatable); more can join later.
     #[arg(long = "node", value_name = "NODE")]
     nodes: Vec<String>,
-    /// Do it. What this node does not have is lost.
+    /// Perform the recovery. Data that this node does not have is lost.
     #[arg(long)]
     i_accept_loss: bool,
     /// Have the server read shares or the passphrase from standard input.
     #[arg(long)]
     unseal_stdin: bool,
-    /// The server's program; the one beside this program when left out.
+    /// Path of holdfastd (default: the one beside this program).
     #[arg(long, value_name = "PATH")]
     server: Option<PathBuf>,
 }
@@ -70,7 +70,9 @@ impl Recover {
             arguments.extend(survivors.chain(nodes).flat_map(|(name, value)| [name.to_owned(), value]));
             let said = self.server(arguments)?;
             session.out.text(&String::from_utf8_lossy(&said))?;
-            session.out.note("start this node; set the other survivors aside, and add new nodes, empty and under new numbers: holdfastd kit --add");
+            session
+                .out
+                .note("start this node; retire the other surviving nodes, and add empty nodes with new ids: holdfastd kit --add");
             return Ok(());
         }
         let own = parse(&self.server(vec!["inspect".to_owned(), "--config".to_owned(), config])?, "holdfastd inspect")?;
@@ -95,7 +97,7 @@ impl Recover {
         let program = server::program(self.server.clone())?;
         arguments.extend(self.unseal_stdin.then(|| "--unseal-stdin".to_owned()));
         let stdin = if self.unseal_stdin { Stdio::inherit() } else { Stdio::null() };
-        let next = "nothing was changed; `holdfastd inspect --config PATH` says what a survivor holds";
+        let next = "nothing was changed; `holdfastd inspect --config PATH` shows what a surviving node holds";
         server::run(Command::new(program).args(arguments).stdin(stdin), Exit::Conflict).map_err(|failure| failure.next(next))
     }
 }
@@ -106,7 +108,7 @@ fn read(file: &Path) -> Result<Holding, Failure> {
 }
 
 fn parse(bytes: &[u8], of: &str) -> Result<Holding, Failure> {
-    let next = "have `holdfastd inspect --config PATH` write it on that survivor";
+    let next = "create it with `holdfastd inspect --config PATH` on that surviving node";
     serde_json::from_slice(bytes).map_err(|error| Failure::usage(format!("cannot use {of}"), error.to_string(), next))
 }
 
@@ -125,18 +127,19 @@ fn people(out: &mut dyn Write, survivors: &[Holding]) -> io::Result<()> {
     table::rows(out, &["NODE", "EPOCH", "TERM", "ENTRY", "RECORD", "OF"], survivors.iter().map(row))?;
     for one in survivors {
         if let Some(why) = &one.came_apart {
-            writeln!(out, "node {}: {why}: what it holds is not to be believed", one.node)?;
+            writeln!(out, "node {}: {why}: its data cannot be trusted", one.node)?;
         }
     }
     let voters = &survivors[0].voters;
     let count = survivors.iter().filter(|one| voters.contains(&one.node)).count();
     if count * 2 > voters.len() {
         writeln!(out, "these are {count} of {} voters, a majority: start them, nothing is lost", voters.len())?;
-        return writeln!(out, "if all of them have new addresses, tell one: holdfastd moved --node ID=ADDRESS …");
+        return writeln!(out, "if all of them have new addresses, give them to one node: holdfastd moved --node ID=ADDRESS …");
     }
     writeln!(
         out,
-        "node {} is furthest: run this on it with --i-accept-loss; what it does not have is lost, the others are set aside and join anew",
+        "node {} is furthest ahead: run this on it with --i-accept-loss; data that it lacks is lost, and the other nodes must \
+         rejoin as new nodes",
         survivors[0].node
     )
 }

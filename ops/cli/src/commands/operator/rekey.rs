@@ -17,7 +17,7 @@ use crate::{
 pub(crate) struct Rekey {
     #[command(flatten)]
     seal: Seal,
-    /// Do not ask for the new shares back. Whoever loses them then has lost the cluster with its next restart.
+    /// Skip confirming the new shares. If they are lost, the cluster cannot be unsealed after its next restart.
     #[arg(long)]
     no_verify: bool,
 }
@@ -25,7 +25,7 @@ pub(crate) struct Rekey {
 impl Rekey {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let status = client.keys().status(v1::KeyStatusRequest {}).await.doing(|| "ask for the seal".to_owned())?;
+        let status = client.keys().status(v1::KeyStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
         let current = secrets::ask_current(&status.seal_kind, status.seal_threshold)?;
         let seal = self.seal;
         let passphrase = if seal.passphrase { secrets::ask_new_passphrase()? } else { Default::default() };
@@ -38,7 +38,7 @@ impl Rekey {
             key_file: key_file.is_some(),
             kms: seal.kms.clone().unwrap_or_default(),
         };
-        let made = client.keys().rekey(request).await.doing(|| "make a new seal".to_owned())?;
+        let made = client.keys().rekey(request).await.doing(|| "create a new seal".to_owned())?;
         let mut proof = Vec::new();
         if let Some(file) = key_file {
             file.write(&made.key_file)?;
@@ -51,7 +51,7 @@ impl Rekey {
             made.shares.iter().enumerate().try_for_each(|(at, share)| writeln!(out, "Share {}: {share}", at + 1))
         })?;
         if !made.shares.is_empty() && !self.no_verify {
-            to_stderr("The old shares still count. Give the new ones back, to show that they were written down:");
+            to_stderr("The old shares are still active. Enter the new ones to confirm that they were written down:");
             for number in 1..=seal.threshold.unwrap_or(0) {
                 proof.push(secrets::ask(&format!("new share {number} of {}", seal.threshold.unwrap_or(0)))?);
             }
@@ -61,11 +61,11 @@ impl Rekey {
             proof: proof.iter().map(|text| String::clone(text)).collect(),
             without_proof: self.no_verify && proof.is_empty(),
         };
-        let done = client.keys().confirm_rekey(request).await.doing(|| "make the new seal count".to_owned())?;
+        let done = client.keys().confirm_rekey(request).await.doing(|| "activate the new seal".to_owned())?;
         to_stderr(&format!(
-            "the new seal counts on every node (generation {}). Put a node's seal.json aside anew, where you keep it for restores: the copy \
-             there opens by the old seal alone. Whoever held that and kept a copy still opens the keys in it: `holdfast operator rotate`, \
-             then `holdfast operator rotate --drop-old`, shut him out",
+            "the new seal is active on every node (generation {}). Back up a node's seal.json again: the copy that you keep for \
+             restores opens only with the old seal. Anyone who held the old seal and a copy of that file can still decrypt its \
+             keys: to lock them out, run `holdfast operator rotate`, then `holdfast operator rotate --drop-old`",
             done.generation
         ));
         if let Some(path) = &seal.key_file {

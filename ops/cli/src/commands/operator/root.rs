@@ -18,10 +18,10 @@ use crate::{
 /// Makes a root token.
 #[derive(Args)]
 pub(crate) struct Root {
-    /// How long it counts.
+    /// Lifetime of the token.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "1h")]
     ttl: u64,
-    /// Write it to a new file that nobody else may read.
+    /// Write it to a new private file.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -29,23 +29,23 @@ pub(crate) struct Root {
 impl Root {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "ask for the seal".to_owned())?;
+        let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
         let current = match status.kind.as_str() {
             "aws-kms" => vec![secrets::ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?],
             kind => secrets::ask_current(kind, status.threshold)?,
         };
         let current = current.iter().map(|text| String::clone(text)).collect();
         let made = client.seal().root_token(v1::RootTokenRequest { current, ttl_ms: self.ttl }).await;
-        let made = made.doing(|| "make a root token".to_owned())?;
+        let made = made.doing(|| "generate a root token".to_owned())?;
         let text = Zeroizing::new(made.token);
         let until = time::local(made.expires_at_ms);
         let document = json!({ "accessor": made.accessor, "expires_at": time::utc(made.expires_at_ms), "index": made.index });
         match &self.out {
             Some(path) => {
                 token::write_new(path, &text)?;
-                session.out.done(&document, &format!("a root token until {until} is in {}", path.display()))
+                session.out.done(&document, &format!("a root token, valid until {until}, is in {}", path.display()))
             }
-            None if text.is_empty() => Err(Failure::new(Exit::Unexpected, "no token came back", "the answer holds none")),
+            None if text.is_empty() => Err(Failure::new(Exit::Unexpected, "no token was returned", "the response contains none")),
             None => session.out.text(&text),
         }
     }

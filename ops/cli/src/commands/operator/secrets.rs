@@ -68,7 +68,7 @@ pub(super) fn ask_current(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<St
     match kind {
         "shamir" => (1..=threshold).map(|number| ask(&format!("current share {number} of {threshold}"))).collect(),
         "passphrase" => Ok(vec![ask("current passphrase")?]),
-        "key-file" => Ok(vec![ask("text of the current key file")?]),
+        "key-file" => Ok(vec![ask("contents of the current key file")?]),
         _ => Ok(Vec::new()),
     }
 }

@@ -21,13 +21,13 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 /// Unseals.
 #[derive(Args)]
 pub(crate) struct Unseal {
-    /// This node alone.
+    /// Unseal only this node.
     #[arg(long)]
     node: Option<String>,
     /// The key file, for nodes that cannot read their own.
     #[arg(long, value_name = "PATH")]
     key_file: Option<PathBuf>,
-    /// Forget the shares that were given from here, and give none.
+    /// Discard the shares that were submitted from this machine, without submitting another.
     #[arg(long, conflicts_with = "key_file")]
     reset: bool,
 }
@@ -76,11 +76,11 @@ impl Unseal {
         match kind {
             "shamir" => Ok(v1::UnsealRequest { share: plain(secrets::ask("share")?), ..empty }),
             "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(secrets::ask("passphrase")?), ..empty }),
-            "key-file" => Ok(v1::UnsealRequest { key_file: plain(secrets::ask("text of the key file")?), ..empty }),
+            "key-file" => Ok(v1::UnsealRequest { key_file: plain(secrets::ask("contents of the key file")?), ..empty }),
             // Nothing can be given: the service that keeps the seal key is asked, now.
             "aws-kms" => Ok(v1::UnsealRequest { service: true, ..empty }),
             other => Err(Failure::usage(
-                "nothing can be given",
+                "cannot unseal",
                 format!("the seal is of kind {other}, which this command does not know"),
                 "use the command of the release that the nodes run",
             )),

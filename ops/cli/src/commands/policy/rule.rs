@@ -44,7 +44,7 @@ pub(crate) struct When {
 fn said<'de, T: Deserialize<'de> + Default + PartialEq, D: Deserializer<'de>>(from: D) -> Result<T, D::Error> {
     let value = T::deserialize(from)?;
     if value == T::default() {
-        Err(D::Error::custom("this is no condition: say when the rule counts, or leave it out"))
+        Err(D::Error::custom("the condition is empty: say when the rule applies, or omit it"))
     } else {
         Ok(value)
     }
@@ -114,7 +114,7 @@ impl When {
                 Some(("hours", hours)) if when.hours.is_none() => when.hours = Some(hours.to_owned()),
                 Some(("token-age", age)) if when.token_age.is_none() => when.token_age = Some(age.to_owned()),
                 _ => {
-                    let why = format!("{word:?} is no condition, or stands there twice");
+                    let why = format!("{word:?} is not a known condition, or appears twice");
                     let next = "write --when mfa,address=10.0.0.0/8,hours=mon-fri/08:00-18:00,token-age=1h, or some of these";
                     return Err(Failure::usage("cannot use --when", why, next));
                 }
@@ -124,10 +124,10 @@ impl When {
     }
 
     fn message(self) -> Result<v1::Conditions, Failure> {
-        let wrong = |why| Failure::usage("cannot use the age of a token", why, "write a duration such as 30m or 8h");
+        let wrong = |why| Failure::usage("cannot use the token age", why, "write a duration such as 30m or 8h");
         let token_age_ms_max = self.token_age.as_deref().map(time::parse_duration_ms).transpose().map_err(wrong)?;
         if token_age_ms_max == Some(0) {
-            return Err(wrong("no token is 0 s old".to_owned()));
+            return Err(wrong("a maximum age of 0 s matches no token".to_owned()));
         }
         Ok(v1::Conditions {
             addresses: self.addresses,
@@ -199,11 +199,11 @@ mod tests {
             ("  when: {mfa: true, adresses: [a]}\n", "line 5, column 21: adresses is unknown here: did you mean addresses?"),
             ("when: {mfa: true}\n", "line 5, column 1: when is unknown here"),
             ("deny: true\n", "line 5, column 1: deny is unknown here"),
-            ("rules: []\n", "line 5, column 1: rules stands on line 1 already"),
+            ("rules: []\n", "line 5, column 1: rules is already defined on line 1"),
             ("  when:\n    hours:\n", "line 6, column 10: a text belongs here"),
-            ("  when: {hours: ''}\n", "line 5, column 9: this is no condition"),
-            ("  when: {addresses: []}\n", "line 5, column 9: this is no condition"),
-            ("  deny: true\n  when: {mfa: false}\n", "line 6, column 9: this is no condition"),
+            ("  when: {hours: ''}\n", "line 5, column 9: the condition is empty"),
+            ("  when: {addresses: []}\n", "line 5, column 9: the condition is empty"),
+            ("  deny: true\n  when: {mfa: false}\n", "line 6, column 9: the condition is empty"),
         ];
         for (more, named) in cases {
             let flaw = typed::read::<Document>(&format!("{rule}{more}")).err().unwrap().to_string();

@@ -16,15 +16,15 @@ Examples:
   holdfast policy simulate developer developer.yaml
   holdfast policy simulate developer - --last 10000 -o json
 
-The newest records of the journal are judged under the rules in force and under the proposed ones, with the token, address and time that
-each was made with. Records whose token lives no more cannot be judged, and are counted. It needs `policies` and `audit`.";
+The newest records of the journal are evaluated under the current and the proposed rules, with the token, address and time of
+each request. Records whose token is no longer valid cannot be evaluated and are only counted. It requires `policies` and `audit`.";
 
 /// The policy as it would be.
 #[derive(Args)]
 pub(crate) struct Simulate {
-    /// Its name; there may be none yet.
+    /// Name of the policy; it does not have to exist yet.
     name: String,
-    /// Its rules as YAML or JSON, as `policy put` takes them; - for standard input.
+    /// File with the rules as YAML or JSON, as for `policy put`, or - for standard input.
     file: String,
     /// How many of the newest records are replayed.
     #[arg(long, value_name = "COUNT", default_value_t = 1_000)]
@@ -56,12 +56,12 @@ fn summary(answer: &v1::SimulatePolicyResponse) -> String {
 /// What the simulation does not know.
 fn caveats(answer: &v1::SimulatePolicyResponse) -> Vec<String> {
     let told = [
-        (answer.token_gone, "not judged: their token lives no more"),
-        (answer.without_token, "not judged: no token that counted was shown"),
-        (answer.unknown, "not judged: their record does not tell all that they asked"),
-        (answer.need_nothing, "not judged: they need no right"),
-        (answer.differ_from_record, "went otherwise than they would today: rules or tokens have changed since"),
-        (answer.not_listed, "changes more than are listed"),
+        (answer.token_gone, "not evaluated: their token has expired or was revoked"),
+        (answer.without_token, "not evaluated: no valid token was used"),
+        (answer.unknown, "not evaluated: their record lacks details of the request"),
+        (answer.need_nothing, "not evaluated: they need no permission"),
+        (answer.differ_from_record, "had a different outcome than they would have today: rules or tokens have changed since"),
+        (answer.not_listed, "more changes that are not listed"),
     ];
     told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
 }
@@ -120,6 +120,6 @@ mod tests {
     fn what_could_not_be_judged_is_said() {
         let answer = v1::SimulatePolicyResponse { to_seq: 9, denied: 2, token_gone: 3, ..Default::default() };
         assert_eq!(summary(&answer), "records 0 to 9: 2 would be denied, 0 would be allowed, 0 stay as they are");
-        assert_eq!(caveats(&answer), ["3 not judged: their token lives no more"]);
+        assert_eq!(caveats(&answer), ["3 not evaluated: their token has expired or was revoked"]);
     }
 }

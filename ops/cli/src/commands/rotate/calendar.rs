@@ -20,7 +20,7 @@ pub(super) fn file(rotations: &[v1::Rotation], now_ms: u64) -> String {
 fn event(rotation: &v1::Rotation, made: &str) -> Option<[String; 8]> {
     let due = time::of_calendars(rotation.due_at_ms)?;
     let v1::Rotation { environment, path, schedule, connection, .. } = rotation;
-    let place = if connection.is_empty() { String::new() } else { format!(", changed in {connection}") };
+    let place = if connection.is_empty() { String::new() } else { format!(", rotated in {connection}") };
     Some([
         "BEGIN:VEVENT".to_owned(),
         format!("UID:{}", escaped(&format!("{environment}:{path}"))),
@@ -28,7 +28,7 @@ fn event(rotation: &v1::Rotation, made: &str) -> Option<[String; 8]> {
         format!("DTSTART:{due}"),
         // The event does not mark its time as busy.
         "TRANSP:TRANSPARENT".to_owned(),
-        format!("SUMMARY:{}", escaped(&format!("{path} in {environment} changes"))),
+        format!("SUMMARY:{}", escaped(&format!("{path} in {environment} is rotated"))),
         format!("DESCRIPTION:{}", escaped(&format!("by the schedule for {schedule}{place}"))),
         "END:VEVENT".to_owned(),
     ])

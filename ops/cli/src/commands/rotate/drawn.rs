@@ -8,28 +8,28 @@ use serde_json::{Value, json};
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
 pub(super) struct Drawn {
-    /// What is drawn: password, token (an API key, too), ssh-key or tls; by the type of the secret when left out.
+    /// What to generate: password, token (also for API keys), ssh-key or tls (default: by the secret's type).
     #[arg(long, value_name = "KIND")]
     generate: Option<String>,
-    /// Characters of a password or token, without its prefix; 32 when left out.
+    /// Length of a password or token, without its prefix (default: 32).
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     length: Option<u32>,
-    /// Kinds of characters of a password, each of them there: lower, upper, digit, symbol. The first three when left out.
+    /// Character classes that a password must contain: lower, upper, digit, symbol (default: the first three).
     #[arg(long, value_delimiter = ',', value_name = "CLASS")]
     classes: Vec<String>,
     /// What a token starts with, such as `sk_live_`.
     #[arg(long = "prefix", value_name = "TEXT")]
     start: Option<String>,
-    /// What a token is drawn from: letters (and digits), hex or url (letters, digits, - and _). Letters when left out.
+    /// Alphabet of a token: letters (and digits), hex or url (letters, digits, - and _). The default is letters.
     #[arg(long)]
     alphabet: Option<String>,
-    /// For tls: the secret with the authority's certificate and `private_key`, in the same environment.
+    /// For tls: the secret with the CA's certificate and `private_key`, in the same environment.
     #[arg(long, value_name = "PATH")]
     pub(super) ca: Option<String>,
     /// For tls: a name or address in the certificate. For ssh-key: its comment. Repeat it for more.
     #[arg(long = "name", value_name = "NAME")]
     names: Vec<String>,
-    /// For tls: how many days the certificate is valid; 90 when left out.
+    /// For tls: how many days the certificate is valid (default: 90).
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     days: Option<u32>,
 }

@@ -15,14 +15,17 @@ pub(super) async fn approve(session: &Session, id: u64) -> Result<(), Failure> {
     let environment = session.environment()?;
     let request = v1::EmergencyRequest { environment: environment.clone(), id, reason: String::new() };
     let answer = session.client().await?.rotations().approve(request).await;
-    now::tell(session, &environment, &answer.doing(|| format!("approve the emergency {id}"))?)
+    now::tell(session, &environment, &answer.doing(|| format!("approve the emergency rotation {id}"))?)
 }
 
 pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result<(), Failure> {
     let request = v1::EmergencyRequest { environment: session.environment()?, id, reason };
     let answer = session.client().await?.rotations().reject(request).await;
-    let answer = answer.doing(|| format!("reject the emergency {id}"))?;
-    session.out.done(&json!({ "id": id, "index": answer.index }), &format!("the emergency {id} is rejected: nothing changes"))
+    let answer = answer.doing(|| format!("reject the emergency rotation {id}"))?;
+    session.out.done(
+        &json!({ "id": id, "index": answer.index }),
+        &format!("the emergency rotation {id} is rejected: nothing is rotated"),
+    )
 }
 
 /// Says who still has to approve the emergency, and with which command.
@@ -34,8 +37,8 @@ pub(super) fn sentence(emergency: &v1::Emergency) -> String {
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
     let (count, until) = (secrets(paths.len()), time::local(emergency.expires_at_ms));
     format!(
-        "emergency {id} of {asked_by} waits for {people} until {until}, and {count} of {environment} with it ({reason}): `holdfast rotate \
-         approve {id} -e {environment}`"
+        "emergency {id} of {asked_by} waits for {people} until {until} to rotate {count} of {environment} ({reason}): `holdfast \
+         rotate approve {id} -e {environment}`"
     )
 }
 

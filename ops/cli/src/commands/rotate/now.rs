@@ -18,33 +18,33 @@ Examples:
   holdfast rotate now --folder db --type password -e production
   holdfast rotate now --seen-by ci/build --since 3d -e production --emergency --reason 'the build server was broken into'
 
-In an emergency these secrets come before all others, old values end without grace, and an alert tells everybody who takes them.
-Where the environment wants approvals for that (`holdfast env set production --emergency-approvals 1`), it waits for another person.
-The exit code is 9 where some secrets cannot be changed, and 6 where none can.";
+In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
+If the environment requires approvals for that (`holdfast env set production --emergency-approvals 1`), it waits for another person.
+The exit code is 9 if some secrets cannot be rotated, and 6 if none can.";
 
 /// Secrets that somebody wants changed.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Now {
-    /// Secrets to change, 1,000 at most.
+    /// Secrets to rotate, at most 1,000.
     #[arg(value_name = "PATH", required_unless_present_any = ["folder", "kind", "seen_by"])]
     paths: Vec<String>,
-    /// All below this folder, too.
+    /// Also rotate all secrets below this folder.
     #[arg(long)]
     folder: Option<String>,
-    /// All of this type, too; with --folder, those of them that are below it.
+    /// Also rotate all secrets of this type; with --folder, only those below it.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
     kind: Option<String>,
-    /// All in this environment that this user or program has read, too, such as ci/build.
+    /// Also rotate all secrets in this environment that this principal has read, such as ci/build.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     seen_by: Option<String>,
-    /// What it has read from this time on: 3d (ago), 2026-11-22, or RFC 3339; everything when left out.
+    /// With --seen-by: only reads since this time: 3d (ago), 2026-11-22, or RFC 3339 (default: all).
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment, requires = "seen_by")]
     since: Option<u64>,
-    /// Somebody may know the values.
+    /// The values may be compromised: rotate them first, and revoke the old values immediately.
     #[arg(long, requires = "reason")]
     emergency: bool,
-    /// Why; it stands in the journal.
+    /// The reason, which is recorded in the journal.
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }
@@ -55,8 +55,10 @@ impl Now {
         let request = self.request(session, &client).await?;
         let environment = request.environment.clone();
         if request.emergency {
-            let question =
-                format!("Old values in {environment} end at once: whoever uses them fails until it has read the new ones.");
+            let question = format!(
+                "Old values in {environment} are revoked immediately: clients that use them will fail until they read the new \
+                 ones."
+            );
             confirm(session, &question)?;
         }
         if !request.seen_by.is_empty() {
@@ -65,7 +67,7 @@ impl Now {
                 .out
                 .note(&format!("this covers {environment} only; `holdfast audit seen {reader}` shows what else it has read"));
         }
-        let answer = client.rotations().now(request).await.doing(|| format!("change secrets of {environment}"))?;
+        let answer = client.rotations().now(request).await.doing(|| format!("rotate secrets of {environment}"))?;
         tell(session, &environment, &answer)
     }
 
@@ -75,12 +77,12 @@ impl Now {
         for named in self.paths.iter().chain(&self.folder) {
             let (place, path) = located(session, client, named).await?;
             if path.is_empty() {
-                let why = "it would mean the whole environment, which an unset variable should not";
-                return Err(Failure::usage("an empty path is named", why, "name the folders: `holdfast ls` shows them"));
+                let why = "an empty path would select the whole environment, and may come from an unset variable";
+                return Err(Failure::usage("an empty path was given", why, "name the folders: `holdfast ls` shows them"));
             }
             if environment.get_or_insert_with(|| place.clone()) != &place {
                 let why = "they are in several environments";
-                return Err(Failure::usage("cannot change them together", why, "name one environment at a time"));
+                return Err(Failure::usage("cannot rotate them together", why, "name one environment at a time"));
             }
             places.push(path);
         }
@@ -116,7 +118,7 @@ pub(super) fn tell(session: &Session, environment: &str, answer: &v1::RotateNowR
     if is_taken && answer.refused.is_empty() {
         let count = secrets(answer.paths.len());
         let sentence = answer.emergency.as_ref().map_or_else(
-            || format!("{count} of {environment} will change now; `holdfast rotate status` shows how far that is"),
+            || format!("{count} of {environment} will change now; `holdfast rotate status` shows the progress"),
             emergency::sentence,
         );
         return session.out.done(&body, &sentence);

@@ -25,16 +25,16 @@ Examples:
   holdfast rotate schedule ci/once -e production --after-read 5m --strategy immediate
 
 Strategies:
-  immediate   the old value ends at once
-  graceful    the old value goes on until its readers have the new one. A database knows one password of a user: there the old one
-              ends at once, and only the old version stays readable
-  two-users   two users of the outside system take turns, so that the old one goes on until its grace has ended";
+  immediate   the old value is revoked at once
+  graceful    the old value stays valid until its readers have the new one. A database keeps one password per user, so there
+              the old one stops working at once, and only the old version stays readable
+  two-users   two users of the rotation target alternate, so that the old one works until its grace period ends";
 
 /// Which secrets a schedule is about.
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct About {
-    /// A secret such as db/orders, or with / at its end a folder: db/ means all that is below it.
+    /// A secret such as db/orders, or a folder with a trailing /: db/ means everything below it.
     #[arg(value_name = "PATH")]
     target: Option<String>,
     /// All secrets of this type: password, api-key, token, ssh-key, tls, database.
@@ -63,28 +63,29 @@ pub(crate) struct Put {
     about: About,
     #[command(flatten)]
     when: When,
-    /// Of --cron, monthly and the window, such as Europe/Berlin; UTC when left out.
+    /// Time zone for --cron, monthly and the window, such as Europe/Berlin (default: UTC).
     #[arg(long, value_name = "ZONE")]
     time_zone: Option<String>,
-    /// Begin only then: days, hours or both.
+    /// Start rotations only in this window: days, hours or both.
     #[arg(long, value_name = "DAYS HOURS", value_parser = when::window)]
     window: Option<v1::MaintenanceWindow>,
-    /// What becomes of the old value: immediate, graceful or two-users.
+    /// What happens to the old value: immediate, graceful or two-users.
     #[arg(long, default_value = "graceful")]
     strategy: String,
-    /// The old value goes on for at least so long; an hour when left out.
+    /// Minimum grace period, during which the old value stays valid (default: an hour).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     grace_min: Option<u64>,
-    /// The old value goes on for at most so long; a day when left out.
+    /// Maximum grace period (default: a day).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     grace_max: Option<u64>,
-    /// The outside system that has to accept new values: `holdfast connection list` shows them.
+    /// The connection to the rotation target that must accept new values; `holdfast connection list` shows them.
     #[arg(long, value_name = "NAME")]
     connection: Option<String>,
-    /// The user there. Left out, the value names him in the field username, and has to log in as him. For one secret alone.
+    /// The user in the rotation target, for a single secret only. By default it is the value's field username, and the value must log in as
+    /// that user.
     #[arg(long, value_name = "NAME", requires = "connection")]
     user: Option<String>,
-    /// The second user for two-users; the first with `_next` behind it when left out.
+    /// The second user for two-users (default: the first user's name followed by `_next`).
     #[arg(long, value_name = "NAME", requires = "connection")]
     second_user: Option<String>,
     #[command(flatten)]
@@ -136,7 +137,7 @@ async fn warn_of_nothing(session: &Session, client: &Client, schedule: &v1::Sche
     let found = client.secrets().history(v1::HistoryRequest { environment, path }).await;
     if found.doing(String::new).is_err_and(|failure| failure.exit == Exit::NotFound) {
         let path = &schedule.path;
-        session.out.warn(&format!("there is no secret {path} yet; for all below the folder, write {path}/"));
+        session.out.warn(&format!("there is no secret {path} yet; to schedule everything below a folder, write {path}/"));
     }
 }
 

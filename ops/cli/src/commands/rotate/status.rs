@@ -12,34 +12,33 @@ use crate::{
     settings::Session,
 };
 
-const EXAMPLES: &str = "\
-Examples:
+const EXAMPLES: &str = "Examples:
   holdfast rotate status -e production
   holdfast rotate status db -e production --state failed,grace
   holdfast rotate status -e production --next 30d -o json
   holdfast rotate status -e production --ics > due.ics
 
 States:
-  waiting   not due yet, or never
-  due       begins as soon as there is room, or when its window opens
-  running   the new value is being set and tried
-  failed    it is tried again by itself; readers have the old value
-  undoing   the outside system gets the current value back
-  grace     readers have the new value, and the old one goes on
-  ending    the old value is being shut out
+  waiting   not due yet, or rotated only on request
+  due       starts when there is capacity, or when its window opens
+  running   the new value is being set and tested
+  failed    it will be retried automatically; readers have the old value
+  undoing   the rotation target is being rolled back to the current value
+  grace     readers have the new value, and the old one is still valid
+  ending    the old value is being revoked
   paused    its environment is sealed, or its connection waits for `connection check`";
 
 /// Where secrets stand that change by themselves.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Status {
-    /// A folder such as db, or one secret; the whole environment when left out.
+    /// A folder such as db, or one secret (default: the whole environment).
     #[arg(default_value = "", hide_default_value = true)]
     folder: String,
-    /// Only in these states.
+    /// Show only secrets in these states.
     #[arg(long = "state", value_name = "STATE", value_delimiter = ',')]
     states: Vec<String>,
-    /// Only what is due within so long, or overdue.
+    /// Show only secrets that are overdue or due within this time.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     next: Option<u64>,
     /// Print what is due as an iCalendar file, for calendar programs.
@@ -50,8 +49,8 @@ pub(crate) struct Status {
 impl Status {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         if self.ics && !session.out.is_open() {
-            let why = "an iCalendar file is a form of its own";
-            return Err(Failure::usage("cannot print --ics in another form", why, "leave --output or --ics out"));
+            let why = "--ics always prints an iCalendar file";
+            return Err(Failure::usage("cannot print --ics in another format", why, "omit either --output or --ics"));
         }
         let client = session.client().await?;
         let (environment, named) = located(session, &client, &self.folder).await?;
@@ -66,7 +65,7 @@ impl Status {
         let (mut rotations, mut emergencies) = (Vec::new(), Vec::new());
         let index = loop {
             let page = client.rotations().status(request.clone()).await;
-            let page = page.doing(|| format!("see which secrets of {environment} change"))?;
+            let page = page.doing(|| format!("get the rotation status of {environment}"))?;
             rotations.extend(page.rotations);
             emergencies.extend(page.emergencies);
             if page.next_cursor.is_empty() {
@@ -88,7 +87,7 @@ impl Status {
         })?;
         emergencies.iter().for_each(|waiting| session.out.note(&emergency::sentence(waiting)));
         if rotations.is_empty() {
-            session.out.note("no such secret changes by itself; `holdfast rotate schedules` shows what is on a schedule");
+            session.out.note("no matching secret has a rotation schedule; `holdfast rotate schedules` lists the schedules");
         }
         Ok(())
     }
@@ -100,7 +99,7 @@ fn remarks(rotation: &v1::Rotation) -> String {
     let mut add = |is_so: bool, text: String| remarks.extend(is_so.then_some(text));
     add(rotation.is_late, "late".to_owned());
     add(rotation.is_emergency, "emergency".to_owned());
-    add(!rotation.asked_by.is_empty(), format!("asked by {}", rotation.asked_by));
+    add(!rotation.asked_by.is_empty(), format!("requested by {}", rotation.asked_by));
     add(!rotation.reason.is_empty(), rotation.reason.clone());
     let is_queued = rotation.state == "due" && !rotation.asked_by.is_empty() && !rotation.connection.is_empty();
     add(is_queued, "queued; after a start or a leader change, the leader waits 19 s before it changes a database".to_owned());
@@ -109,7 +108,7 @@ fn remarks(rotation: &v1::Rotation) -> String {
     let next = time::local(rotation.next_try_at_ms);
     add(rotation.failures > 0, format!("failed {}×, next try {next}: {}", rotation.failures, rotation.last_failure));
     let ends = time::local(rotation.grace_ends_at_ms);
-    add(rotation.grace_ends_at_ms > 0, format!("v{} goes on until {ends} at the latest", rotation.old_version));
+    add(rotation.grace_ends_at_ms > 0, format!("v{} stays valid until {ends} at the latest", rotation.old_version));
     add(!rotation.waits_for.is_empty(), format!("not read yet by {}", rotation.waits_for.join(", ")));
     remarks.join("; ")
 }
@@ -118,16 +117,16 @@ pub(super) async fn resume(session: &Session, named: &str) -> Result<(), Failure
     let client = session.client().await?;
     let (environment, path) = located(session, &client, named).await?;
     let request = v1::RotationRequest { environment, path: path.clone() };
-    let rotation = client.rotations().resume(request).await.doing(|| format!("try the rotation of {path} again"))?;
-    session.out.done(&changed(&rotation), &format!("the rotation of {path} is tried again now"))
+    let rotation = client.rotations().resume(request).await.doing(|| format!("retry the rotation of {path}"))?;
+    session.out.done(&changed(&rotation), &format!("the rotation of {path} is being retried now"))
 }
 
 pub(super) async fn cancel(session: &Session, named: &str) -> Result<(), Failure> {
     let client = session.client().await?;
     let (environment, path) = located(session, &client, named).await?;
     let request = v1::RotationRequest { environment, path: path.clone() };
-    let rotation = client.rotations().cancel(request).await.doing(|| format!("give the rotation of {path} up"))?;
-    session.out.done(&changed(&rotation), &format!("the rotation of {path} is given up: v{} stays", rotation.version))
+    let rotation = client.rotations().cancel(request).await.doing(|| format!("cancel the rotation of {path}"))?;
+    session.out.done(&changed(&rotation), &format!("the rotation of {path} is cancelled: v{} stays", rotation.version))
 }
 
 /// A rotation that somebody has changed, with the record of that.

@@ -14,19 +14,19 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct When {
-    /// So long after each change: a duration such as 36h, or hourly, daily, weekly, monthly.
+    /// Rotate at this interval: a duration such as 36h, or hourly, daily, weekly, monthly.
     #[arg(long, value_name = "DURATION", value_parser = every)]
     every: Option<Due>,
-    /// By the calendar: minute, hour, day of the month, month, day of the week.
+    /// Rotate on a cron schedule: minute, hour, day of the month, month, day of the week.
     #[arg(long, value_name = "FIELDS")]
     cron: Option<String>,
-    /// So many days before the version ends, or before its type wants a new one.
+    /// Rotate this many days before the version expires or is due by its type.
     #[arg(long, value_name = "DURATION", value_parser = whole_days)]
     before_expiry: Option<u32>,
-    /// So long after somebody has read the version for the first time.
+    /// Rotate this long after the version is first read.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms)]
     after_read: Option<u64>,
-    /// Only when somebody asks, by `rotate now`.
+    /// Rotate only on request, with `rotate now`.
     #[arg(long)]
     never: bool,
 }

@@ -85,9 +85,11 @@ pub(super) fn check(schema: &Node) -> Result<(), Flaw> {
             }
             let known = || OF_SCHEMAS.into_iter().chain(OF_NAMES).chain(OTHERS);
             match nearest(name, known()).filter(|_| !OTHERS.contains(&name)) {
-                Some(meant) => {
-                    Err(Flaw::new(member.line, member.column, format!("{name} is no word of a schema: did you mean {meant}?")))
-                }
+                Some(meant) => Err(Flaw::new(
+                    member.line,
+                    member.column,
+                    format!("{name} is not a JSON schema keyword: did you mean {meant}?"),
+                )),
                 None => Ok(()),
             }
         }),

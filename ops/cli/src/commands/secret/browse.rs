@@ -22,16 +22,16 @@ use crate::{
   holdfast ls production:db
   holdfast ls -r --deleted -o json")]
 pub(crate) struct List {
-    /// A folder such as db, or one secret; everything when left out.
+    /// A folder such as db, or one secret (default: everything).
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
-    /// All depths, not one level with its folders.
+    /// List all levels, instead of one level with its folders.
     #[arg(short, long, short_alias = 'R')]
     recursive: bool,
-    /// Hidden secrets as well.
+    /// Include soft-deleted secrets.
     #[arg(long)]
     deleted: bool,
-    /// At most this many.
+    /// Maximum number of records to show.
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
 }
@@ -79,26 +79,26 @@ async fn itself(client: &Client, environment: &str, path: &str) -> Option<v1::Li
 /// Finds secrets; all that is given must fit.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  holdfast secret search stripe                     wherever the path holds it
+  holdfast secret search stripe                     matches anywhere in the path
   holdfast secret search --tag billing --owner team-a
   holdfast secret search db/ --type password --custom ticket=OPS-7")]
 pub(crate) struct Search {
     /// Folder to search. If nothing is below it, and no option narrows the search: a text that paths contain.
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
-    /// Has each of these tags.
+    /// Only secrets with all of these tags.
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',')]
     tags: Vec<String>,
-    /// Has each of these custom entries.
+    /// Only secrets with all of these custom entries.
     #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = metadata::pair)]
     custom: Vec<(String, String)>,
-    /// Has this owner.
+    /// Only secrets with this owner.
     #[arg(long, default_value = "", hide_default_value = true)]
     owner: String,
-    /// Has this type.
+    /// Only secrets of this type.
     #[arg(long = "type", value_name = "TYPE", default_value = "", hide_default_value = true)]
     kind: String,
-    /// At most this many.
+    /// Maximum number of records to show.
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
 }
@@ -123,13 +123,13 @@ impl Search {
         if found.entries.is_empty() && is_text && !named.is_empty() {
             found = search(&client, whole, None).await?.holding(&named, self.limit);
             if !found.entries.is_empty() {
-                session.out.note(&format!("there is nothing below {}: these paths hold {named}", request.prefix));
+                session.out.note(&format!("there is nothing below {}: these paths contain {named}", request.prefix));
             }
         }
         let is_empty = found.entries.is_empty();
         found.show(session)?;
         if is_empty {
-            session.out.note(&format!("no secret of {} has all of that", request.environment));
+            session.out.note(&format!("no secret of {} matches all filters", request.environment));
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ fn row(entry: &v1::ListEntry) -> Vec<String> {
 #[derive(Args)]
 #[command(after_help = "Examples:\n  holdfast secret history db/password\n  holdfast secret history db/password -o json")]
 pub(crate) struct History {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
 }
 

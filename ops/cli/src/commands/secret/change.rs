@@ -17,12 +17,12 @@ use crate::{
   holdfast secret rollback db/password v3
   holdfast secret rollback db/password 3 --if-version 5")]
 pub(crate) struct Rollback {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
-    /// The version whose value comes back.
+    /// The version whose value to restore.
     #[arg(value_parser = numbers::version)]
     version: u64,
-    /// Only when the newest version is this one.
+    /// Write only if this is the newest version (check-and-set).
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
 }
@@ -46,11 +46,11 @@ impl Rollback {
 /// From where, to where, and when.
 #[derive(Args)]
 struct Route {
-    /// The path that is there.
+    /// The existing path.
     from: String,
-    /// The new path; it must hold no secret, unless a copy says which by --if-version.
+    /// The new path; it must not hold a secret, unless a copy uses --if-version.
     to: String,
-    /// For a copy: write over a secret at the new path, when its newest version is this one.
+    /// For a copy: overwrite the secret at the new path if this is its newest version.
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     if_version: Option<u64>,
 }
@@ -62,8 +62,8 @@ impl Route {
         let (place, to) = located(session, client, &self.to).await?;
         if place != environment && self.to != to {
             let why = format!("{} is in {environment}, and {} in {place}", self.from, self.to);
-            let next = "`holdfast promote plan` carries values from one environment to another";
-            return Err(Failure::usage("a secret stays in its environment", why, next));
+            let next = "`holdfast promote plan` copies values from one environment to another";
+            return Err(Failure::usage("a secret cannot be copied or moved to another environment", why, next));
         }
         let expect = Expect { if_absent: false, if_version: self.if_version }.message();
         Ok(v1::CopyRequest { environment, from, to, expect })

@@ -25,7 +25,7 @@ use crate::{
   holdfast secret diff db/login v3 v5
   holdfast secret diff db/login 3 5 --reveal")]
 pub(crate) struct Diff {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
     /// The older version.
     #[arg(requires = "to", value_parser = numbers::version)]
@@ -44,7 +44,7 @@ impl Diff {
         let place = located(session, &client, &self.path).await?;
         let (to, after) = read(&client, &place, self.to.unwrap_or(0)).await?;
         let only = || {
-            let why = format!("{} has one version", self.path);
+            let why = format!("{} has only one version", self.path);
             Failure::new(Exit::NotFound, "there is nothing to compare with", why).next("`holdfast secret history` shows versions")
         };
         let from = self.from.or(to.checked_sub(1).filter(|version| *version > 0)).ok_or_else(only)?;

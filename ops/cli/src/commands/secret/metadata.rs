@@ -17,25 +17,25 @@ use crate::{
 /// What may be known of a secret besides its value. What is not given stays as it is.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Changes {
-    /// What it is for.
+    /// A description of what it is for.
     #[arg(long, help_heading = "Metadata")]
     description: Option<String>,
-    /// Whom to ask about it.
+    /// The person or team responsible for the secret.
     #[arg(long, help_heading = "Metadata")]
     owner: Option<String>,
-    /// generic, password, api-key, token, ssh-key, tls or database: it decides when a rotation is due.
+    /// Type of the secret, which sets when a rotation is due: generic, password, api-key, token, ssh-key, tls or database.
     #[arg(long = "type", value_name = "TYPE", help_heading = "Metadata")]
     kind: Option<String>,
-    /// Tags, instead of those it has; an empty one takes them all away.
+    /// Replace the tags; an empty tag removes them all.
     #[arg(long = "tag", value_name = "TAG", value_delimiter = ',', help_heading = "Metadata")]
     tags: Vec<String>,
-    /// Custom entries, instead of those it has. Not secret.
+    /// Replace the custom entries. Do not put secrets here.
     #[arg(long = "custom", value_name = "NAME=TEXT", value_parser = pair, help_heading = "Metadata")]
     custom: Vec<(String, String)>,
     /// How many versions are kept; 0 for the default.
     #[arg(long, value_name = "COUNT", help_heading = "Metadata")]
     max_versions: Option<u32>,
-    /// After how long a new version ends, such as 30d: it cannot be read after that. 0s for never.
+    /// Lifetime of each new version, such as 30d; it cannot be read after that. 0s means no expiry.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms, help_heading = "Metadata")]
     ttl: Option<u64>,
 }
@@ -62,14 +62,14 @@ impl Changes {
     }
 }
 
-/// Shows metadata; with flags, changes it. Makes no new version.
+/// Shows metadata, or changes it if flags are given. Does not create a new version.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast secret metadata db/password
   holdfast secret metadata db/password --owner team-a --tag billing,critical
   holdfast secret metadata db/password --custom ticket=OPS-7 --max-versions 20")]
 pub(crate) struct Metadata {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
     #[command(flatten)]
     changes: Changes,

@@ -23,27 +23,27 @@ Examples:
   holdfast put api/key --generate 40,alnum --if-absent
   holdfast put api/key - --if-version 3 --tag billing --ttl 30d
 
-A type says when a rotation is due, and never makes a value unreadable. --ttl does: that version cannot be read after it.";
+--type sets when a rotation is due, and never makes a value unreadable. --ttl does: the version cannot be read after it expires.";
 
 /// Adds a version.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
-    /// Where, such as db/password; production:db/password names the environment, too.
+    /// Path of the secret, such as db/password; production:db/password also names the environment.
     path: String,
-    /// -, @FILE or ? for the whole value; NAME=-, NAME=@FILE or NAME=? for fields. Nothing: a prompt.
+    /// Where to read the value: -, @FILE or ? for the whole value; NAME=-, NAME=@FILE or NAME=? for fields (default: a prompt).
     #[arg(value_name = "SOURCE")]
     sources: Vec<String>,
     /// The value is a JSON object: keep its members as fields.
     #[arg(long, conflicts_with = "generate")]
     json: bool,
-    /// Make the value up: a length, and alnum, hex, digits or symbols.
+    /// Generate a random value with this length and alphabet (alnum, hex, digits or symbols).
     #[arg(long, value_name = "LENGTH[,ALPHABET]", value_parser = Generate::parse, conflicts_with = "sources")]
     generate: Option<Generate>,
     /// Change the fields that are given, keep the others.
     #[arg(long, conflicts_with_all = ["json", "generate", "if_absent"])]
     patch: bool,
-    /// With --patch: fields to take away.
+    /// With --patch: fields to remove.
     #[arg(long, value_name = "NAME", requires = "patch")]
     remove: Vec<String>,
     #[command(flatten)]
@@ -91,7 +91,7 @@ impl Put {
         };
         let answer = client.secrets().put(request).await.doing(|| format!("write {}", self.path))?;
         if answer.version > 1 && !self.json && !plain.field_names().is_empty() {
-            session.out.note("these are all fields that it has now; --patch changes some and keeps the others");
+            session.out.note("the secret now has only these fields; --patch changes some fields and keeps the others");
         }
         Ok(answer)
     }

@@ -37,7 +37,7 @@ Examples:
   holdfast get db/login --field password
   holdfast get db/password --version v3 -o json
   holdfast get db/password api/key -o env    several need names in a pipe: env or json
-  holdfast get db/password --wrap-ttl 5m     for hand-over: `holdfast unwrap` opens it once
+  holdfast get db/password --wrap-ttl 5m     prints a single-use token for `holdfast unwrap`
 
 `holdfast run` starts a program with its secrets as variables, and no file holds them.";
 
@@ -45,19 +45,19 @@ Examples:
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Get {
-    /// Where; several are read in one call.
+    /// Paths of the secrets; several are read in one request.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<String>,
-    /// This version, not the newest.
+    /// Read this version instead of the newest.
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     version: Option<u64>,
-    /// Print this field of a structured value alone.
+    /// Print only this field of a structured value.
     #[arg(long, value_name = "NAME")]
     field: Option<String>,
     /// Show values on the terminal.
     #[arg(long)]
     reveal: bool,
-    /// Show a wrapping token instead, which waits so long and opens once.
+    /// Print a single-use wrapping token with this TTL instead.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, conflicts_with_all = ["reveal", "field"])]
     wrap_ttl: Option<u64>,
 }
@@ -114,7 +114,7 @@ impl Get {
         }
         if path.ends_with('/') {
             let next = format!("`holdfast ls {path}` shows what is in it, `holdfast export --prefix {path}` gives all values");
-            return Err(Failure::usage(format!("{path} is a folder"), "one secret is read at a time", next));
+            return Err(Failure::usage(format!("{path} is a folder"), "a folder cannot be read as one secret", next));
         }
         let found = self.found(client, environment, path).await?;
         if let Some(field) = &self.field {
@@ -154,7 +154,7 @@ impl Get {
         }
         let format = session.out.format_of_value();
         if format == Format::Raw && !(self.reveal && session.out.is_open()) {
-            let why = "without names their values cannot be told apart";
+            let why = "their values could not be told apart without names";
             let next = "use -o env or -o json, or name one path";
             return Err(Failure::usage("cannot print several secrets as bytes", why, next));
         }
@@ -222,7 +222,7 @@ fn outcome(environment: &str, path: &str, result: v1::GetManyResult) -> Result<F
         Some(get_many_result::Result::Refused(refusal)) => {
             Err(exit::refused(&format!("read {path}"), refusal.code, &refusal.message))
         }
-        None => Err(Failure::new(Exit::Unexpected, format!("cannot read {path}"), "the node answered nothing")),
+        None => Err(Failure::new(Exit::Unexpected, format!("cannot read {path}"), "the node returned an empty response")),
     }
 }
 
@@ -341,7 +341,9 @@ fn texts(session: &Session, mut variables: Variables) -> Result<Vec<(String, Str
     let spared = variables.spare_the_machine();
     if !spared.is_empty() {
         let names = several(&spared);
-        session.out.warn(&format!("{names} are left out, because programs take orders from them: -o json shows all"));
+        session
+            .out
+            .warn(&format!("{names} are left out, because these variables can change how programs run: -o json shows all"));
     }
     let not_text = |name: &str| Failure::usage(format!("cannot print {name} as env"), "the value is not text", "use -o json");
     let text = |(name, value): (&str, &Zeroizing<Vec<u8>>)| {

@@ -42,8 +42,8 @@ async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: b
     for named in &chosen.paths {
         let (place, path) = located(session, client, named).await?;
         if path.is_empty() {
-            let why = "it would mean the whole environment, which an unset variable should not";
-            return Err(Failure::usage("an empty path is named", why, "name the folders: `holdfast ls` shows them"));
+            let why = "an empty path would select the whole environment, and may come from an unset variable";
+            return Err(Failure::usage("an empty path was given", why, "name the folders: `holdfast ls` shows them"));
         }
         if environment.get_or_insert_with(|| place.clone()) != &place {
             return Err(Failure::usage(
@@ -68,7 +68,7 @@ async fn targets(session: &Session, client: &Client, chosen: &Chosen, deleted: b
 
 /// The secret at this very path.
 async fn alone(client: &Client, environment: &str, path: &str, deleted: bool) -> Result<v1::SecretSummary, Failure> {
-    let nothing = |why: &str| Failure::new(Exit::NotFound, format!("nothing is meant by {path}"), why);
+    let nothing = |why: &str| Failure::new(Exit::NotFound, format!("nothing matches {path}"), why);
     if path.is_empty() || path.ends_with('/') {
         return Err(nothing(&format!("no {}secret is below it in {environment}", if deleted { "deleted " } else { "" })));
     }
@@ -97,7 +97,8 @@ pub(super) async fn delete(session: &Session, client: &Client, chosen: &Chosen, 
         let items = together.iter().map(deletion).collect();
         let request = v1::TransactRequest { environment: environment.clone(), items };
         let done = at * TOGETHER_MAX;
-        let answer = client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} are)", targets.len()));
+        let answer =
+            client.secrets().transact(request).await.doing(|| format!("delete them ({done} of {} were deleted)", targets.len()));
         match answer {
             Ok(answer) => {
                 answer.warnings.iter().for_each(|warning| session.out.warn(warning));
@@ -109,10 +110,10 @@ pub(super) async fn delete(session: &Session, client: &Client, chosen: &Chosen, 
     let paths: Vec<_> = targets.iter().map(|target| target.path.as_str()).collect();
     let document = json!({ "environment": environment, "deleted": paths, "index": index });
     let back = if paths.len() <= SHOWN_MAX {
-        format!("`holdfast secret undelete -e {environment} {}` brings them back", paths.join(" "))
+        format!("`holdfast secret undelete -e {environment} {}` restores them", paths.join(" "))
     } else {
         let named = chosen.paths.join(" ");
-        format!("`holdfast secret undelete -r -e {environment} {named}` brings them back, with all that was deleted there before")
+        format!("`holdfast secret undelete -r -e {environment} {named}` restores them, along with anything deleted there earlier")
     };
     session.out.done(&document, &format!("deleted {} of {environment} (record {index}); {back}", secrets(paths.len())))
 }

@@ -15,7 +15,7 @@ use crate::{
 /// Which versions of one secret.
 #[derive(Args)]
 struct Versions {
-    /// These versions, separated by commas; the newest when left out.
+    /// The versions, separated by commas (default: the newest).
     #[arg(long, value_name = "VERSIONS", value_delimiter = ',', conflicts_with = "all", value_parser = numbers::version)]
     versions: Vec<u64>,
     /// Every version.
@@ -63,10 +63,10 @@ fn list(versions: &[u64]) -> String {
 /// Secrets that are changed together.
 #[derive(Args)]
 pub(super) struct Chosen {
-    /// Where; several are changed together.
+    /// Paths of the secrets; several are changed together.
     #[arg(required = true, value_name = "PATH")]
     pub(super) paths: Vec<String>,
-    /// Everything below these folders.
+    /// Include everything below these folders.
     #[arg(short, long, short_alias = 'R', conflicts_with_all = ["versions", "all"])]
     pub(super) recursive: bool,
 }
@@ -76,12 +76,12 @@ impl Chosen {
     fn one(&self, versions: &Versions) -> Result<Option<&str>, Failure> {
         match self.paths.as_slice() {
             [path] if !self.recursive && path.ends_with('/') => {
-                let next = format!("-r means all below it: `holdfast ls -r {path}` shows them");
-                Err(Failure::usage(format!("{path} is a folder"), "without -r one secret is meant", next))
+                let next = format!("add -r to include everything below it: `holdfast ls -r {path}` shows those secrets");
+                Err(Failure::usage(format!("{path} is a folder"), "without -r the path must name a single secret", next))
             }
             [path] if !self.recursive => Ok(Some(path)),
             _ if versions.is_named() => {
-                let why = "--versions and --all are about one secret";
+                let why = "--versions and --all apply to a single secret";
                 Err(Failure::usage("cannot choose versions of several secrets", why, "name one path"))
             }
             _ => Ok(None),
@@ -98,7 +98,7 @@ impl Chosen {
   holdfast rm -rf app/
   holdfast secret delete db/password --versions v2,v3
 
-Several secrets are shown first, and go together: all or none of them, up to 128 at once. `holdfast secret undelete` brings them back.")]
+Several secrets are listed first and deleted atomically, up to 128 at once. `holdfast secret undelete` restores them.")]
 pub(crate) struct Delete {
     #[command(flatten)]
     chosen: Chosen,
@@ -107,7 +107,7 @@ pub(crate) struct Delete {
     /// Only show what would be deleted.
     #[arg(long, conflicts_with_all = ["versions", "all"])]
     dry_run: bool,
-    /// Do not ask, as with --yes.
+    /// Skip the confirmation, as with --yes.
     #[arg(short, long)]
     force: bool,
 }
@@ -127,7 +127,7 @@ impl Delete {
         let answer = client.secrets().delete(self.versions.request(&environment, &path)).await;
         let deleted = self.versions.report(session, ("delete", "deleted"), &path, answer);
         deleted.map_err(|failure| match failure.exit {
-            Exit::NotFound => failure.next("`holdfast ls` shows what there is; a folder is deleted with -r"),
+            Exit::NotFound => failure.next("run `holdfast ls` to see what exists; to delete a folder, add -r"),
             _ => failure,
         })
     }
@@ -161,7 +161,7 @@ impl Undelete {
   holdfast secret destroy db/password --versions 1
   holdfast secret destroy db/password --all --yes")]
 pub(crate) struct Destroy {
-    /// Where the secret is.
+    /// Path of the secret.
     path: String,
     #[command(flatten)]
     versions: Versions,
@@ -172,7 +172,7 @@ impl Destroy {
         let client = session.client().await?;
         let (environment, path) = located(session, &client, &self.path).await?;
         let request = self.versions.request(&environment, &path);
-        confirm(session, &format!("Destroy {} in {environment} for good?", self.versions.words(&path)))?;
+        confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.words(&path)))?;
         let answer = client.secrets().destroy(request).await;
         self.versions.report(session, ("destroy", "destroyed"), &path, answer)
     }

@@ -118,7 +118,8 @@ pub(super) async fn verify(
         return Ok(());
     }
     let why = if faults > 0 { format!("{faults} of its files cannot be used") } else { "it holds no full snapshot".to_owned() };
-    Err(Failure::new(Exit::Integrity, format!("{place} is not whole"), why).next("holdfast snapshot save makes a new full one"))
+    Err(Failure::new(Exit::Integrity, format!("{place} is incomplete or damaged"), why)
+        .next("create a new full snapshot with holdfast snapshot save"))
 }
 
 /// Several clusters may save to one place. Says how many files are not of this one.
@@ -173,7 +174,7 @@ fn people(out: &mut dyn Write, set: &BackupSet, found: &[Found<'_>]) -> io::Resu
         writeln!(out, "wrong  {name}: {why}")?;
     }
     for orphan in set.orphans() {
-        writeln!(out, "wrong  {}: it joins nothing, the snapshot before it is missing", orphan.file)?;
+        writeln!(out, "wrong  {}: the snapshot that it builds on is missing", orphan.file)?;
     }
-    set.strays.iter().try_for_each(|stray| writeln!(out, "stray  {stray}: it has no entry"))
+    set.strays.iter().try_for_each(|stray| writeln!(out, "stray  {stray}: it has no manifest entry"))
 }

@@ -30,7 +30,7 @@ pub(super) async fn run(session: &Session, prune: &Prune) -> Result<(), Failure>
     let document = json!({ "place": place, "dry_run": prune.dry_run, "bytes": bytes, "snapshots": gone });
     session.out.show(&document, |out| {
         show::rows(out, &gone)?;
-        let word = if prune.dry_run { "would go from" } else { "went from" };
+        let word = if prune.dry_run { "would be deleted from" } else { "deleted from" };
         writeln!(out, "{} snapshots, {bytes} bytes {word} {place}", gone.len())
     })
 }
@@ -55,7 +55,7 @@ async fn there(session: &Session, prune: &Prune) -> Result<(String, Vec<Entry>),
     let client = session.client().await?;
     let older_than_ms = prune.older_than.as_millis() as u64;
     let mut request = v1::PruneSnapshotsRequest { keep: prune.keep, older_than_ms, dry_run: true };
-    let mut answer = client.snapshots().prune(request).await.doing(|| "ask which snapshots would go".to_owned())?;
+    let mut answer = client.snapshots().prune(request).await.doing(|| "list the snapshots that would be deleted".to_owned())?;
     if !prune.dry_run && !answer.entries.is_empty() {
         confirm(session, &format!("Delete {} snapshots from {}?", answer.entries.len(), answer.place))?;
         request.dry_run = false;

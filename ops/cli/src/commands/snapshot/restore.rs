@@ -17,19 +17,19 @@ use crate::{
 /// What is to come back.
 #[derive(Args)]
 pub(crate) struct Restore {
-    /// Only this secret.
+    /// Restore only this secret.
     #[arg(long = "secret", value_name = "PATH", conflicts_with = "prefix")]
     path: Option<String>,
-    /// Only what is below this folder: app means app/… and nothing else.
+    /// Restore only the secrets below this folder: app means app/… and nothing else.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
-    /// As of this record; the newest snapshot when left out.
+    /// Restore to this journal record (default: the newest snapshot).
     #[arg(long, value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
-    /// As of this time: 2h (ago), 2026-11-22T10:00:00Z.
+    /// Restore to this point in time: 2h (ago), 2026-11-22T10:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
     at_time: Option<u64>,
-    /// Also delete what was not there then.
+    /// Also delete secrets that did not exist at that point.
     #[arg(long)]
     delete_newer: bool,
     /// Only show what would change.
@@ -52,8 +52,8 @@ impl Restore {
         let named = self.path.or(self.prefix).unwrap_or_default();
         let (environment, path) = located(session, &session.client().await?, &named).await?;
         if names_folder && path.is_empty() {
-            let why = "it would mean the whole environment, which an unset variable should not";
-            return Err(Failure::usage("--prefix is empty", why, "leave it out to restore the whole environment"));
+            let why = "an empty path would select the whole environment, and may come from an unset variable";
+            return Err(Failure::usage("--prefix is empty", why, "omit it to restore the whole environment"));
         }
         let mut request = v1::RestoreInPlaceRequest {
             environment,
@@ -69,7 +69,7 @@ impl Restore {
         let acted_on = acted_on(&outcome, self.delete_newer);
         if !self.dry_run && acted_on > 0 {
             let at = outcome.point.revision;
-            confirm(session, &format!("Bring {acted_on} secrets of {} back to record {at}?", request.environment))?;
+            confirm(session, &format!("Restore {acted_on} secrets of {} to record {at}?", request.environment))?;
             // The point that was shown, whatever was saved meanwhile.
             (request.dry_run, request.at_revision, request.at_time_us) = (false, at, 0);
             outcome = ask(session, &request).await?;

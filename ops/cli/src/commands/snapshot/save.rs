@@ -53,12 +53,13 @@ async fn own(client: &Client, set: BackupSet) -> Result<BackupSet, Failure> {
         return Ok(set);
     }
     let status = client.cluster().status(v1::StatusRequest {}).await;
-    let status = status.doing(|| "ask which of the clusters this is that save there".to_owned())?;
+    let status = status.doing(|| "identify the cluster among those that save snapshots there".to_owned())?;
     Ok(set.of_cluster(&hex::encode(&status.cluster_id)))
 }
 
 fn point(newest: &Entry) -> Result<v1::SnapshotPoint, Failure> {
-    let chain = hex::decode(&newest.chain).map_err(|_| broken(&"the chain of the newest entry does not read"))?;
+    let chain =
+        hex::decode(&newest.chain).map_err(|_| broken(&"the chain hash in the newest manifest entry cannot be parsed"))?;
     Ok(v1::SnapshotPoint { epoch: newest.epoch, revision: newest.revision, chain: chain.into(), log_index: newest.log_index })
 }
 
@@ -90,11 +91,12 @@ async fn receive(
             None => {}
         }
     }
-    Err(broken(&"it ended before its entry came"))
+    Err(broken(&"the stream ended before the manifest entry arrived"))
 }
 
 fn broken(why: &dyn std::fmt::Display) -> Failure {
-    Failure::new(Exit::Integrity, "cannot use what came", why.to_string()).next("try again, or ask another node with --addr")
+    Failure::new(Exit::Integrity, "cannot use the received snapshot", why.to_string())
+        .next("try again, or ask another node with --addr")
 }
 
 fn said(session: &Session, entry: &Entry, place: &str, note: &str) -> Result<(), Failure> {
@@ -125,7 +127,7 @@ impl Partial {
         if let Some(path) = store.local(&name) {
             return Ok(Partial { path, _directory: None });
         }
-        let failed = |error: std::io::Error| Failure::io("cannot make a temporary directory".to_owned(), &error);
+        let failed = |error: std::io::Error| Failure::io("cannot create a temporary directory".to_owned(), &error);
         let directory = tempfile::tempdir().map_err(failed)?;
         Ok(Partial { path: directory.path().join(name), _directory: Some(directory) })
     }

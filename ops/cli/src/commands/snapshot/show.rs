@@ -71,7 +71,7 @@ fn document(set: &BackupSet, about: &About) -> Value {
 }
 
 fn people(out: &mut dyn Write, set: &BackupSet, about: &About) -> io::Result<()> {
-    let failing = if about.failing { "a snapshot that was due has failed: holdfast alert list" } else { "" };
+    let failing = if about.failing { "a scheduled snapshot has failed: see holdfast alert list" } else { "" };
     table::facts(
         out,
         [
@@ -85,12 +85,12 @@ fn people(out: &mut dyn Write, set: &BackupSet, about: &About) -> io::Result<()>
     writeln!(out)?;
     rows(out, &set.entries)?;
     for orphan in set.orphans() {
-        writeln!(out, "warning: {} joins nothing: the snapshot before it is missing", orphan.file)?;
+        writeln!(out, "warning: {} cannot be used: the snapshot that it builds on is missing", orphan.file)?;
     }
     for stray in &set.strays {
-        writeln!(out, "note: {stray} has no entry: it is being written, or was cut short")?;
+        writeln!(out, "note: {stray} has no manifest entry: it is being written, or was interrupted")?;
     }
-    set.bad.iter().try_for_each(|(name, why)| writeln!(out, "warning: {name} is not believed {why}"))
+    set.bad.iter().try_for_each(|(name, why)| writeln!(out, "warning: {name} failed verification {why}"))
 }
 
 /// Entries as a table.

@@ -59,7 +59,7 @@ impl Documents<'_> {
         }
         if let Some(policy) = held(&document, &self.untaken.borrow()) {
             return Ok(Fate::Left(format!(
-                "it holds the policy {policy}, which denies something and is not taken: mend that first"
+                "it uses the policy {policy}, which contains a denial and was not imported: fix that first"
             )));
         }
         let at = format!("{}{}", self.at, name.text);
@@ -88,14 +88,14 @@ impl Documents<'_> {
         }
         let Some((theirs, strange)) = self.read(self.source, &name.text).await? else { return Ok((Fate::There, Value::Null)) };
         if !strange.is_empty() {
-            return Ok((Fate::Left(format!("Holdfast has no {}", strange.join(", no "))), theirs));
+            return Ok((Fate::Left(format!("Holdfast does not support {}", strange.join(", no "))), theirs));
         }
         let ours = if name.is_here { self.read(self.target, &name.text).await? } else { None };
         let fate = match ours {
             None => Fate::New,
             Some((ours, _)) if ours == theirs => Fate::There,
             Some(_) if self.overwrite => Fate::Newer,
-            Some(_) => Fate::Left("another one has this name here: --overwrite takes that of Vault".to_owned()),
+            Some(_) => Fate::Left("a different one with this name exists here: --overwrite replaces it with Vault's".to_owned()),
         };
         Ok((fate, theirs))
     }

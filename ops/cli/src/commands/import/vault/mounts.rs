@@ -63,11 +63,11 @@ pub(super) struct Found {
 
 /// What else Vault may have: where it is listed, what it is, and what to do about it.
 const OTHERS: [(&str, &str, &str); 5] = [
-    ("sys/namespaces", "namespaces", "import each by itself: --vault-namespace NAME -e ENVIRONMENT"),
+    ("sys/namespaces", "namespaces", "import each one separately: --vault-namespace NAME -e ENVIRONMENT"),
     ("auth/token/roles", "token roles", "write them again: vault write auth/token/roles/NAME"),
     ("identity/entity/name", "entities", "write them again, with their aliases: vault write identity/entity/name/NAME"),
     ("identity/group/name", "groups", "write them again: vault write identity/group/name/NAME"),
-    ("sys/quotas/rate-limit", "quotas", "the settings limits.* of the nodes say how much may be asked"),
+    ("sys/quotas/rate-limit", "quotas", "set rate limits with the nodes' limits.* settings"),
 ];
 
 /// Finds all that can be brought, and all that cannot.
@@ -90,7 +90,7 @@ pub(super) async fn find(source: &Source, target: &Target, environment: Option<S
             found.report("policy default", report);
         }
         Some(name) => {
-            let why = format!("they are for all environments, and `secret/` is another than {name} in them: import without -e");
+            let why = format!("they apply to all environments, and `secret/` in them does not mean {name}: import without -e");
             found.lacking.push(("policies, roles and users".into(), why));
         }
     }
@@ -141,12 +141,18 @@ impl Found {
 }
 
 async fn mounts(server: &impl Server, next: &str) -> Result<Value, Failure> {
-    let strange = || Failure::usage(format!("{} is not there", server.name()), "the address leads to something else", "check it");
+    let strange = || {
+        Failure::usage(
+            format!("{} is not there", server.name()),
+            "the server at that address is not Holdfast",
+            "check the address",
+        )
+    };
     match server.read("sys/internal/ui/mounts").await {
         Ok(mounts) => mounts.ok_or_else(strange),
         Err(Trouble::Over(failure)) => Err(failure),
         Err(Trouble::Refused(why)) => {
-            Err(Failure::new(Exit::NotAuthenticated, format!("{} does not show its mounts", server.name()), why).next(next))
+            Err(Failure::new(Exit::NotAuthenticated, format!("{} does not list its mounts", server.name()), why).next(next))
         }
     }
 }
@@ -156,7 +162,9 @@ fn elsewhere(name: &str, ours: &Value) -> Result<bool, Failure> {
     let shown = |path: &str| ours["secret"][path]["description"].as_str();
     match shown(&format!("{name}/")) {
         None => {
-            let next = format!("`holdfast env create {name}` makes it; without -e it is the one that clients of Vault see");
+            let next = format!(
+                "create it with `holdfast env create {name}`; without -e, the environment that Vault clients see is used"
+            );
             Err(Failure::new(Exit::NotFound, format!("there is no environment {name}"), "the cluster does not have it")
                 .next(next))
         }
@@ -178,7 +186,7 @@ fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, Stri
     let (content, here) = (version(mount), &ours[path]);
     match here {
         Value::Null if path == "secret/" => {
-            Err("no environment is meant by it: name one with -e, or make `production` (holdfast env create)".to_owned())
+            Err("it maps to no environment: name one with -e, or create `production` (holdfast env create)".to_owned())
         }
         // Both are described by the environment that they show.
         here if path != "secret/"
@@ -189,7 +197,7 @@ fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, Stri
             ))
         }
         here if !here.is_null() && version(here) != content => {
-            let next = if content == Content::Plain { ": `vault kv enable-versioning` makes it so there, too" } else { "" };
+            let next = if content == Content::Plain { ": `vault kv enable-versioning` upgrades it in Vault too" } else { "" };
             let number = |content| if content == Content::Versioned { 2 } else { 1 };
             Err(format!("it is version {} of KV in Vault, and {} here{next}", number(content), number(version(here))))
         }
@@ -205,7 +213,7 @@ fn login(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String
         "token" | "ns_token" => return Ok(None),
         "jwt" | "kubernetes" => return Err("write its config and roles again, as they were written in Vault".to_owned()),
         "cert" => return Err("write its roles again, as they were written in Vault".to_owned()),
-        kind => return Err(format!("Holdfast has no login by {kind}")),
+        kind => return Err(format!("Holdfast does not support the auth method {kind}")),
     };
     let missing = ours[path].is_null().then(|| format!("auth/{path}"));
     Ok(Some(Area { content: Content::Documents(kind), at: format!("auth/{path}{part}"), missing }))

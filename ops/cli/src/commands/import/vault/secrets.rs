@@ -103,7 +103,7 @@ impl Secrets<'_> {
             is_hidden = true;
         }
         if theirs.newest > 0 && theirs.newest == ours.newest && theirs.is_live(theirs.newest) && !ours.is_live(ours.newest) {
-            refused.push(format!("version {} is deleted or destroyed here, and stays so", ours.newest));
+            refused.push(format!("version {} is deleted or destroyed here, and was left that way", ours.newest));
         }
         Ok(match (refused.is_empty(), is_described || is_hidden || theirs.newest > ours.newest) {
             (false, _) => Fate::Left(refused.join("; ")),
@@ -135,7 +135,7 @@ impl Secrets<'_> {
         let there = if theirs.is_live(number) { self.value(self.source, path, number).await? } else { None };
         Ok(match there {
             Some(there) if there == here => None,
-            Some(_) => Some(format!("version {number} has another value here")),
+            Some(_) => Some(format!("version {number} has a different value here")),
             // An import that was interrupted has left it.
             None if here == json!({}) => None,
             None => Some(format!("version {number} is here, and cannot be compared: Vault does not show its value any more")),
@@ -204,7 +204,7 @@ impl Secrets<'_> {
             None => Fate::New,
             Some(ours) if ours == theirs => Fate::There,
             Some(_) if self.overwrite => Fate::Newer,
-            Some(_) => Fate::Left("it has another value here".to_owned()),
+            Some(_) => Fate::Left("it has a different value here".to_owned()),
         };
         Ok((fate, theirs))
     }

@@ -74,7 +74,7 @@ pub(super) trait Server {
 
     async fn write(&self, path: &str, body: &Value) -> Result<(), Trouble> {
         let written = self.ask(&address(path), Some(body)).await?;
-        written.map(drop).ok_or_else(|| Trouble::Refused("nothing takes it there".to_owned()))
+        written.map(drop).ok_or_else(|| Trouble::Refused("the server has no handler for that path".to_owned()))
     }
 
     /// Asks until there is an answer that stays, or it has taken too long.
@@ -102,7 +102,7 @@ pub(super) trait Server {
 
     fn silent(&self, why: String) -> Failure {
         let failure = Failure::new(Exit::Unavailable, format!("{} does not answer", self.name()), why);
-        failure.next("import again once it does: what is there is not written again")
+        failure.next("import again when it is reachable: what is already imported is not written again")
     }
 }
 
@@ -133,7 +133,7 @@ impl Reply {
             }
             // A mount that is not there has nothing either.
             (404, Ok(_)) if errors.is_empty() || errors.starts_with("no handler for route") => Ok(None),
-            (_, Err(_)) => Err(format!("status {}, and no JSON", self.code)),
+            (_, Err(_)) => Err(format!("status {}, with a body that is not JSON", self.code)),
             _ => Err(errors),
         }
     }

@@ -25,16 +25,16 @@ const REDIRECTS_MAX: usize = 3;
 /// Where it is and who asks.
 #[derive(Args, Debug, Default)]
 pub(super) struct Origin {
-    /// Address of the Vault or OpenBao. Otherwise BAO_ADDR, VAULT_ADDR, or https://127.0.0.1:8200.
+    /// Address of Vault or OpenBao (default: BAO_ADDR, VAULT_ADDR, or https://127.0.0.1:8200).
     #[arg(long, value_name = "URL")]
     vault_addr: Option<String>,
-    /// File that holds its token. Otherwise BAO_TOKEN, VAULT_TOKEN, or the token of the last `vault login`.
+    /// File with the Vault token (default: BAO_TOKEN, VAULT_TOKEN, or the token of the last `vault login`).
     #[arg(long, value_name = "FILE")]
     vault_token_file: Option<PathBuf>,
-    /// Certificates (PEM) that its certificate may lead to, beside those that this machine trusts. Otherwise BAO_CACERT or VAULT_CACERT.
+    /// Additional CA certificates (PEM) for verifying Vault (default: BAO_CACERT or VAULT_CACERT).
     #[arg(long, value_name = "FILE")]
     vault_ca_file: Option<PathBuf>,
-    /// Its namespace. Otherwise BAO_NAMESPACE or VAULT_NAMESPACE.
+    /// The Vault namespace (default: BAO_NAMESPACE or VAULT_NAMESPACE).
     #[arg(long, value_name = "NAME")]
     vault_namespace: Option<String>,
 }
@@ -58,7 +58,7 @@ impl Origin {
         let wrong = |why: &str| Failure::usage(format!("cannot use the address {address}"), why, "write https://HOST:PORT");
         let url = Url::parse(&address).map_err(|error| wrong(&error.to_string()))?;
         if !["http", "https"].contains(&url.scheme()) || url.host_str().is_none() {
-            return Err(wrong("it is no address of a server"));
+            return Err(wrong("it is not a valid server URL"));
         }
         let token = match self.vault_token_file {
             Some(file) => input::text_of(&file)?,
@@ -92,14 +92,18 @@ fn kept_token(variables: Variables<'_>) -> Result<Zeroizing<String>, Failure> {
     let file = variables("HOME").map(|home| PathBuf::from(home).join(TOKEN_FILE)).filter(|file| file.is_file());
     let missing = || {
         let next = "set VAULT_TOKEN, or give --vault-token-file";
-        Failure::usage("there is no token for Vault", "neither a variable nor the last `vault login` has one", next)
+        Failure::usage("there is no token for Vault", "no token was found in a variable or from the last `vault login`", next)
     };
     input::text_of(&file.ok_or_else(missing)?)
 }
 
 fn headers(token: &str, namespace: Option<String>) -> Result<HeaderMap, Failure> {
     let wrong = |what: &str| {
-        Failure::usage(format!("cannot use the {what} for Vault"), "it has characters that no header takes", "check it")
+        Failure::usage(
+            format!("cannot use the {what} for Vault"),
+            "it contains characters that are not allowed in an HTTP header",
+            "check the address",
+        )
     };
     let mut token = HeaderValue::try_from(token.trim()).map_err(|_| wrong("token"))?;
     token.set_sensitive(true);

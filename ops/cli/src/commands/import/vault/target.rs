@@ -95,7 +95,7 @@ impl Server for Target {
     /// Whoever may not write one thing is not to be refused for each of a hundred thousand.
     fn refused(&self, code: u16, why: String) -> Trouble {
         if code == 403 {
-            return Trouble::Over(Failure::new(Exit::Denied, "Holdfast does not take it from this token", why));
+            return Trouble::Over(Failure::new(Exit::Denied, "Holdfast refuses it for this token", why));
         }
         Trouble::Refused(why)
     }

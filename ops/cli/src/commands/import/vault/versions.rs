@@ -90,7 +90,7 @@ impl Known {
             return Some(format!("it has {} versions here, and {} in Vault", ours.newest, self.newest));
         }
         let gone = (self.newest - ours.newest).saturating_sub(self.versions.len() as u64);
-        (gone > FILLED_MAX).then(|| format!("{gone} versions are gone before those that Vault still has: put its value by hand"))
+        (gone > FILLED_MAX).then(|| format!("Vault no longer has its first {gone} versions: write its value manually"))
     }
 
     /// Versions that come without their value.
@@ -163,7 +163,7 @@ mod tests {
         assert!(known("L").flaw(&known("LL")).is_some_and(|why| why.contains("2 versions here, and 1 in Vault")));
         assert_eq!(known("--LL").flaw(&known("")), None);
         let far = Known { newest: 1_000_000, versions: [(1_000_000, Standing::Live)].into(), ..Known::blank() };
-        assert!(far.flaw(&Known::blank()).is_some_and(|why| why.contains("999999 versions are gone")));
+        assert!(far.flaw(&Known::blank()).is_some_and(|why| why.contains("Vault no longer has its first 999999 versions")));
         assert_eq!(known("DXDL").unreadable(&known("L")), [3]);
     }
 }
