@@ -118,8 +118,7 @@ enum Subcommands {
         #[arg(long = "node", value_name = "ID=ADDRESS", value_parser = moved::parse, required = true)]
         nodes: Vec<(u64, String)>,
     },
-    /// Print the seal key that a key management service protects, for `holdfast operator root`. Run it on a machine that may use the KMS
-    /// key
+    /// Print the seal key that a KMS protects, for `holdfast operator root`; run it on a machine that may use the KMS key
     SealKey {
         /// The node's settings file (holdfast.toml)
         #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG", default_value = SETTINGS)]
@@ -145,7 +144,7 @@ enum Subcommands {
         /// A new, empty node to add as a member (repeatable); more can join later
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
-        /// The output of `holdfastd inspect` on another surviving node; recovery is refused if that node is more up to date (repeatable)
+        /// Output of `holdfastd inspect` on another surviving node; recovery is refused if that one is newer (repeatable)
         #[arg(long = "survivor", value_name = "FILE")]
         survivors: Vec<PathBuf>,
         /// Read unseal shares or the passphrase from standard input, one per line
@@ -370,10 +369,7 @@ fn tell_moved(path: &Path, nodes: Vec<(u64, String)>) -> Result<(), Failure> {
     moved::tell(&*disk, &config.node.data, &nodes.into_iter().collect())
         .map_err(|error| failed(format!("cannot write next to {}: {error}", config.node.data.display())))?;
     let id = config.node.id;
-    say(&format!(
-        "node {id} will try these addresses while it has no leader; `holdfast cluster status` shows when the nodes have \
-         reconnected"
-    ));
+    say(&format!("node {id} tries these addresses while it has no leader; watch `holdfast cluster status`"));
     Ok(())
 }
 
@@ -436,8 +432,7 @@ fn describe(report: &RestoreReport, seconds: f64) -> String {
     let word = if report.dry_run { "would be restored" } else { "was restored" };
     let environments: Vec<String> = report.environments.iter().map(|(name, secrets)| format!("{name} {secrets}")).collect();
     let mut text = format!(
-        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} \
-         tokens are revoked; members: {:?}",
+        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} tokens revoked; members: {:?}",
         report.cluster,
         report.revision,
         report.epoch,

@@ -2,7 +2,7 @@
 
 use crate::strange;
 
-const BACKSLASH: &str = "this backslash means nothing in double quotes: single quotes keep it";
+const BACKSLASH: &str = "this backslash is not a valid escape in double quotes: use single quotes to keep it";
 
 /// Words of the library, and what is to be done about that line.
 const WORDS: [(&str, &str); 6] = [

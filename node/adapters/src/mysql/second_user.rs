@@ -37,7 +37,7 @@ pub(super) async fn copy(session: &mut Session, login: &Login, own: &[Account], 
             Err(fault) => {
                 // An incomplete user would log in and fail later.
                 if found.is_none() {
-                    session.change(&format!("DROP USER IF EXISTS {name}"), "take back a user").await?;
+                    session.change(&format!("DROP USER IF EXISTS {name}"), "drop a user").await?;
                 }
                 return Err(fault);
             }
@@ -62,7 +62,7 @@ async fn copy_grants(session: &mut Session, own: &Account, model: &Account) -> R
     }
     let changes = has.changes_to(&wanted, &own.name());
     for change in &changes {
-        session.change(change, &format!("give {own} the rights of {model}")).await?;
+        session.change(change, &format!("grant {own} the privileges of {model}")).await?;
     }
     // Revoking a role, also to grant it again, may clear the default role.
     let was_revoked = |role: &String| changes.iter().any(|change| change.starts_with(&format!("REVOKE {role} ")));

@@ -40,7 +40,7 @@ pub(super) async fn here(session: &Session, place: &str, incremental: bool) -> R
     let partial = Partial::new(&store)?;
     let (entry, signed, mut note) = receive(session, &mut parts, &partial.path).await?;
     if incremental && newest.is_none() {
-        note = "a full snapshot instead of an increment: there is none yet that it could join".to_owned();
+        note = "saving a full snapshot instead of an incremental one: there is no full snapshot to build on".to_owned();
     }
     check_entry(&RealDisk, &partial.path, &entry, None, None, |_| ()).map_err(|fault| broken(&fault))?;
     store.take(&partial.path, &entry, signed, |_| ()).await.map_err(refused)?;

@@ -102,7 +102,7 @@ fn headers(token: &str, namespace: Option<String>) -> Result<HeaderMap, Failure>
         Failure::usage(
             format!("cannot use the {what} for Vault"),
             "it contains characters that are not allowed in an HTTP header",
-            "check the address",
+            "check it for typos and stray characters",
         )
     };
     let mut token = HeaderValue::try_from(token.trim()).map_err(|_| wrong("token"))?;
