@@ -375,7 +375,7 @@ mod tests {
         std::fs::remove_file(&broken.tls.peer_key).unwrap();
         broken.advertise.client = Some("https://secrets.example.com".to_owned());
         let advertised = found(&broken, "advertise.client");
-        assert!(advertised.verdict == Verdict::Warning && advertised.says.contains("no URL"), "{advertised}");
+        assert!(advertised.verdict == Verdict::Warning && advertised.says.contains("must not be a URL"), "{advertised}");
         for (about, mend) in [
             ("listen.client", "ss -ltnp"),
             ("data", "HOLDFAST_NODE_DATA"),
@@ -388,7 +388,7 @@ mod tests {
 
         std::fs::remove_file(&config.seal.file).unwrap();
         let lost = found(&config, "seal");
-        assert!(lost.verdict == Verdict::Wrong && lost.mend.contains("of another node"), "{lost}");
+        assert!(lost.verdict == Verdict::Wrong && lost.mend.contains("from another node"), "{lost}");
         assert!(SealDesk::new(&config, &Ambient::real(), None).is_err(), "data without its seal waits for no first keys");
     }
 

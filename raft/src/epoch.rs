@@ -56,7 +56,7 @@ mod tests {
             epoch.admit(3, welcome).unwrap();
         }
         assert!(epoch.admit(3, 1).unwrap_err().starts_with("node 3 holds data of epoch 1"));
-        assert!(epoch.admit(3, 4).unwrap_err().starts_with("this node's data data of epoch 2"));
+        assert!(epoch.admit(3, 4).unwrap_err().starts_with("this node holds data of epoch 2"));
         let empty = Epoch::default();
         empty.admit(3, 7).unwrap();
         empty.set(7);

@@ -159,7 +159,7 @@ async fn a_program_gets_its_secrets_as_variables_and_takes_this_ones_place() {
     let (code, said) = run(&["--", "no-such-program"]);
     assert!(code == Some(127) && said.contains("there is no such program"), "{said}");
     let (code, said) = run(&["--only", "NONE", "--", "true"]);
-    assert!(code == Some(2) && said.contains("role variable NONE does not"), "{said}");
+    assert!(code == Some(2) && said.contains("there is no variable NONE"), "{said}");
     let (code, said) = desk.at_home(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
     assert!(code == Some(0) && said.contains("there are no secrets below nowhere") && said.contains("started"), "{said}");
     desk.put("app/db_api/key", "the same name", &[]);

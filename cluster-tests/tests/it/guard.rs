@@ -259,7 +259,7 @@ async fn planning_a_promotion_tells_nobody_what_stands_elsewhere() {
         told.push(refused.message.replace(&format!("{}/", prefix.trim_end_matches('/')), "PREFIX"));
     }
     assert_eq!((&told[0], &told[0]), (&told[1], &told[2]), "the same words whatever stands there");
-    assert!(told[0].contains("has no business in production"), "{}", told[0]);
+    assert!(told[0].contains("has no access to production"), "{}", told[0]);
     let operation = "promotion.plan".into();
     let query = v1::QueryRequest { actor: "eve".into(), operation, ..Default::default() };
     let records: Vec<_> = world.root.audit().query(query).await.unwrap().collect().await;

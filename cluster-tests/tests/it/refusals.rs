@@ -66,7 +66,7 @@ async fn each_refusal_says_why_and_what_to_do_next() {
             (&["get", "db/password", "--version", "v9"], 3, &["version"]),
             (&["get", "/db/password"], 2, &["no leading"]),
             (&["ls", "db/*"], 2, &["leave the * out"]),
-            (&["put", "db/password", &value, "--if-absent"], 6, &["is at v1, not absent", "holdfast secret history"]),
+            (&["put", "db/password", &value, "--if-absent"], 6, &["already exists (version 1)", "holdfast secret history"]),
             (&["put", "db/password", &value, "--ttl", "30"], 2, &["`30` has no unit", "30d"]),
             (&["put", "db/password", &value, "--type", "pasword"], 2, &["type must be one of"]),
             (&["put", "db/password", "@no-such-file"], 2, &["there is no such file"]),

@@ -67,7 +67,7 @@ async fn a_node_that_is_reloaded_logs_what_its_settings_say_now() {
     };
     let logged = |words: &str| std::fs::read_to_string(&log).unwrap().contains(words);
     reload("[log]\nlevel = 3");
-    until("settings that cannot be used change nothing", async || logged(": this node keeps its current settings")).await;
+    until("settings that cannot be used change nothing", async || logged("this node keeps its current settings")).await;
     reload(&settings.replace("level = \"info\"", "level = \"trace\"").replace("burst = 0", "burst = 9"));
     until("the new level counts", async || logged("log.level is trace; after a restart: limits.burst")).await;
     cluster.client(None).await.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();

@@ -172,7 +172,7 @@ async fn a_ticket_ends_leads_to_its_own_cluster_only_and_is_made_anew() {
     assert_eq!(wrapped.about, "bytes: a letter");
     let letter = forged(&ticket, |ticket| ticket["token"] = wrapped.token.into());
     let (code, said) = desk.join(&letter, &desk.path("letter"));
-    assert!(code == Some(1) && said.contains("not the files of a node"), "{code:?} {said}");
+    assert!(code == Some(1) && said.contains("does not contain the files of a node"), "{code:?} {said}");
     let (code, said) = desk.join("hfj1.topsecret", &desk.path("none"));
     assert!(code == Some(2) && !said.contains("topsecret"), "{code:?} {said}");
 
@@ -206,10 +206,7 @@ async fn bytes_of_ones_own_are_wrapped_handed_over_once_and_on_the_journal() {
     let wrap = |contents: &'static str| v1::WrapRequest { about: "twice".into(), contents: contents.into(), ttl_ms: 60_000 };
     same.wrapping().wrap(wrap("one")).await.unwrap();
     let again = same.wrapping().wrap(wrap("one")).await.unwrap_err();
-    assert!(
-        again.code == Code::FailedPrecondition && again.message.contains(", which only the first response contained"),
-        "{again}"
-    );
+    assert!(again.code == Code::FailedPrecondition && again.message.contains("only the first response contained"), "{again}");
     let other = same.wrapping().wrap(wrap("two")).await.unwrap_err();
     assert!(other.message.contains("was used for another request"), "{other}");
 

@@ -59,7 +59,7 @@ fn what_would_walk_nothing_is_refused() {
     let file = directory.path().join("nobody.txt");
     std::fs::write(&file, "cluster 1\nkill 4\n").unwrap();
     let (kept, said) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
-    assert!(!kept && said.contains("line 2: role node 4 does not"), "{said}");
+    assert!(!kept && said.contains("line 2: there is no node 4"), "{said}");
 }
 
 #[test]

@@ -135,7 +135,7 @@ mod tests {
             assert_eq!(check_address(good), Ok(()));
         }
         let wrong = [
-            ("https://vault.example.com:7100", "no URL"),
+            ("https://vault.example.com:7100", "must not be a URL"),
             ("fd00::1:7200", "in brackets"),
             ("fd00::1", "in brackets"),
             ("[fd00::1]", "in brackets"),

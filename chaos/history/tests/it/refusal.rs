@@ -8,6 +8,8 @@ fn a_refusal_tells_where_the_secret_stands() {
     assert_eq!(at("secret a/k does not exist"), Some(0));
     assert_eq!(at("a/k is at v12, not v2"), Some(12));
     assert_eq!(at("a/k is at absent, not v2"), Some(0));
+    assert_eq!(at("a/k does not exist, but version 2 was expected"), Some(0));
+    assert_eq!(at("a/k already exists (version 12)"), Some(12));
     assert_eq!(at("a/k is at v3 (deleted), not live"), Some(3));
     assert_eq!(at("a/k v3 is deleted: undelete it, or name another version"), Some(3));
 }

@@ -85,7 +85,7 @@ mod tests {
             ("id = 1\n", "line 1", "a setting is missing in this table: zone"),
             ("```toml\nid = 1\n", "line 1", "write NAME = VALUE"),
             ("id = 1\nzone = “hunter2”\n", "line 2", "a typographic quote"),
-            ("id = 1\nzone = \"http://CORP\\hunter2\"\n", "line 2", "single quotes keep it"),
+            ("id = 1\nzone = \"http://CORP\\hunter2\"\n", "line 2", "use single quotes to keep it"),
             ("id = 1\nid = 1\nzone = 'a'\n", "line 2", "twice"),
             ("id = 1\nzones = 'a'\n", "line 2", "zones is unknown here: did you mean zone?"),
             ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: expected id, zone"),

@@ -67,11 +67,11 @@ const SYSTEM: &str = "the system";
 /// A failed precondition. `found` and `expected` are versions such as `v2`, [`ABSENT`], feature levels, or states such as `paused`.
 fn conflict(path: &str, found: &str, expected: &str) -> String {
     let version = |text: &str| text.strip_prefix('v')?.parse::<u64>().ok();
+    let is_numbered = |text: &str| text.starts_with(|first: char| first.is_ascii_digit());
     match (version(found), version(expected)) {
-        (Some(_), Some(_)) => format!("{path} is at {found}, not {expected}"),
         (Some(found), None) if expected == ABSENT => format!("{path} already exists (version {found})"),
         (None, Some(expected)) if found == ABSENT => format!("{path} does not exist, but version {expected} was expected"),
-        _ if expected.starts_with(|first: char| first.is_ascii_digit()) => format!("{path} is at {found}, not {expected}"),
+        _ if is_numbered(found.strip_prefix('v').unwrap_or(expected)) => format!("{path} is at {found}, not {expected}"),
         _ => format!("{path} is {found}, but must be {expected}"),
     }
 }
@@ -148,6 +148,7 @@ mod tests {
         assert_eq!(said(2, 1), "db/a is at v2, not v1");
         assert_eq!(said(1, 0), "db/a already exists (version 1)");
         assert_eq!(said(0, 3), "db/a does not exist, but version 3 was expected");
+        assert_eq!(conflict("db/a", "v3 (deleted)", "live"), "db/a is at v3 (deleted), not live");
         assert_eq!(conflict("promotion 7", "applied", "open"), "promotion 7 is applied, but must be open");
     }
 
@@ -162,7 +163,7 @@ mod tests {
     #[test]
     fn times_are_told_as_people_read_them() {
         let ended = Rejection::expired("db/a", 2, Stamp(1_797_608_577_750_000));
-        assert_eq!(sentence(&ended), "db/a v2 ended at 2026-12-18T15:42:57Z: put a new version");
+        assert_eq!(sentence(&ended), "db/a v2 expired at 2026-12-18T15:42:57Z: put a new version");
         assert!(sentence(&Rejection::UnwrappedBefore { at_ms: 1_797_608_577_000 }).contains("at 2026-12-18T15:42:57Z:"));
         let why = "a version may be valid for 86400000 ms at most".to_owned();
         let text = |text: &str| text.to_owned();

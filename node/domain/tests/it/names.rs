@@ -94,7 +94,7 @@ fn what_is_no_folder_is_refused_with_the_way_on() {
         ("/", "omit the folder"),
         ("app/*", "leave the * out"),
         ("app/*/", "leave the * out"),
-        ("/app", "without /"),
+        ("/app", "must not start with /"),
         ("a//b", "segment"),
     ] {
         let refused = Folder::parse(text).unwrap_err().to_string();

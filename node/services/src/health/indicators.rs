@@ -311,7 +311,7 @@ mod tests {
         assert_eq!(with(-1.0, 1 << 20), (Grade::Fail, Grade::Fail));
         let mut filling = seen();
         filling.surroundings.days_left = Some(2.0);
-        assert!(filling.storage().says.ends_with("; full in 2.0 days at the last day's rate"), "{:?}", filling.storage());
+        assert!(filling.storage().says.ends_with("full in 2.0 days at the last day's rate"), "{:?}", filling.storage());
         let mut crowded = seen();
         crowded.surroundings.room = Some(Room { free: 10 << 30, total: 20 << 30, files: Some(12) });
         assert_eq!(grade(&crowded, "storage"), Grade::Warn);

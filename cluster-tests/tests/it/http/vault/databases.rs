@@ -63,7 +63,7 @@ async fn an_administrator_who_lacks_rights_is_taken_and_the_answer_names_them() 
     root.gets("POST", "database/config/orders", connection(&database, "postgres", PASSWORD), &[]).await;
     root.gets("POST", "database/static-roles/app", json!({ "db_name": "orders", "username": "app" }), &[]).await;
     let taken = root.gets("POST", "database/config/orders", connection(&database, "weak", "weak"), &[]).await;
-    assert!(taken["warnings"][0].as_str().unwrap().contains("lacks rights: weak may not change users"), "{taken}");
+    assert!(taken["warnings"][0].as_str().unwrap().contains("lacks privileges: weak may not change users"), "{taken}");
     let kept = root.gets("GET", "database/config/orders", Value::Null, &[]).await;
     assert_eq!(kept["data"]["connection_details"]["username"], "weak");
 }

@@ -325,7 +325,9 @@ fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
     assert_eq!(waits[..4], [5, 10, 20, 40]);
     assert!(newest(&world).is_irrevocable() && alerts(&world) == 1);
     let name = newest(&world).name;
-    let asked = world.when("nobody", fail(0)).then_refuses(&format!("lease {name} is at another try, not the one that failed"));
+    let asked = world
+        .when("nobody", fail(0))
+        .then_refuses(&format!("lease {name} is at in another removal attempt, not in the one that failed"));
     let world = asked.when("root", revoke_those(Which::One(name))).then_is_done();
     assert!(!newest(&world).is_irrevocable() && newest(&world).next_try <= world.state.stamp(), "it is tried again now");
 }

@@ -319,7 +319,7 @@ fn no_directory_is_mounted_where_users_show_their_passwords() {
     assert!(asked.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
     let asked = beside_logins("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
     asked.then_denies(
-        "eve may not write way to log in jwt in the system: Vault clients expect another type of auth method at that path: \
+        "eve may not write auth method jwt in the system: Vault clients expect another type of auth method at that path: \
          choose another path",
     );
     beside_logins("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();

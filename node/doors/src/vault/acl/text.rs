@@ -192,7 +192,7 @@ mod tests {
             (r#"path "secret/data/a~2*" { capabilities = ["deny"] }"#, "cannot match this partial name"),
             (r#"{"path": {"a": "deny"}}"#, "in a block"),
             (r#"{"path": "a"}"#, "in a block"),
-            (r#"{"path": {"a": {"policy": "deny"}}, "path": {"b": {"policy": "read"}}}"#, "\"path\" stands there twice"),
+            (r#"{"path": {"a": {"policy": "deny"}}, "path": {"b": {"policy": "read"}}}"#, "\"path\" appears twice"),
         ] {
             let refused = parse(text).unwrap_err();
             assert!(refused.contains(named), "{refused}");

@@ -277,7 +277,7 @@ mod tests {
         let new = guest(PLAIN.as_bytes()).unwrap();
         assert!(!is_there(&new, &[]).unwrap());
         assert!(is_there(&new, &[member(&new, false)]).unwrap());
-        assert!(is_there(&new, &[member(&new, true)]).unwrap_err().why().contains("votes"));
+        assert!(is_there(&new, &[member(&new, true)]).unwrap_err().why().contains("is already a voter"));
         let elsewhere = v1::Member { peer_address: "10.0.0.5:2".into(), ..member(&new, false) };
         let refused = is_there(&new, &[elsewhere]).unwrap_err();
         assert!(refused.why().contains("10.0.0.4:2") && refused.why().contains("10.0.0.5:2"), "{refused}");
