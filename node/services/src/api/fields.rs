@@ -14,7 +14,7 @@ pub(crate) fn check_fields(fields: &v1::Fields) -> Result<(), Rejection> {
     let mut counts = Counts::default();
     for (name, json) in &fields.json {
         if name.is_empty() || name.len() > limits::TAG_BYTES_MAX {
-            return Err(Rejection::invalid(format!("a field's name has 1 to {} bytes", limits::TAG_BYTES_MAX)));
+            return Err(Rejection::invalid(format!("a field name must have 1 to {} bytes", limits::TAG_BYTES_MAX)));
         }
         JsonLimits::FIELDS.add(json.as_bytes(), &mut counts).map_err(|excess| match excess {
             Excess::Bytes(_) => Rejection::Limit(format!("the value has {excess}")),
