@@ -75,7 +75,7 @@ enum Subcommands {
         /// given by host name, such as node1.example.com:7100, listens on all interfaces
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
-        /// First port where no node is named
+        /// First port to use when no nodes are given
         #[arg(long, default_value_t = 7100, conflicts_with = "nodes")]
         port: u16,
         /// Add the named nodes to an existing kit
@@ -432,7 +432,8 @@ fn describe(report: &RestoreReport, seconds: f64) -> String {
     let word = if report.dry_run { "would be restored" } else { "was restored" };
     let environments: Vec<String> = report.environments.iter().map(|(name, secrets)| format!("{name} {secrets}")).collect();
     let mut text = format!(
-        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} tokens revoked; members: {:?}",
+        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} \
+         tokens revoked; members: {:?}",
         report.cluster,
         report.revision,
         report.epoch,

@@ -20,7 +20,7 @@ use crate::{
     commands::{self, Command, cluster, operator},
     exit::{Exit, Failure},
     flag_rules::Invocation,
-    foreign, output,
+    foreign, help, output,
     settings::{Bare, Globals, Session},
 };
 
@@ -95,7 +95,12 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     let arguments = commands::import::name_a_file(arguments.into_iter().collect());
     foreign::misdashed(&arguments, command).map_or(Ok(()), Err)?;
     let mut tree = command();
-    let matches = tree.try_get_matches_from_mut(&arguments).map_err(|error| foreign::explained(error, &command()))?;
+    let matches = tree.try_get_matches_from_mut(&arguments).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::shortened(command()).try_get_matches_from(&arguments).err().unwrap_or(error)
+        }
+        _ => foreign::explained(error, &command()),
+    })?;
     let invocation = Invocation::of(&tree, &matches);
     invocation.check(&arguments, command)?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();

@@ -11,7 +11,8 @@ pub(crate) fn shortened(root: Command) -> Command {
     let names: Vec<String> =
         globals.iter().filter(|global| is_connection(global)).filter_map(Arg::get_long).map(|name| format!("--{name}")).collect();
     let template = format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{all-args}}\n\nConnection options (see `holdfast --help`):\n  {}{{after-help}}",
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{all-args}}\n\nConnection options (see `holdfast --help`):\n  \
+         {}{{after-help}}",
         names.join(", ")
     );
     // A command's own argument takes the place of the global one with the same id, there and in its subcommands.

@@ -33,7 +33,7 @@ pub(crate) enum Command {
         #[arg(value_parser = numbers::id)]
         id: u64,
     },
-    /// Take note of an alert.
+    /// Acknowledge an alert.
     #[command(after_help = "Examples:\n  holdfast alert ack 4711")]
     Ack {
         /// The id of the alert.
@@ -53,7 +53,7 @@ pub(crate) enum Command {
     /// List the alert sinks and their undelivered alerts.
     #[command(after_help = "Examples:\n  holdfast alert sinks")]
     Sinks,
-    /// Say where alerts go.
+    /// Add or change an alert sink (a destination for alerts).
     #[command(subcommand)]
     Sink(sink::Command),
 }

@@ -54,7 +54,7 @@ Examples:
         #[arg(long)]
         client_address: String,
     },
-    /// Let a learner vote.
+    /// Promote a learner to voter.
     #[command(after_help = "Examples:\n  holdfast cluster promote 4")]
     Promote {
         /// Node id of the learner.
@@ -96,7 +96,7 @@ Examples:
         #[arg(long)]
         even_so: bool,
     },
-    /// Hand leadership over.
+    /// Transfer leadership to another node.
     #[command(after_help = "Examples:\n  holdfast cluster transfer-leader\n  holdfast cluster transfer-leader 3")]
     TransferLeader {
         /// Node id of the next leader (default: the leader chooses).
@@ -114,7 +114,7 @@ Examples:
         #[arg(value_parser = numbers::id)]
         node_id: u64,
     },
-    /// Let a drained node take calls again.
+    /// Let a drained node accept requests again.
     #[command(after_help = "Examples:\n  holdfast cluster resume 2")]
     Resume {
         /// The node id; the node's address must be in --addr or the profile.

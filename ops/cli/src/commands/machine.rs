@@ -81,7 +81,7 @@ pub(crate) enum Command {
         /// Name of the machine.
         name: String,
     },
-    /// End a secret id.
+    /// Revoke a secret id.
     #[command(after_help = "Examples:\n  holdfast machine revoke-secret-id ci 0198f2c1")]
     RevokeSecretId {
         /// Name of the machine.
