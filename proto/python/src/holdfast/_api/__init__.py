@@ -1,0 +1,1 @@
+"""The operations of the SDK, written once for both clients."""

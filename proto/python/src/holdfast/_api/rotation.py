@@ -1,0 +1,109 @@
+"""Rotation schedules, and rotation on demand."""
+
+import time
+from typing import Literal
+
+from .. import _wire
+from .._errors import RotationFailedError, SecretNotFoundError
+from .._models import RotationStatus, parse
+from .._wire import Duration, Json
+from .secrets import Secrets
+
+_POLL_SECONDS_MIN = 0.05
+_POLL_SECONDS_MAX = 1.0
+
+
+class AsyncRotation:
+    """`AsyncClient.rotation`."""
+
+    def __init__(self, secrets: Secrets) -> None:
+        self._secrets = secrets
+        self._transport = secrets.transport
+
+    async def schedule(
+        self,
+        path: str,
+        *,
+        every: Literal["never", "hourly", "daily", "weekly", "monthly"] | Duration | None = None,
+        cron: str | None = None,
+        after_read: Duration | None = None,
+        before_expiry_days: int | None = None,
+        strategy: Literal["immediate", "graceful", "two-users"] | None = None,
+        grace: Duration | None = None,
+        connection: str | None = None,
+    ) -> None:
+        """Creates or replaces the schedule of a secret, or of a folder if `path` ends in `/`.
+
+        Pass one of `every`, `cron`, `after_read` and `before_expiry_days`. The old value stays valid for exactly `grace`.
+        `connection` names the database or webhook that must accept the new value.
+        """
+        if sum(when is not None for when in (every, cron, after_read, before_expiry_days)) != 1:
+            raise ValueError("pass exactly one of every, cron, after_read and before_expiry_days")
+        if grace is not None and not _wire.seconds(grace):
+            raise ValueError("grace must be positive; for no grace period, pass strategy='immediate'")
+        body = {
+            **_subject(path),
+            **({"every": every} if isinstance(every, str) else {"every_ms": _wire.milliseconds(every)}),
+            "cron": cron,
+            "after_read_ms": _wire.milliseconds(after_read),
+            "before_expiry_days": before_expiry_days,
+            "strategy": strategy,
+            "grace_ms_min": _wire.milliseconds(grace),
+            "grace_ms_max": _wire.milliseconds(grace),
+            "connection": connection,
+        }
+        await self._transport.call("PUT", self._transport.route("schedules"), body)
+
+    async def unschedule(self, path: str) -> None:
+        """Removes the schedule of a secret or folder."""
+        await self._transport.call("DELETE", self._transport.route("schedules") + _wire.query(_subject(path)))
+
+    async def status(self, prefix: str = "") -> list[RotationStatus]:
+        """The state of one secret, or of all below a folder, that have a schedule."""
+        rotations = await self._transport.pages(self._transport.route("rotations"), {"folder": prefix}, "rotations")
+        return [parse(RotationStatus, rotation) for rotation in rotations]
+
+    async def rotate(self, path: str, *, emergency: bool = False, reason: str = "", timeout: Duration = 60) -> RotationStatus:
+        """Rotates a secret that has a schedule, and waits until readers get the new value.
+
+        An emergency rotation needs a reason, and invalidates the old value without a grace period.
+        """
+        deadline = time.monotonic() + _wire.seconds(timeout)
+        before = await self._status_of(path)
+        body = {"paths": [path], "emergency": emergency, "reason": reason}
+        try:
+            answer = await self._transport.call("POST", self._transport.route("rotations"), body)
+        except SecretNotFoundError as error:
+            # Either the secret is missing, and this raises, or its schedule is.
+            await self._secrets.info(path)
+            message = f"{path} has no rotation schedule; add one with rotation.schedule(), if need be with every='never'"
+            raise RotationFailedError(message, reason="no-schedule", status=error.status, request_id=error.request_id) from None
+        if pending := answer.get("emergency"):
+            message = f"{path} is not rotated yet: emergency {pending['id']} needs {pending['approvals']} approval(s)"
+            raise RotationFailedError(message, reason="approval-required")
+        if answer["refused"]:
+            raise RotationFailedError(f"cannot rotate {path}: {answer['refused'][0]['why']}", reason="refused")
+        version, failures = (before.version, before.failures) if before else (0, 0)
+        pause = _POLL_SECONDS_MIN
+        while True:
+            status = await self._status_of(path)
+            if status is None:
+                raise RotationFailedError(f"cannot confirm the rotation of {path}: it has no visible status", reason="refused")
+            if status.version > version and status.state in ("waiting", "grace", "ending"):
+                self._secrets.cache.invalidate(path)
+                return status
+            if status.failures > failures:
+                message = f"the rotation of {path} failed and will be retried: {status.last_failure}"
+                raise RotationFailedError(message, reason="failed")
+            if time.monotonic() >= deadline:
+                message = f"the rotation of {path} has not finished in time; its state is {status.state}"
+                raise RotationFailedError(message, reason="late", outcome_unknown=True)
+            await self._transport.runtime.sleep(pause)
+            pause = min(2 * pause, _POLL_SECONDS_MAX)
+
+    async def _status_of(self, path: str) -> RotationStatus | None:
+        return next((status for status in await self.status(path) if status.path == path), None)
+
+
+def _subject(path: str) -> Json:
+    return {"folder" if path.endswith("/") else "path": path}

@@ -1,0 +1,226 @@
+"""Reading, writing, listing and watching secrets."""
+
+import builtins
+import re
+from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from contextlib import aclosing
+from typing import Any, Literal, TypeAlias
+
+from .. import _wire
+from .._cache import Cache
+from .._errors import invalid
+from .._models import Change, Health, Indicator, SecretInfo, Version, Written, parse
+from .._secret import Secret, Value, decode, encode
+from .._transport import Transport
+from .._watch import follow
+from .._wire import Duration, Json
+
+Versions: TypeAlias = Literal["newest", "all"] | Sequence[int]
+
+_BATCH_MAX = 256
+_REFERENCE = re.compile(r"holdfast://([^/?#]*)/([^?#]+)(?:\?version=([0-9]+))?(?:#([^?]+))?(?:\?version=([0-9]+))?")
+
+
+class Secrets:
+    def __init__(self, transport: Transport, cache_ttl: float, max_stale: float, push: bool) -> None:
+        self.transport = transport
+        self.cache = Cache(transport, self._read, cache_ttl, max_stale, push)
+        self._is_cached = cache_ttl > 0
+
+    async def get(self, path: str, *, version: int | None = None, cached: bool = True) -> Secret:
+        """Reads a secret. The newest version comes from the cache, unless `cached` is false."""
+        if version is None and self._is_cached:
+            if cached:
+                return await self.cache.get(path)
+            # A later read from the cache must not go back to an older value.
+            self.cache.invalidate(path)
+        return (await self._read(path, None, version))[0]
+
+    async def get_many(self, paths: Iterable[str]) -> dict[str, Secret]:
+        """Reads secrets from the cluster, 256 in each request. Raises the error of the first one that cannot be read."""
+        wanted = _strings(paths, "paths")
+        secrets: dict[str, Secret] = {}
+        for start in range(0, len(wanted), _BATCH_MAX):
+            batch = wanted[start : start + _BATCH_MAX]
+            answer = await self.transport.call("POST", self.transport.route("read"), {"items": [{"path": p} for p in batch]})
+            for path, result in zip(batch, answer["results"], strict=True):
+                # A refused item has no reason. Read alone, it raises the exact error with its request ID.
+                secrets[path] = _secret(path, result["found"]) if "found" in result else (await self._read(path, None))[0]
+        return secrets
+
+    async def resolve(self, reference: str) -> Secret:
+        """Reads `holdfast://ENVIRONMENT/PATH`, optionally with `#FIELD` and `?version=N`, from the cluster.
+
+        `holdfast:///PATH` is in the client's environment.
+        """
+        if not (match := _REFERENCE.fullmatch(reference.strip())) or (match[3] and match[5]):
+            raise invalid("invalid reference; use holdfast://ENVIRONMENT/PATH, optionally with #FIELD and ?version=N")
+        environment, path, early, field, late = match.groups()
+        secret, _ = await self._read(path, None, int(early or late) if early or late else None, environment)
+        return secret.field(field) if field else secret
+
+    async def put(
+        self,
+        path: str,
+        value: Value,
+        *,
+        if_version: int | None = None,
+        if_absent: bool = False,
+        description: str | None = None,
+        owner: str | None = None,
+        type: str | None = None,
+        tags: Iterable[str] | None = None,
+        custom: Mapping[str, str] | None = None,
+        ttl: Duration | None = None,
+    ) -> Written:
+        """Writes a new version: text, bytes, or a mapping of fields. Metadata that is left out stays as it is.
+
+        `if_version` and `if_absent` make the write conditional; it then fails with the reason `conflict`.
+        After `ttl` (seconds or a timedelta), this version and later ones can no longer be read.
+        """
+        metadata = _metadata(description, owner, type, tags, custom, ttl)
+        body = {"value": encode(value), "expect": _expect(if_version, if_absent), "metadata": metadata or None}
+        return parse(Written, await self._change("PUT", "secrets", path, body))
+
+    async def patch(
+        self, path: str, fields: Mapping[str, Any] | None = None, *, remove: Iterable[str] = (), if_version: int | None = None
+    ) -> Written:
+        """Sets and removes fields of a structured secret, as a new version."""
+        body = {"set": dict(fields or {}), "remove": _strings(remove, "remove"), "expect": _expect(if_version, False)}
+        return parse(Written, await self._change("PATCH", "secrets", path, body))
+
+    async def rollback(self, path: str, version: int) -> Written:
+        """Writes the value of an older version as a new version."""
+        return parse(Written, await self._change("POST", "rollback", path, {"to_version": version}))
+
+    async def delete(self, path: str, *, versions: Versions = "newest") -> None:
+        """Hides versions of a secret: `"newest"`, `"all"` or a list of numbers. `undelete` brings them back."""
+        await self._change("DELETE", "secrets", path, None, _wire.query(_versions(versions)))
+
+    async def undelete(self, path: str, *, versions: Versions = "newest") -> None:
+        """Makes deleted versions readable again."""
+        await self._change("POST", "undelete", path, _versions(versions))
+
+    async def destroy(self, path: str, *, versions: Versions) -> None:
+        """Erases versions permanently."""
+        await self._change("POST", "destroy", path, _versions(versions))
+
+    async def set_metadata(
+        self,
+        path: str,
+        *,
+        description: str | None = None,
+        owner: str | None = None,
+        type: str | None = None,
+        tags: Iterable[str] | None = None,
+        custom: Mapping[str, str] | None = None,
+        ttl: Duration | None = None,
+    ) -> None:
+        """Changes metadata without writing a version. What is left out stays as it is."""
+        await self._change("PUT", "metadata", path, _metadata(description, owner, type, tags, custom, ttl))
+
+    async def info(self, path: str) -> SecretInfo:
+        """The metadata of a secret."""
+        return parse(SecretInfo, (await self.transport.call("GET", self.transport.route("history", path)))["secret"])
+
+    async def history(self, path: str) -> builtins.list[Version]:
+        """The versions of a secret, without their values."""
+        answer = await self.transport.call("GET", self.transport.route("history", path))
+        return [parse(Version, version) for version in answer["versions"]]
+
+    async def list(
+        self, prefix: str = "", *, tags: Iterable[str] = (), owner: str | None = None, type: str | None = None
+    ) -> builtins.list[SecretInfo]:
+        """All secrets below a folder, at any depth, that match the filters."""
+        filters = _wire.present({"tags": _strings(tags, "tags") or None, "owner": owner, "type": type})
+        route = self.transport.route("search" if filters else "secrets")
+        entries = await self.transport.pages(route, {"prefix": prefix, **(filters or {"recursive": True})}, "entries")
+        return [parse(SecretInfo, entry["secret"]) for entry in entries]
+
+    async def watch(self, prefix: str = "", *, after: int = 0) -> AsyncGenerator[Change, None]:
+        """Yields each change below a folder once and in order, and reconnects by itself.
+
+        It starts after the record `after`, or else when the iteration starts.
+        """
+        async with aclosing(follow(self.transport, prefix, after)) as changes:
+            async for change in changes:
+                # The caller is likely to read the secret now, perhaps before the cache's own watch has seen the change.
+                self.cache.invalidate(None if change.change == "move" else change.path, change.index)
+                yield change
+
+    async def health(self) -> Health:
+        """The health of a node."""
+        answer = await self.transport.call("GET", "/cluster/health")
+        return parse(Health, answer, indicators=[parse(Indicator, one, message=one["says"]) for one in answer["indicators"]])
+
+    async def request(
+        self, method: str, path: str, *, params: Mapping[str, Any] | None = None, json: Mapping[str, Any] | None = None
+    ) -> dict[str, Any]:
+        """Calls any REST operation that is not a stream, with authentication and retries. `path` starts after `/api/v1`.
+
+        The result is plain JSON, so secret values in it are not hidden.
+        """
+        if not path.startswith("/"):
+            raise ValueError("path must start with '/', as in '/tokens/self'")
+        return await self.transport.call(method.upper(), path + _wire.query(params or {}), json)
+
+    async def _read(
+        self, path: str, timeout: float | None, version: int | None = None, environment: str | None = None
+    ) -> tuple[Secret, int]:
+        target = self.transport.route("secrets", path, environment)
+        answer = await self.transport.call("GET", target if version is None else f"{target}?version={version:d}", None, timeout)
+        return _secret(path, answer), answer["index"]
+
+    async def _change(self, method: str, resource: str, path: str, body: Json | None, query: str = "") -> Json:
+        try:
+            return await self.transport.call(method, self.transport.route(resource, path) + query, body)
+        finally:
+            # Also after an error: the change may have been made, and a conflict shows that the entry is outdated.
+            self.cache.invalidate(path)
+
+
+def _secret(path: str, answer: Json) -> Secret:
+    version = answer["version"]
+    expires_at = _wire.parse_time(version["expires_at"]) if "expires_at" in version else None
+    return Secret(path, decode(answer["value"]), version=version["version"], expires_at=expires_at)
+
+
+def _versions(versions: Versions) -> Json:
+    if versions in ("newest", "all"):
+        return {"all": versions == "all"}
+    if isinstance(versions, str) or not versions:
+        # The API would take an empty list for the newest version.
+        raise ValueError("versions must be 'newest', 'all' or a list with at least one version number")
+    return {"versions": list(versions)}
+
+
+def _expect(if_version: int | None, if_absent: bool) -> Json | None:
+    if if_absent and if_version is not None:
+        raise ValueError("pass either if_version or if_absent, not both")
+    return {"absent": True} if if_absent else None if if_version is None else {"version": if_version}
+
+
+def _metadata(
+    description: str | None,
+    owner: str | None,
+    kind: str | None,
+    tags: Iterable[str] | None,
+    custom: Mapping[str, str] | None,
+    ttl: Duration | None,
+) -> Json:
+    return _wire.present(
+        {
+            "description": description,
+            "owner": owner,
+            "type": kind,
+            "tags": None if tags is None else _strings(tags, "tags"),
+            "custom": None if custom is None else dict(custom),
+            "ttl_ms": _wire.milliseconds(ttl),
+        }
+    )
+
+
+def _strings(items: Iterable[str], name: str) -> list[str]:
+    if isinstance(items, str):
+        raise TypeError(f"{name} takes a list of strings, not one string")
+    return list(items)

@@ -1,0 +1,242 @@
+"""The two public clients. They share their constructor and every operation."""
+
+import os
+import weakref
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from typing import TypeVar
+
+from ._api.audit import AsyncAudit
+from ._api.backups import AsyncBackups
+from ._api.rotation import AsyncRotation
+from ._api.secrets import Secrets
+from ._auth import Login
+from ._errors import misconfigured
+from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_iterator
+from ._runtime import Runtime, run_blocking
+from ._settings import File, Settings, discover, parse_addresses
+from ._transport import Transport
+from ._wire import Duration, seconds
+
+_Self = TypeVar("_Self")
+_open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
+
+
+class _BaseClient(Wrapper[Secrets], ABC):
+    def __init__(
+        self,
+        address: str | Sequence[str] | None = None,
+        *,
+        environment: str | None = None,
+        token: str | None = None,
+        token_file: File | None = None,
+        login: Login | None = None,
+        profile: File | None = None,
+        ca_file: File | None = None,
+        cert_file: File | None = None,
+        key_file: File | None = None,
+        timeout: Duration = 10,
+        cache_ttl: Duration = 60,
+        max_stale: Duration = 300,
+        push: bool = True,
+    ) -> None:
+        """What is left out comes from the `HOLDFAST_*` variables and the CLI's profile. With neither, the local server is used.
+
+        Args:
+            address: The nodes, as a list or separated by commas.
+            environment: The environment of all secrets of this client.
+            token: A fixed token. The client does not renew it.
+            token_file: A file with a token. The client follows changes of the file.
+            login: A login method, such as `MachineLogin`.
+            profile: A `client.toml`, as `holdfastd dev` and `holdfastd kit` write it.
+            ca_file: The cluster's certificate authority (PEM). By default the system's trust store is used.
+            cert_file: A client certificate (PEM).
+            key_file: The private key of that certificate (PEM).
+            timeout: How long a request may take, including retries. Durations are seconds or a timedelta.
+            cache_ttl: How long `get` may answer from memory. 0 disables the cache.
+            max_stale: How much longer it may do so while the cluster is unavailable.
+            push: Whether a watch drops cached values when they change. It needs the `list` capability.
+        """
+        addresses = parse_addresses(address)
+        if address is not None and not addresses:
+            raise misconfigured("address is empty; pass https://HOST:PORT, or None to use HOLDFAST_ADDR")
+        if environment is not None and not environment:
+            raise misconfigured("environment is empty; pass a name, or None to use HOLDFAST_ENV")
+        if not seconds(timeout):
+            raise ValueError("timeout must be positive")
+        given = Settings(addresses, environment, token, token_file, login, ca_file, cert_file, key_file)
+        self._settings = discover(given, profile)
+        runtime = self._runtime(self._settings)
+        transport = Transport(self._settings, runtime, seconds(timeout))
+        super().__init__(Secrets(transport, seconds(cache_ttl), seconds(max_stale), push))
+        _open_clients.add(self._api)
+        # Background tasks do not refer to this object, so a client that nobody closes still ends them.
+        weakref.finalize(self, runtime.cancel)
+
+    @staticmethod
+    @abstractmethod
+    def _runtime(settings: Settings) -> Runtime: ...
+
+    @property
+    def environment(self) -> str:
+        """The environment of this client's secrets."""
+        return self._api.transport.environment
+
+    @property
+    def is_local(self) -> bool:
+        """Whether nothing was configured, so that the client uses the local server."""
+        return self._settings.is_local
+
+    def invalidate(self, path: str | None = None) -> None:
+        """Drops one secret from the cache, or all."""
+        self._api.cache.invalidate(path)
+
+    async def _close(self) -> None:
+        self._api.transport.is_closed = True
+        self.invalidate()
+        await self._api.transport.runtime.close()
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {','.join(self._settings.addresses)} environment={self._settings.environment}>"
+
+
+class Rotation(Wrapper[AsyncRotation]):
+    """`Client.rotation`."""
+
+    schedule = blocking(AsyncRotation.schedule)
+    unschedule = blocking(AsyncRotation.unschedule)
+    status = blocking(AsyncRotation.status)
+    rotate = blocking(AsyncRotation.rotate)
+
+
+class Audit(Wrapper[AsyncAudit]):
+    """`Client.audit`."""
+
+    query = blocking(AsyncAudit.query)
+    totals = blocking(AsyncAudit.totals)
+
+
+class Backups(Wrapper[AsyncBackups]):
+    """`Client.backups`."""
+
+    create = blocking(AsyncBackups.create)
+    list = blocking(AsyncBackups.list)
+    restore = blocking(AsyncBackups.restore)
+    prune = blocking(AsyncBackups.prune)
+
+
+class Client(_BaseClient):
+    """A client for one environment of a cluster. Share one among threads; it also keeps working after `fork`.
+
+    with Client("holdfast.example.com:7100", environment="production", login=KubernetesLogin("prod")) as client:
+        password = client.get("db/login").reveal("password")
+    """
+
+    get = blocking(Secrets.get)
+    get_many = blocking(Secrets.get_many)
+    resolve = blocking(Secrets.resolve)
+    put = blocking(Secrets.put)
+    patch = blocking(Secrets.patch)
+    rollback = blocking(Secrets.rollback)
+    delete = blocking(Secrets.delete)
+    undelete = blocking(Secrets.undelete)
+    destroy = blocking(Secrets.destroy)
+    set_metadata = blocking(Secrets.set_metadata)
+    info = blocking(Secrets.info)
+    history = blocking(Secrets.history)
+    list = blocking(Secrets.list)
+    health = blocking(Secrets.health)
+    request = blocking(Secrets.request)
+    watch = blocking_iterator(Secrets.watch)
+
+    @property
+    def rotation(self) -> Rotation:
+        return Rotation(AsyncRotation(self._api))
+
+    @property
+    def audit(self) -> Audit:
+        return Audit(AsyncAudit(self._api.transport))
+
+    @property
+    def backups(self) -> Backups:
+        return Backups(AsyncBackups(self._api))
+
+    def close(self) -> None:
+        """Empties the cache, and ends watches, background work and connections."""
+        run_blocking(self._close())
+
+    def __enter__(self: _Self) -> _Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @staticmethod
+    def _runtime(settings: Settings) -> Runtime:
+        from ._runtime.threads import ThreadRuntime
+
+        return ThreadRuntime(settings)
+
+
+class AsyncClient(_BaseClient):
+    """`Client` for asyncio, with the same arguments and methods. Use it in one event loop at a time.
+
+    async with AsyncClient() as client:
+        password = (await client.get("db/password")).reveal()
+    """
+
+    get = awaitable(Secrets.get)
+    get_many = awaitable(Secrets.get_many)
+    resolve = awaitable(Secrets.resolve)
+    put = awaitable(Secrets.put)
+    patch = awaitable(Secrets.patch)
+    rollback = awaitable(Secrets.rollback)
+    delete = awaitable(Secrets.delete)
+    undelete = awaitable(Secrets.undelete)
+    destroy = awaitable(Secrets.destroy)
+    set_metadata = awaitable(Secrets.set_metadata)
+    info = awaitable(Secrets.info)
+    history = awaitable(Secrets.history)
+    list = awaitable(Secrets.list)
+    health = awaitable(Secrets.health)
+    request = awaitable(Secrets.request)
+    watch = async_iterator(Secrets.watch)
+
+    @property
+    def rotation(self) -> AsyncRotation:
+        return AsyncRotation(self._api)
+
+    @property
+    def audit(self) -> AsyncAudit:
+        return AsyncAudit(self._api.transport)
+
+    @property
+    def backups(self) -> AsyncBackups:
+        return AsyncBackups(self._api)
+
+    async def close(self) -> None:
+        """Empties the cache, and ends watches, background work and connections."""
+        await self._close()
+
+    async def __aenter__(self: _Self) -> _Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    @staticmethod
+    def _runtime(settings: Settings) -> Runtime:
+        from ._runtime.asyncio import AsyncioRuntime
+
+        return AsyncioRuntime(settings)
+
+
+def _after_fork() -> None:
+    for api in _open_clients:
+        api.transport.runtime.after_fork()
+        api.transport.tokens.after_fork()
+        api.cache.after_fork()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)

@@ -1,0 +1,46 @@
+"""Where Holdfast keeps a user's files, and text files as editors and shells save them."""
+
+import codecs
+import os
+from pathlib import Path
+
+from ._errors import misconfigured
+
+_SIZE_BYTES_MAX = 1 << 20
+_ENCODINGS = (
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
+
+
+def variable(name: str) -> str | None:
+    """An environment variable. An empty one is not set; Compose writes `${X:-}` for that."""
+    return os.environ.get(name, "").strip() or None
+
+
+def state_directory() -> Path:
+    return Path(variable("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "holdfast")
+
+
+def config_directory() -> Path:
+    return Path(variable("XDG_CONFIG_HOME") or os.path.expanduser("~/.config"), "holdfast")
+
+
+def read_text(path: str | os.PathLike[str], what: str) -> str:
+    """Reads UTF-8, or UTF-16 and UTF-32 with a byte order mark, with any line endings."""
+    try:
+        with open(path, "rb") as file:
+            content = file.read(_SIZE_BYTES_MAX + 1)
+    except OSError as error:
+        raise misconfigured(f"cannot read the {what} {path}: {error.strerror}") from None
+    if len(content) > _SIZE_BYTES_MAX:
+        raise misconfigured(f"the {what} {path} is larger than 1 MiB")
+    try:
+        text = content.decode(next((name for mark, name in _ENCODINGS if content.startswith(mark)), "utf-8-sig"))
+    except UnicodeDecodeError:
+        text = None
+    if text is None or "\0" in text:
+        raise misconfigured(f"the {what} {path} is not UTF-8 text; save it as UTF-8")
+    return text.replace("\r\n", "\n").replace("\r", "\n")

@@ -1,0 +1,62 @@
+"""Exposes the coroutines of `_api` as methods of the public classes, with their signatures and docstrings."""
+
+import functools
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+
+from ._runtime import T, run_blocking
+
+P = ParamSpec("P")
+Api = TypeVar("Api")
+
+# pyright: reportPrivateUsage=false
+
+
+class Wrapper(Generic[Api]):
+    def __init__(self, api: Api) -> None:
+        self._api = api
+
+
+def blocking(method: Callable[Concatenate[Api, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Wrapper[Api], P], T]:
+    @functools.wraps(method)
+    def call(self: Wrapper[Api], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return run_blocking(method(self._api, *args, **kwargs))
+
+    return call
+
+
+def awaitable(
+    method: Callable[Concatenate[Api, P], Coroutine[Any, Any, T]],
+) -> Callable[Concatenate[Wrapper[Api], P], Coroutine[Any, Any, T]]:
+    @functools.wraps(method)
+    async def call(self: Wrapper[Api], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await method(self._api, *args, **kwargs)
+
+    return call
+
+
+def blocking_iterator(
+    method: Callable[Concatenate[Api, P], AsyncGenerator[T, None]],
+) -> Callable[Concatenate[Wrapper[Api], P], Generator[T, None, None]]:
+    @functools.wraps(method)
+    def call(self: Wrapper[Api], /, *args: P.args, **kwargs: P.kwargs) -> Generator[T, None, None]:
+        items = method(self._api, *args, **kwargs)
+        try:
+            while True:
+                yield run_blocking(items.__anext__())
+        except StopAsyncIteration:
+            return
+        finally:
+            run_blocking(items.aclose())
+
+    return call
+
+
+def async_iterator(
+    method: Callable[Concatenate[Api, P], AsyncGenerator[T, None]],
+) -> Callable[Concatenate[Wrapper[Api], P], AsyncGenerator[T, None]]:
+    @functools.wraps(method)
+    def call(self: Wrapper[Api], /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[T, None]:
+        return method(self._api, *args, **kwargs)
+
+    return call

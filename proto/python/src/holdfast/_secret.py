@@ -1,0 +1,107 @@
+"""A secret value that never prints itself, and its form in JSON."""
+
+import base64
+import copy
+import json
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Any, NoReturn, TypeAlias, Union, cast
+
+from ._errors import SecretNotFoundError, invalid
+
+Value: TypeAlias = Union[str, bytes, Mapping[str, Any], "Secret"]
+_BYTES = "$base64"
+
+
+class Secret:
+    """One version of a secret. Printing or logging it shows the path and version; only the `reveal` methods give the value.
+
+    >>> login = Secret("db/login", {"user": "app", "password": "hunter2"}, version=3)
+    >>> print(login)
+    <Secret db/login v3>
+    >>> login.reveal("password")
+    'hunter2'
+    """
+
+    __slots__ = ("_value", "expires_at", "path", "version")
+
+    def __init__(
+        self, path: str, value: str | bytes | dict[str, Any], *, version: int = 0, expires_at: datetime | None = None
+    ) -> None:
+        self.path = path
+        self.version = version
+        self.expires_at = expires_at
+        self._value = value
+
+    @property
+    def fields(self) -> tuple[str, ...] | None:
+        """The field names of a structured secret; None for text and bytes."""
+        return tuple(self._value) if isinstance(self._value, dict) else None
+
+    def field(self, name: str) -> "Secret":
+        """One field of a structured secret, still hidden. A field that is not a string becomes JSON text."""
+        if not isinstance(self._value, dict):
+            raise invalid(f"{self.path} is a single value without fields; call reveal() without a field name")
+        if name not in self._value:
+            raise SecretNotFoundError(f"{self.path} has no field {name!r}; it has {', '.join(self._value)}", reason="not-found")
+        value = self._value[name]
+        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+        return Secret(f"{self.path}#{name}", text, version=self.version, expires_at=self.expires_at)
+
+    def reveal(self, field: str | None = None) -> str:
+        """The value, or one field of a structured secret, as text."""
+        if field is not None:
+            return self.field(field).reveal()
+        if isinstance(self._value, str):
+            return self._value
+        if isinstance(self._value, bytes):
+            raise invalid(f"{self.path} is binary; call reveal_bytes()")
+        raise invalid(f"{self.path} has the fields {', '.join(self._value)}; call reveal(field) or reveal_fields()")
+
+    def reveal_bytes(self) -> bytes:
+        """The value as bytes. Text is encoded as UTF-8."""
+        return self._value if isinstance(self._value, bytes) else self.reveal().encode()
+
+    def reveal_fields(self) -> dict[str, Any]:
+        """A copy of all fields of a structured secret, with their JSON types."""
+        if not isinstance(self._value, dict):
+            raise invalid(f"{self.path} is a single value without fields; call reveal()")
+        return copy.deepcopy(self._value)
+
+    def __repr__(self) -> str:
+        return f"<Secret {self.path} v{self.version}>"
+
+    def __format__(self, spec: str) -> str:
+        return format(repr(self), spec)
+
+    def __copy__(self) -> "Secret":
+        return self
+
+    def __deepcopy__(self, _memo: object) -> "Secret":
+        return self
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"{self!r} cannot be pickled; read the secret in the process that needs it")
+
+
+def encode(value: object) -> object:
+    if isinstance(value, Secret):
+        return encode(value.reveal_bytes() if value.fields is None else value.reveal_fields())
+    if isinstance(value, str):
+        return value
+    if isinstance(value, bytes):
+        return {_BYTES: base64.b64encode(value).decode()}
+    if not isinstance(value, Mapping):
+        raise TypeError(f"a secret value is a str, bytes or a mapping of fields, not {type(value).__name__}")
+    fields = dict(cast("Mapping[str, Any]", value))
+    if _is_bytes(fields):
+        raise invalid(f"a single field named {_BYTES} is reserved for binary values; pass bytes instead")
+    return fields
+
+
+def decode(value: str | dict[str, Any]) -> str | bytes | dict[str, Any]:
+    return base64.b64decode(value[_BYTES]) if isinstance(value, dict) and _is_bytes(value) else value
+
+
+def _is_bytes(fields: dict[str, Any]) -> bool:
+    return len(fields) == 1 and isinstance(fields.get(_BYTES), str)

@@ -1,0 +1,177 @@
+"""Finds the cluster and the credentials: arguments, environment variables, a development session, then the profile."""
+
+import os
+import re
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, TypeAlias, cast
+from urllib.parse import urlsplit
+
+from ._auth import CertificateLogin, Login
+from ._errors import misconfigured
+from ._files import config_directory, read_text, state_directory, variable
+from ._session import find_project, find_session
+
+File: TypeAlias = str | os.PathLike[str]
+
+_DEFAULT_ADDRESS = "https://127.0.0.1:7100"
+_PROFILE_KEYS = ("addr", "ca_file", "token_file", "environment", "server_name")
+
+
+@dataclass(frozen=True)
+class Settings:
+    addresses: Sequence[str] = ()
+    environment: str | None = None
+    token: str | None = field(default=None, repr=False)
+    token_file: File | None = None
+    login: Login | None = None
+    ca_file: File | None = None
+    cert_file: File | None = None
+    key_file: File | None = None
+    server_name: str | None = None
+    is_local: bool = False
+
+    @property
+    def has_credentials(self) -> bool:
+        return (self.token, self.token_file, self.login) != (None, None, None)
+
+
+def discover(given: Settings, profile_file: File | None) -> Settings:
+    """Completes the arguments. If nothing at all names a cluster or a credential, starts or finds the local server."""
+    if sum(value is not None for value in (given.token, given.token_file, given.login)) > 1:
+        raise misconfigured("pass only one of token, token_file and login")
+    # A profile that the caller names is an argument, so it wins over variables that may describe another cluster.
+    layers = [given, _read_profile(profile_file), _from_variables()] if profile_file else [given, _from_variables(), _profile()]
+
+    def first(name: str) -> Any:
+        return next((value for layer in layers if (value := getattr(layer, name))), None)
+
+    session = None if profile_file or any(layer.has_credentials for layer in layers[:2]) else _from_session()
+    # A session's token is sent only to the session's own cluster.
+    if session and set(given.addresses or layers[1].addresses) <= set(session.addresses):
+        layers.insert(2, session)
+    addresses = first("addresses") or [_DEFAULT_ADDRESS]
+    last_login = Settings(token_file=_existing(state_directory() / "logins" / _login_name(addresses)))
+    fallback = Settings(token_file=_existing(state_directory() / "token"))
+    credentials = next((layer for layer in (*layers[:-1], last_login, layers[-1], fallback) if layer.has_credentials), Settings())
+    names = ("environment", "ca_file", "cert_file", "key_file", "server_name")
+    settings = replace(credentials, addresses=addresses, **{name: first(name) for name in names})
+
+    if not (first("addresses") or settings.has_credentials or settings.ca_file or settings.cert_file or profile_file):
+        return _local(settings.environment)
+    if bool(settings.cert_file) != bool(settings.key_file):
+        raise misconfigured("a client certificate needs both cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
+    if isinstance(settings.login, CertificateLogin) and not settings.cert_file:
+        raise misconfigured("CertificateLogin needs cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
+    return settings
+
+
+def parse_addresses(addresses: str | Sequence[str] | None) -> list[str]:
+    texts = addresses.split(",") if isinstance(addresses, str) else addresses or ()
+    return [_address(text.strip()) for text in texts if text.strip()]
+
+
+def _address(text: str) -> str:
+    url = text if "://" in text else f"https://{text}"
+    if "@" in url:
+        raise misconfigured("an address must not contain a user name or password")
+    try:
+        parts = urlsplit(url)
+        is_valid = bool(parts.hostname) and parts.port != 0 and not re.search(r"[\s\"'?#]", url)
+    except ValueError:
+        is_valid = False
+    if not is_valid or not url.startswith("https://"):
+        raise misconfigured(f"invalid address {text!r}; use https://HOST:PORT (Holdfast only accepts TLS)")
+    return url.rstrip("/")
+
+
+def _local(environment: str | None) -> Settings:
+    # When a session expires, its application must not switch to an empty local store.
+    if project := find_project():
+        raise misconfigured(f"{project} has a .holdfast.toml but no active session; run `holdfast session start`")
+    switch = (variable("HOLDFAST_LOCAL") or "on").lower()
+    if switch in ("off", "0", "false", "no"):
+        raise misconfigured("no cluster is configured and HOLDFAST_LOCAL is off; set HOLDFAST_ADDR or HOLDFAST_CONFIG")
+    if switch not in ("on", "1", "true", "yes"):
+        raise misconfigured(f"HOLDFAST_LOCAL must be on or off, not {switch!r}")
+    from .local import LocalServer
+
+    profile = _read_profile(LocalServer().start().profile)
+    return replace(profile, environment=environment or profile.environment, is_local=True)
+
+
+def _from_variables() -> Settings:
+    token = variable("HOLDFAST_TOKEN")
+    return Settings(
+        addresses=parse_addresses(variable("HOLDFAST_ADDR")),
+        environment=variable("HOLDFAST_ENV"),
+        token=token,
+        token_file=None if token else variable("HOLDFAST_TOKEN_FILE"),
+        ca_file=variable("HOLDFAST_CA_FILE"),
+        cert_file=variable("HOLDFAST_CERT_FILE"),
+        key_file=variable("HOLDFAST_KEY_FILE"),
+    )
+
+
+def _from_session() -> Settings | None:
+    if (found := find_session()) is None:
+        return None
+    session, token_file = found
+    connection = session["connection"]
+    return Settings(
+        addresses=parse_addresses(connection["addresses"]),
+        environment=session["environment"],
+        token_file=token_file,
+        ca_file=connection.get("ca_file"),
+        server_name=connection.get("server_name"),
+    )
+
+
+def _profile() -> Settings:
+    path = variable("HOLDFAST_CONFIG") or _existing(config_directory() / "client.toml")
+    return _read_profile(path) if path else Settings()
+
+
+def _read_profile(file: File) -> Settings:
+    if sys.version_info >= (3, 11):
+        import tomllib
+    else:
+        import tomli as tomllib
+
+    path = Path(file).expanduser().absolute()
+    try:
+        table = tomllib.loads(read_text(path, "profile"))
+    except tomllib.TOMLDecodeError as error:
+        raise misconfigured(f"the profile {path} is not valid TOML: {error}") from None
+    for key, value in table.items():
+        if key not in _PROFILE_KEYS:
+            raise misconfigured(f"the profile {path} has the unknown key {key!r}; valid keys are {', '.join(_PROFILE_KEYS)}")
+        items = cast("list[object]", value) if key == "addr" and isinstance(value, list) else [value]
+        if not all(isinstance(item, str) for item in items):
+            raise misconfigured(f"{key} in the profile {path} must be a quoted string")
+
+    def beside(key: str) -> Path | None:
+        if key not in table:
+            return None
+        name = os.path.expanduser(table[key])
+        # The profile may be a symbolic link to the one in a kit.
+        return _existing(path.parent / name) or _existing(path.resolve().parent / name) or path.parent / name
+
+    return Settings(
+        addresses=parse_addresses(table.get("addr")),
+        environment=table.get("environment", "").strip(),
+        token_file=beside("token_file"),
+        ca_file=beside("ca_file"),
+        server_name=table.get("server_name"),
+    )
+
+
+def _login_name(addresses: Sequence[str]) -> str:
+    """The file in which `holdfast login` keeps the token for these addresses."""
+    return "+".join(sorted(re.sub(r"[^A-Za-z0-9.]", "_", address.removeprefix("https://")) for address in addresses))[:200]
+
+
+def _existing(path: Path) -> Path | None:
+    return path if os.path.isfile(path) else None

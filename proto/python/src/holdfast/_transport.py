@@ -1,0 +1,214 @@
+"""Sends requests to the cluster: retries with one request ID, fails over between nodes, and raises typed errors."""
+
+import json
+import random
+import time
+import uuid
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
+from typing import Any, cast
+
+from . import _wire
+from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
+from ._runtime import NetworkError, Request, Response, Runtime, T
+from ._settings import Settings
+from ._tokens import Tokens
+from ._wire import Json
+
+_BACKOFF_SECONDS_MIN = 0.02
+_BACKOFF_SECONDS_MAX = 0.5
+_RETRIED_STATUSES = (429, 502, 503, 504)
+
+
+class _Problem(Exception):
+    """One attempt was answered with an error."""
+
+    def __init__(self, status: int, content: bytes) -> None:
+        self.document: Json = _document(content)
+        if "reason" not in self.document:
+            # A proxy, or another kind of server. Its text is not repeated, as it might echo the request.
+            self.document = {"detail": f"HTTP status {status} from something that is not the Holdfast API", "reason": "fault"}
+        self.document["status"] = status
+
+
+class Transport:
+    def __init__(self, settings: Settings, runtime: Runtime, timeout: float) -> None:
+        self.runtime = runtime
+        self.timeout = timeout
+        self.is_closed = False
+        self.tokens = Tokens(settings, runtime, self._post_for_token)
+        self._settings = settings
+        # Clients start at different nodes, and each stays with its node while that answers.
+        self._node = random.randrange(len(settings.addresses))
+
+    @property
+    def environment(self) -> str:
+        if not self._settings.environment:
+            raise misconfigured("no environment is selected; pass environment= or set HOLDFAST_ENV")
+        return self._settings.environment
+
+    def route(self, resource: str, path: str | None = None, environment: str | None = None) -> str:
+        route = f"/environments/{_wire.url_path(environment or self.environment)}/{resource}"
+        return route if path is None else f"{route}/{_wire.url_path(path)}"
+
+    async def call(self, method: str, target: str, body: Mapping[str, Any] | None = None, timeout: float | None = None) -> Json:
+        return await self._authenticated(self._exchange, method, target, body, timeout or self.timeout, None)
+
+    async def pages(self, target: str, parameters: Json, member: str) -> list[Json]:
+        items: list[Json] = []
+        cursor = None
+        while True:
+            page = await self.call("GET", target + _wire.query({**parameters, "cursor": cursor}))
+            items += page[member]
+            if not (cursor := page["next_cursor"]):
+                return items
+
+    async def stream(self, method: str, target: str, body: Json | None, idle_timeout: float) -> AsyncGenerator[Json, None]:
+        """Yields the messages of a streamed response. Only opening the stream is retried."""
+        response, request_id = await self._authenticated(self._open, method, target, body, self.timeout, idle_timeout)
+        node, pending = self._node, b""
+        try:
+            while chunk := await response.read():
+                *lines, pending = (pending + chunk).split(b"\n")
+                for line in lines:
+                    message = json.loads(line)
+                    if "problem" in message:
+                        self._leave(node)
+                        raise from_problem(message["problem"], request_id)
+                    yield message
+        except NetworkError as error:
+            self._leave(node)
+            text = f"the response was interrupted: {error}"
+            unknown = method != "GET"
+            raise BackendUnavailableError(text, reason="unavailable", request_id=request_id, outcome_unknown=unknown) from None
+        finally:
+            await response.close()
+
+    async def _exchange(self, request: Request) -> Json:
+        status, content = await self.runtime.send(request)
+        if status >= 300 or not content.startswith(b"{"):
+            raise _Problem(status, content)
+        return json.loads(content)
+
+    async def _open(self, request: Request) -> tuple[Response, str]:
+        response = await self.runtime.open(request)
+        if response.status < 300:
+            return response, request.headers["idempotency-key"]
+        try:
+            content = b""
+            while chunk := await response.read():
+                content += chunk
+        finally:
+            await response.close()
+        raise _Problem(response.status, content)
+
+    async def _post_for_token(self, target: str, body: Json, token: str | None) -> Json:
+        return await self._retry(self._exchange, _request("POST", target, body, token, 0), self.timeout)
+
+    async def _authenticated(
+        self,
+        attempt: Callable[[Request], Awaitable[T]],
+        method: str,
+        target: str,
+        body: Mapping[str, Any] | None,
+        timeout: float,
+        idle_timeout: float | None,
+    ) -> T:
+        token = await self.tokens.current()
+        request = _request(method, target, body, token, idle_timeout or 0)
+        try:
+            return await self._retry(attempt, request, timeout)
+        except SecretsManagementError as error:
+            if error.reason != "unauthenticated" or not await self.tokens.discard(token):
+                raise
+        request.headers["authorization"] = f"Bearer {await self.tokens.current()}"
+        return await self._retry(attempt, request, timeout)
+
+    async def _retry(self, attempt: Callable[[Request], Awaitable[T]], request: Request, timeout: float) -> T:
+        addresses, headers = self._settings.addresses, request.headers
+        deadline = time.monotonic() + timeout
+        # A node that hangs must leave time for the others.
+        share = timeout / min(len(addresses), 3)
+        failures: dict[str, NetworkError | _Problem] = {}
+        maybe_done, backoff, attempts = False, _BACKOFF_SECONDS_MIN, 0
+        while True:
+            if self.is_closed:
+                raise SecretsManagementError("the client is closed", reason="closed")
+            node, pause = self._node, 0.0
+            url = f"{addresses[node]}/api/v1{request.url}"
+            limit = request.timeout or max(min(share, deadline - time.monotonic()), _BACKOFF_SECONDS_MIN)
+            try:
+                return await attempt(Request(request.method, url, headers, request.body, limit))
+            except NetworkError as error:
+                failures[addresses[node]] = error
+                maybe_done |= error.maybe_sent
+            except _Problem as problem:
+                document = problem.document
+                if not _is_transient(document):
+                    advice = self.tokens.advice() if document["reason"] == "unauthenticated" else ""
+                    refusal = from_problem(document, headers["idempotency-key"], advice)
+                    refusal.outcome_unknown |= maybe_done and request.method != "GET" and refusal.status == 401
+                    raise refusal from None
+                failures[addresses[node]] = problem
+                maybe_done |= document.get("outcome") == "unknown" or document["status"] in (502, 504)
+                pause = document.get("retry_after_ms", 0) / 1000
+                if len(addresses) == 1 and not pause:
+                    # Behind a load balancer, only a new connection reaches another node.
+                    headers = {**headers, "connection": "close"}
+            if not pause:
+                self._leave(node)
+            attempts += 1
+            if attempts % len(addresses) == 0:
+                pause = max(pause, backoff * random.uniform(0.5, 1))
+                backoff = min(2 * backoff, _BACKOFF_SECONDS_MAX)
+            untrusted = sum(isinstance(failure, NetworkError) and failure.is_untrusted for failure in failures.values())
+            if untrusted == len(addresses) or time.monotonic() + pause >= deadline:
+                raise _exhausted(failures, headers["idempotency-key"], maybe_done and request.method != "GET")
+            await self.runtime.sleep(pause)
+            if request.url.startswith("/login/"):
+                # The cluster does not repeat the answer to a login, so each attempt is a request of its own.
+                headers = {**headers, "idempotency-key": str(uuid.uuid4())}
+
+    def _leave(self, node: int) -> None:
+        if self._node == node:
+            self._node = (node + 1) % len(self._settings.addresses)
+
+
+def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
+    headers = {"user-agent": "holdfast-python", "idempotency-key": str(uuid.uuid4())}
+    if token:
+        headers["authorization"] = f"Bearer {token}"
+    if body is not None:
+        headers["content-type"] = "application/json"
+    return Request(method, target, headers, None if body is None else _wire.body(body), timeout)
+
+
+def _document(content: bytes) -> Json:
+    try:
+        document = json.loads(content)
+    except ValueError:
+        return {}
+    return cast("Json", document) if isinstance(document, dict) else {}
+
+
+def _is_transient(problem: Json) -> bool:
+    # `sealed` is an environment that an operator has sealed: all nodes say the same. A sealed node is `unavailable`.
+    return problem["reason"] == "rules-moved" or (problem["status"] in _RETRIED_STATUSES and problem["reason"] != "sealed")
+
+
+def _exhausted(failures: dict[str, NetworkError | _Problem], request_id: str, maybe_done: bool) -> SecretsManagementError:
+    problems = [failure.document for failure in failures.values() if isinstance(failure, _Problem)]
+    if refusal := next((problem for problem in problems if problem["status"] < 500), None):
+        return from_problem({**refusal, "outcome": "unknown" if maybe_done else None}, request_id)
+    causes = "; ".join(
+        f"{address}: {failure.document.get('detail') if isinstance(failure, _Problem) else failure}"
+        for address, failure in failures.items()
+    )
+    if all(isinstance(failure, NetworkError) and failure.is_untrusted for failure in failures.values()):
+        return misconfigured(f"the server's certificate is not trusted ({causes}); check ca_file or HOLDFAST_CA_FILE")
+    return BackendUnavailableError(
+        f"the cluster is unavailable ({causes})" + ("; the change may have been made" if maybe_done else ""),
+        reason="unavailable",
+        status=problems[-1]["status"] if problems else None,
+        request_id=request_id,
+        outcome_unknown=maybe_done,
+    )

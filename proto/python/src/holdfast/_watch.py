@@ -1,0 +1,40 @@
+"""Follows the change feed without gaps or repeats, across broken connections and failed nodes."""
+
+import random
+import time
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
+
+from . import _wire
+from ._errors import SecretsManagementError
+from ._models import Change, parse
+from ._transport import Transport
+
+# A node sends a progress event every 10 seconds.
+_IDLE_SECONDS = 25.0
+_BACKOFF_SECONDS_MIN = 0.02
+_BACKOFF_SECONDS_MAX = 5.0
+
+
+async def follow(transport: Transport, prefix: str, after: int) -> AsyncGenerator[Change, None]:
+    """Waits out outages. Ends when the client is closed, and raises when the cluster refuses the watch."""
+    backoff = _BACKOFF_SECONDS_MIN
+    while not transport.is_closed:
+        target = transport.route("watch") + _wire.query({"prefix": prefix, "after_index": after})
+        started = time.monotonic()
+        token = None
+        try:
+            token = await transport.tokens.current()
+            async with aclosing(transport.stream("GET", target, None, _IDLE_SECONDS)) as events:
+                async for event in events:
+                    after = event["index"]
+                    if not event["progress"]:
+                        yield parse(Change, event)
+        except SecretsManagementError as error:
+            is_transient = error.reason in ("unavailable", "late", "throttled", "closed")
+            # A stream ends when its token expires. A new token continues it.
+            if not is_transient and not (error.reason == "unauthenticated" and await transport.tokens.discard(token)):
+                raise
+        is_flapping = time.monotonic() - started < _BACKOFF_SECONDS_MAX
+        backoff = min(2 * backoff, _BACKOFF_SECONDS_MAX) if is_flapping else _BACKOFF_SECONDS_MIN
+        await transport.runtime.sleep(backoff * random.random())

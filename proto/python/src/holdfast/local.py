@@ -1,0 +1,221 @@
+"""A private one-node `holdfastd`, which clients use when no cluster is configured.
+
+`python -m holdfast.local start|status|stop` controls it from a shell.
+"""
+
+import contextlib
+import fcntl
+import http.client
+import logging
+import os
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import sysconfig
+import time
+from collections.abc import Generator
+from pathlib import Path
+
+from ._errors import BackendUnavailableError, SecretsManagementError, misconfigured
+from ._files import state_directory, variable
+
+__all__ = ["LocalServer"]
+
+_log = logging.getLogger("holdfast")
+_WAIT_SECONDS = 60.0
+# The certificates of a kit are valid for a year.
+_RENEW_AFTER_SECONDS = 180 * 86400
+_SETTINGS = (
+    "log.level=warn",
+    "backup.incremental_every_ms=0",
+    f"backup.keep_ms={90 * 86400 * 1000}",
+    "backup.drill_every_ms=0",
+)
+
+
+class LocalServer:
+    """The server whose keys and data are in `directory`, by default `$XDG_STATE_HOME/holdfast/local`.
+
+    It listens on loopback, and keeps running after the process that started it. Any number of processes can share it.
+    """
+
+    def __init__(self, directory: str | os.PathLike[str] | None = None) -> None:
+        self.directory = Path(directory or state_directory() / "local").absolute()
+        self.profile = self.directory / "client.toml"
+        self._kit = self.directory / "kit"
+        self._log_file = self.directory / "server.log"
+
+    def start(self) -> "LocalServer":
+        """Creates and starts the server if necessary, and waits until it answers."""
+        with self._exclusive():
+            if not self._kit.exists():
+                self._create()
+            if time.time() - (self._kit / "node1/tls/client.pem").stat().st_mtime > _RENEW_AFTER_SECONDS:
+                self._stop()
+                _run("kit", "--out", str(self._kit), "--renew")
+            if self.pid is None:
+                self._launch()
+            self._wait_until_ready()
+        return self
+
+    def stop(self) -> None:
+        """Stops the server if it runs. Its data stays."""
+        with self._exclusive():
+            self._stop()
+
+    @property
+    def pid(self) -> int | None:
+        """The server's process ID, or None. The server holds a lock on its PID file, so a reused ID is never mistaken for it."""
+        try:
+            with open(self.directory / "server.pid") as file:
+                try:
+                    fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                except BlockingIOError:
+                    return int(file.read() or 0) or None
+        except FileNotFoundError:
+            pass
+        return None
+
+    @contextlib.contextmanager
+    def _exclusive(self) -> Generator[None]:
+        try:
+            self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with open(self.directory / "lock", "w") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                try:
+                    yield
+                finally:
+                    # A child that was forked meanwhile shares the descriptor, so closing it would not be enough.
+                    fcntl.flock(lock, fcntl.LOCK_UN)
+        except OSError as error:
+            raise misconfigured(f"cannot use the local server in {self.directory}: {error}") from None
+
+    def _create(self) -> None:
+        # The kit gets its name only when it is complete.
+        draft = self.directory / "kit.new"
+        shutil.rmtree(draft, ignore_errors=True)
+        client, peer = _free_ports(0)
+        _run("kit", "--out", str(draft), "--node", f"id=1,zone=local,client=127.0.0.1:{client},peer=127.0.0.1:{peer}")
+        draft.rename(self._kit)
+        if self.directory == state_directory() / "local":
+            _log.warning("no Holdfast cluster is configured, so secrets are stored on this machine, in %s", self.directory)
+
+    def _launch(self) -> None:
+        port_file = self.directory / "port"
+        client, peer = _free_ports(int(port_file.read_text() or 0) if port_file.exists() else 0)
+        port_file.write_text(str(client))
+        draft = self.profile.with_suffix(".new")
+        draft.write_text(
+            f'addr = "https://127.0.0.1:{client}"\nca_file = "kit/ca.pem"\ntoken_file = "kit/root-token"\n'
+            'environment = "development"\n'
+        )
+        draft.replace(self.profile)
+        listen = (f"listen.client=127.0.0.1:{client}", f"listen.peer=127.0.0.1:{peer}")
+        settings = [f"--set={setting}" for setting in (*_SETTINGS, *listen, f"backup.to={self.directory / 'backups'}")]
+        command = [find_server(), "server", "--config", str(self._kit / "node1/holdfast.toml"), *settings]
+        with open(self.directory / "server.pid", "w") as pid_file, open(self._log_file, "w") as log:
+            fcntl.flock(pid_file, fcntl.LOCK_EX)
+            # The shell detaches the server, so it is nobody's child to wait for. Its standard output keeps the PID file locked.
+            subprocess.run(
+                ["/bin/sh", "-c", '"$@" 3>&1 1>&2 & echo $!', "sh", *command],
+                stdin=subprocess.DEVNULL,
+                stdout=pid_file,
+                stderr=log,
+                cwd=self.directory,
+                env=_environment(),
+                start_new_session=True,
+                check=True,
+            )
+
+    def _wait_until_ready(self) -> None:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(self._kit / "ca.pem")
+        port = int((self.directory / "port").read_text())
+        deadline = time.monotonic() + _WAIT_SECONDS
+        while self.pid is not None and time.monotonic() < deadline:
+            connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=5, context=context)
+            with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+                connection.request("GET", "/readyz")
+                with connection.getresponse() as response:
+                    if response.status == 200:
+                        return
+            time.sleep(0.02)
+        last_lines = "\n".join(self._log_file.read_text(errors="replace").splitlines()[-5:])
+        message = f"the local server did not start; {self._log_file} ends with:\n{last_lines}"
+        raise BackendUnavailableError(message, reason="unavailable")
+
+    def _stop(self) -> None:
+        pid = self.pid
+        if not pid:
+            return
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+        deadline = time.monotonic() + _WAIT_SECONDS
+        while self.pid == pid:
+            if time.monotonic() > deadline:
+                raise SecretsManagementError(f"the local server (process {pid}) did not stop", reason="late")
+            time.sleep(0.02)
+
+
+def find_server() -> str:
+    """The path of `holdfastd`: in HOLDFAST_BIN if that is set, else in this Python environment or on the PATH."""
+    if directory := variable("HOLDFAST_BIN"):
+        if program := shutil.which("holdfastd", path=directory):
+            return os.path.abspath(program)
+        raise misconfigured(f"HOLDFAST_BIN is {directory}, but that directory contains no holdfastd")
+    if program := shutil.which("holdfastd", path=sysconfig.get_path("scripts")) or shutil.which("holdfastd"):
+        return os.path.abspath(program)
+    raise misconfigured(
+        "no cluster is configured, and holdfastd is not installed. To use a cluster, set HOLDFAST_ADDR or HOLDFAST_CONFIG. "
+        "To run a local server, install the holdfast-bin wheel or the Debian package (ops/package.sh builds both), "
+        "or set HOLDFAST_BIN to the directory that contains holdfastd"
+    )
+
+
+def _run(*arguments: str) -> None:
+    result = subprocess.run([find_server(), *arguments], capture_output=True, text=True, env=_environment())
+    if result.returncode:
+        raise misconfigured(f"`holdfastd {arguments[0]}` failed: {result.stderr.strip()}")
+
+
+def _environment() -> dict[str, str]:
+    """The server outlives the application, and must keep neither its secrets nor its HOLDFAST_* settings."""
+    return {name: os.environ[name] for name in ("PATH", "HOME", "TZ", "LD_LIBRARY_PATH", "SSL_CERT_FILE") if name in os.environ}
+
+
+def _free_ports(preferred: int) -> tuple[int, int]:
+    """Ports for clients and peers. The first stays the same while it is free, so that running clients survive a restart."""
+    with socket.socket() as client, socket.socket() as peer:
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            client.bind(("127.0.0.1", preferred))
+        except OSError:
+            client.bind(("127.0.0.1", 0))
+        peer.bind(("127.0.0.1", 0))
+        return client.getsockname()[1], peer.getsockname()[1]
+
+
+def _main() -> int:
+    import argparse
+
+    parser = argparse.ArgumentParser(prog="python -m holdfast.local", description="Control the local Holdfast server.")
+    parser.add_argument("action", choices=("start", "status", "stop"))
+    action, server = parser.parse_args().action, LocalServer()
+    try:
+        if action == "start":
+            server.start()
+        elif action == "stop" and server.pid:
+            server.stop()
+    except SecretsManagementError as error:
+        print(f"error: {error}", file=sys.stderr)
+        return 1
+    pid = server.pid
+    print(f"running as process {pid}; for the CLI, set HOLDFAST_CONFIG={server.profile}" if pid else "not running")
+    return 3 if action == "status" and not pid else 0
+
+
+if __name__ == "__main__":
+    sys.exit(_main())
