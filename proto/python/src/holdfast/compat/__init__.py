@@ -1,0 +1,1 @@
+"""Other libraries' interfaces, implemented with the Holdfast client."""

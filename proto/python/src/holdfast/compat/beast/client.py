@@ -1,0 +1,103 @@
+"""`BeastSecretsClient`, and what it shares with the manager classes."""
+
+import json
+from collections.abc import Generator, Iterable, Mapping
+from contextlib import contextmanager
+from typing import Any, TypeVar
+
+import holdfast
+
+from .models import ClientConfig, Environment, Secret
+
+_Self = TypeVar("_Self")
+
+
+class Facade:
+    """Takes a configuration, or a `holdfast.Client` that several facades share."""
+
+    def __init__(self, config: ClientConfig | holdfast.Client | None = None) -> None:
+        self._owns_client = not isinstance(config, holdfast.Client)
+        if isinstance(config, holdfast.Client):
+            self.client = config
+        else:
+            config = config or ClientConfig()
+            environment = environment_name(config.environment)
+            self.client = holdfast.Client(
+                config.base_url, token=config.auth_token, environment=environment, ca_file=config.ca_file
+            )
+
+    def close(self) -> None:
+        if self._owns_client:
+            self.client.close()
+
+    def __enter__(self: _Self) -> _Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class BeastSecretsClient(Facade):
+    """Reads and creates secrets as plain strings.
+
+    client = BeastSecretsClient(ClientConfig("https://holdfast.example.com:7100", token, "production"))
+    password = client.get_secret("db/password")
+    """
+
+    def get_secret(self, name: str) -> str:
+        """The value, from a cache that refreshes itself. A structured secret is returned as JSON text."""
+        return _text(self.client.get(name))
+
+    def create_secret(self, name: str, value: str, metadata: Mapping[str, Any] | None = None) -> bool:
+        """Creates a secret. Returns False, and changes nothing, if it exists."""
+        return create(self.client, Secret(name, value, metadata=metadata))
+
+    @contextmanager
+    def secret_context(self, secret_names: Iterable[str]) -> Generator[dict[str, str]]:
+        """Yields the values by name. On exit, the dictionary is emptied and the values are dropped from the cache."""
+        values = {name: _text(secret) for name, secret in self.client.get_many(secret_names).items()}
+        names = list(values)
+        try:
+            yield values
+        finally:
+            values.clear()
+            for name in names:
+                self.client.invalidate(name)
+
+
+def environment_name(environment: Environment | str | None) -> str | None:
+    return environment.value if isinstance(environment, Environment) else environment
+
+
+def put(client: holdfast.Client, secret: Secret, *, if_absent: bool = False, if_version: int | None = None) -> int:
+    written = client.put(
+        secret.name,
+        secret.value,
+        if_absent=if_absent,
+        if_version=if_version,
+        type=secret.secret_type,
+        tags=secret.tags,
+        custom=custom(secret.metadata),
+    )
+    return written.version
+
+
+def create(client: holdfast.Client, secret: Secret) -> bool:
+    try:
+        put(client, secret, if_absent=True)
+    except holdfast.SecretsManagementError as error:
+        if error.reason in ("conflict", "exists"):
+            return False
+        raise
+    return True
+
+
+def custom(metadata: Mapping[str, Any] | None) -> dict[str, str] | None:
+    """Custom metadata is text, so other values are stored as JSON."""
+    if metadata is None:
+        return None
+    return {key: value if isinstance(value, str) else json.dumps(value) for key, value in metadata.items()}
+
+
+def _text(secret: holdfast.Secret) -> str:
+    return secret.reveal() if secret.fields is None else json.dumps(secret.reveal_fields())
