@@ -51,6 +51,7 @@ mkdir -p "$tree/usr/share/bash-completion/completions" "$tree/usr/share/zsh/vend
 name=holdfast-$version-linux-$architecture
 cp -a "$tree" "$home/$name"
 tar -C "$home" --owner=0 --group=0 --sort=name -czf "$out/$name.tar.gz" "$name"
+python3 proto/python/tools/bin_wheel.py "$tree/usr/bin" "$out" "$version" --licenses "$manual" > /dev/null
 
 if command -v dpkg-deb > /dev/null; then
     # The oldest C library that has all that the programs ask for.
