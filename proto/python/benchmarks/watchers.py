@@ -1,0 +1,115 @@
+"""Measures how long a change takes to reach many watchers of a three-node cluster whose leader is killed halfway.
+
+Each watcher is a client with its own connections. Times run from just before the write is sent, so they include the election.
+Exits 1 if a change is missed, repeated or out of order, or if the 99th percentile is a second or more.
+"""
+
+import argparse
+import asyncio
+import gc
+import resource
+import sys
+import tempfile
+import time
+from contextlib import aclosing
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import holdfast
+from servers import Cluster
+
+
+@dataclass
+class Watcher:
+    client: holdfast.AsyncClient
+    versions: list[int] = field(default_factory=list[int])
+    arrivals: list[float] = field(default_factory=list[float])
+
+    async def run(self, after: int, reads: bool) -> None:
+        async with aclosing(self.client.watch("app", after=after)) as changes:
+            async for change in changes:
+                if reads:
+                    secret = await self.client.get(change.path)
+                    assert secret.version >= change.versions[0] and secret.reveal() == f"value {secret.version}"
+                self.versions += change.versions
+                self.arrivals.append(time.monotonic())
+
+
+async def catch_up(watchers: list[Watcher], count: int) -> None:
+    deadline = time.monotonic() + 60
+    for watcher in watchers:
+        while len(watcher.versions) < count and time.monotonic() < deadline:  # noqa: ASYNC110 (no event for each watcher)
+            await asyncio.sleep(0.05)
+
+
+async def measure(cluster: Cluster, count: int, changes: int, interval: float, reads: bool) -> bool:
+    def connect() -> holdfast.AsyncClient:
+        return holdfast.AsyncClient(profile=cluster.profile, environment="development", cache_ttl=0, timeout=30)
+
+    writer = holdfast.Client(profile=cluster.profile, environment="development", timeout=30)
+    sent: list[float] = []
+
+    def write(version: int) -> None:
+        sent.append(time.monotonic())
+        writer.put("app/key", f"value {version}")
+
+    # The first version is not measured: it shows that all watchers are connected.
+    start = writer.put("start", "x").index
+    write(1)
+    watchers = [Watcher(connect()) for _ in range(count)]
+    tasks: list[asyncio.Task[None]] = []
+    for first in range(0, count, 50):
+        tasks += [asyncio.create_task(watcher.run(start, reads)) for watcher in watchers[first : first + 50]]
+        await catch_up(watchers[first : first + 50], 1)
+    # Collecting the garbage of a thousand clients in one process would stall them all.
+    gc.disable()
+    killed_at = changes // 2
+    for number in range(changes):
+        await asyncio.sleep(interval)
+        if number == killed_at:
+            await asyncio.to_thread(lambda: cluster.kill(cluster.leader()))
+        await asyncio.to_thread(write, number + 2)
+    await catch_up(watchers, changes + 1)
+    for task in tasks:
+        task.cancel()
+    errors = [result for result in await asyncio.gather(*tasks, return_exceptions=True) if isinstance(result, Exception)]
+    for watcher in watchers:
+        await watcher.client.close()
+    writer.close()
+
+    complete = [watcher for watcher in watchers if watcher.versions == list(range(1, changes + 2))]
+    print(f"{len(complete)} of {count} watchers got all {changes} changes once and in order")
+    if errors:
+        print(f"{len(errors)} watchers failed; the first with {errors[0]!r}")
+    if not complete:
+        return False
+    delays = [[watcher.arrivals[n] - sent[n] for watcher in complete] for n in range(1, changes + 1)]
+    print("time until a watcher has " + ("read the new value" if reads else "the event"))
+    report("the change right after the kill", delays[killed_at])
+    return report("all changes", [delay for one in delays for delay in one]) < 1 and len(complete) == count and not errors
+
+
+def report(label: str, delays: list[float]) -> float:
+    delays = sorted(delays)
+    p50, p99 = delays[len(delays) // 2], delays[len(delays) * 99 // 100]
+    print(f"  {label:32} p50 {p50 * 1000:5.0f} ms   p99 {p99 * 1000:5.0f} ms   max {delays[-1] * 1000:5.0f} ms")
+    return p99
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--watchers", type=int, default=1000)
+    parser.add_argument("--changes", type=int, default=20)
+    parser.add_argument("--interval", type=float, default=1.5, help="seconds between changes")
+    parser.add_argument("--events-only", action="store_true", help="do not read the value after each event")
+    options = parser.parse_args()
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    settings = [f"limits.streams_per_principal={options.watchers}"]
+    with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory), 3, settings) as cluster:
+        is_met = asyncio.run(measure(cluster, options.watchers, options.changes, options.interval, not options.events_only))
+    return 0 if is_met else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

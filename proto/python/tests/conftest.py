@@ -1,0 +1,149 @@
+import asyncio
+import contextlib
+import inspect
+import os
+import subprocess
+import threading
+import uuid
+
+import pytest
+
+import holdfast
+from servers import Cluster, Relay
+
+
+@pytest.fixture(autouse=True)
+def isolated(tmp_path, monkeypatch):
+    """No test sees the configuration of whoever runs it, or starts a local server by accident."""
+    for name in list(os.environ):
+        if name.startswith(("HOLDFAST_", "FEDZK_")) and name != "HOLDFAST_BIN":
+            monkeypatch.delenv(name)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    monkeypatch.setenv("HOLDFAST_LOCAL", "off")
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture(scope="session")
+def pki(tmp_path_factory):
+    """An authority, and a client certificate that it has signed."""
+    folder = tmp_path_factory.mktemp("pki")
+    new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+    leaf = "-addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth -addext subjectAltName=DNS:app.example.org"
+    for command in (
+        f"{new} -subj /CN=clients -keyout ca.key -out ca.pem",
+        f"{new} -subj /CN=app -keyout app.key -out app.pem -CA ca.pem -CAkey ca.key {leaf}",
+    ):
+        subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
+    return folder
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory, pki):
+    folder = tmp_path_factory.mktemp("cluster")
+    settings = [f"tls.client_ca={pki}/ca.pem", f"backup.to={folder}/backups", "login.password_memory_kib=8192"]
+    with Cluster(folder, 1, settings) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def root(cluster):
+    """A client with all permissions and no cache, in a new environment."""
+    name = f"e{uuid.uuid4().hex[:10]}"
+    with holdfast.Client(profile=cluster.profile, environment=name, cache_ttl=0) as client:
+        client.request("POST", "/environments", json={"name": name})
+        yield client
+
+
+@pytest.fixture
+def configured(cluster, root, monkeypatch):
+    """Makes `Client()` without arguments use root's environment."""
+    monkeypatch.setenv("HOLDFAST_CONFIG", str(cluster.profile))
+    monkeypatch.setenv("HOLDFAST_ENV", root.environment)
+
+
+@pytest.fixture
+def policy(root):
+    def create(*capabilities, path="*"):
+        name = f"p{uuid.uuid4().hex[:10]}"
+        rule = {"environment": root.environment, "path": path, "capabilities": capabilities}
+        root.request("PUT", f"/policies/{name}", json={"rules": [rule]})
+        return name
+
+    return create
+
+
+@pytest.fixture
+def token(root, policy):
+    def create(*capabilities, path="*"):
+        return root.request("POST", "/tokens", json={"principal": "app", "policies": [policy(*capabilities, path=path)]})["token"]
+
+    return create
+
+
+@pytest.fixture
+def relay(cluster):
+    with contextlib.closing(Relay(cluster.addresses[0])) as relay:
+        yield relay
+
+
+class OnLoop:
+    """Calls an AsyncClient on an event loop in another thread, so that one test serves both clients."""
+
+    def __init__(self, target, loop):
+        self._target, self._loop = target, loop
+
+    def __getattr__(self, name):
+        member = getattr(self._target, name)
+        if name in ("rotation", "audit", "backups"):
+            return OnLoop(member, self._loop)
+        if name == "watch":
+            return lambda *args, **kwargs: self._iterate(member(*args, **kwargs))
+        if inspect.iscoroutinefunction(member):
+            return lambda *args, **kwargs: self._run(member(*args, **kwargs))
+        return member
+
+    def _run(self, awaitable):
+        async def wait():
+            return await awaitable
+
+        return asyncio.run_coroutine_threadsafe(wait(), self._loop).result(60)
+
+    def _iterate(self, items):
+        try:
+            while item := self._run(anext(items, None)):
+                yield item
+        finally:
+            self._run(items.aclose())
+
+
+@pytest.fixture(scope="session")
+def loop():
+    loop = asyncio.new_event_loop()
+    thread = threading.Thread(target=loop.run_forever)
+    thread.start()
+    yield loop
+    loop.call_soon_threadsafe(loop.stop)
+    thread.join()
+    loop.close()
+
+
+@pytest.fixture(params=["sync", "async"])
+def connect(request, cluster, root, loop):
+    """Creates clients in root's environment. A test that uses it runs once with each kind of client."""
+    with contextlib.ExitStack() as stack:
+
+        def create(*args, **options):
+            options = {"profile": cluster.profile, "environment": root.environment, **options}
+            is_sync = request.param == "sync"
+            client = holdfast.Client(*args, **options) if is_sync else OnLoop(holdfast.AsyncClient(*args, **options), loop)
+            stack.callback(client.close)
+            return client
+
+        yield create
+
+
+@pytest.fixture
+def reads(root):
+    """How often the cluster has been asked for a secret."""
+    return lambda path: len(root.audit.query(path, operation="secret.read"))

@@ -1,0 +1,221 @@
+import asyncio
+import gc
+import os
+import threading
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import holdfast
+from holdfast import _cache
+from servers import eventually
+
+
+@pytest.fixture
+def advance(monkeypatch):
+    """Moves the cache's clock forward."""
+    real, steps = _cache._now, []
+    monkeypatch.setattr(_cache, "_now", lambda: real() + sum(steps))
+    return steps.append
+
+
+def fails(read, kind):
+    try:
+        read()
+    except kind:
+        return True
+    return False
+
+
+def background_threads():
+    return [thread for thread in threading.enumerate() if thread.name == "holdfast"]
+
+
+def test_a_value_is_cached_refreshed_in_the_background_and_expires(connect, root, reads, advance):
+    root.put("key", "1")
+    client = connect(cache_ttl=100, push=False)
+    client.get("key")
+    root.put("key", "2")
+    assert (client.get("key").reveal(), reads("key")) == ("1", 1)
+    advance(91)
+    assert client.get("key").reveal() == "1"
+    eventually(lambda: client.get("key").reveal() == "2", 5)
+    assert reads("key") == 2
+    root.put("key", "3")
+    advance(101)
+    assert client.get("key").reveal() == "3"
+    root.put("key", "4")
+    assert client.get("key", cached=False).reveal() == "4"
+
+
+def test_changes_deletions_and_moves_are_pushed(connect, root, token):
+    client = connect(token=token("read", "list", path="app/*"), cache_ttl=3600)
+    for path in ("app/changed", "app/deleted", "app/moved"):
+        root.put(path, "1")
+        client.get(path)
+    root.put("app/changed", "2")
+    eventually(lambda: client.get("app/changed").reveal() == "2")
+    root.delete("app/deleted")
+    eventually(lambda: fails(lambda: client.get("app/deleted"), holdfast.SecretNotFoundError))
+    root.request("POST", f"/environments/{root.environment}/move", json={"from": "app/moved", "to": "app/there"})
+    eventually(lambda: fails(lambda: client.get("app/moved"), holdfast.SecretNotFoundError))
+
+
+def test_without_the_list_capability_the_ttl_applies_and_a_warning_says_so(connect, root, token, advance, caplog):
+    root.put("key", "1")
+    client = connect(token=token("read"))
+    client.get("key")
+    eventually(lambda: "push invalidation is off" in caplog.text)
+    for value in "23":
+        root.put("key", value)
+        advance(61)
+        assert client.get("key").reveal() == value
+    assert len(root.audit.query(operation="secret.watch")) == 1
+
+
+def test_an_outage_is_bridged_for_max_stale_only(connect, root, relay, advance, caplog):
+    root.put("key", "1")
+    client = connect(relay.address, cache_ttl=100, max_stale=200, push=False, timeout=1)
+    client.get("key")
+    relay.cut()
+    advance(250)
+    assert client.get("key").reveal() == client.get("key").reveal() == "1"
+    assert caplog.text.count("serving key from the cache") == 1
+    advance(51)
+    with pytest.raises(holdfast.BackendUnavailableError, match=relay.address):
+        client.get("key")
+
+
+def test_the_cache_catches_up_after_an_outage(connect, root, relay, advance):
+    root.put("key", "1")
+    client = connect(relay.address, cache_ttl=100, max_stale=3600, push=False, timeout=1)
+    client.get("key")
+    relay.cut()
+    root.put("key", "2")
+    advance(101)
+    assert client.get("key").reveal() == "1"
+    relay.is_down = False
+    advance(2)
+    eventually(lambda: client.get("key").reveal() == "2")
+
+
+def test_a_stale_value_does_not_hide_a_sealed_environment_or_an_expired_version(connect, root, advance):
+    root.put("short", "1", ttl=1000)
+    root.put("key", "1")
+    client = connect(cache_ttl=2000, max_stale=9000, push=False)
+    client.get("short"), client.get("key")
+    root.request("POST", f"/environments/{root.environment}/seal", json={})
+    for path in ("short", "key"):
+        advance(1001)
+        with pytest.raises(holdfast.BackendUnavailableError, match="sealed"):
+            client.get(path)
+    root.request("POST", f"/environments/{root.environment}/unseal", json={})
+
+
+def test_revoking_the_token_empties_the_cache(connect, root, token):
+    root.put("key", "1")
+    client = connect(token=token("read", "list"), cache_ttl=3600)
+    client.get("key")
+    eventually(lambda: root.audit.query(operation="secret.watch"))
+    client.request("DELETE", "/tokens/self")
+    eventually(lambda: fails(lambda: client.get("key"), holdfast.AccessDeniedError))
+
+
+def test_concurrent_misses_share_one_request(connect, root, reads):
+    root.put("key", "1")
+    client = connect()
+    with ThreadPoolExecutor(16) as pool:
+        assert set(pool.map(lambda _: client.get("key").reveal(), range(64))) == {"1"}
+    assert reads("key") == 1
+
+
+def test_a_writer_reads_its_own_write_while_others_fill_the_cache(connect):
+    client, done = connect(push=False), threading.Event()
+    client.put("key", "0")
+
+    def read():
+        while not done.wait(0.001):
+            client.invalidate("key")
+            client.get("key")
+
+    with ThreadPoolExecutor(3) as pool:
+        readers = [pool.submit(read) for _ in range(3)]
+        try:
+            for _ in range(25):
+                assert client.put("key", "x").version == client.get("key").version
+        finally:
+            done.set()
+    assert [reader.result() for reader in readers] == [None] * 3
+
+
+def test_a_cancelled_read_does_not_fail_those_that_wait_for_it(configured, root):
+    async def run():
+        async with holdfast.AsyncClient() as client:
+            first, second = asyncio.create_task(client.get("key")), asyncio.create_task(client.get("key"))
+            await asyncio.sleep(0)
+            first.cancel()
+            return await second
+
+    root.put("key", "1")
+    assert asyncio.run(run()).reveal() == "1"
+
+
+def test_an_async_client_works_in_one_event_loop_after_another(configured, root):
+    client = holdfast.AsyncClient()
+    with warnings.catch_warnings():
+        # The connections of a closed loop can only be left to the garbage collector.
+        warnings.simplefilter("ignore", ResourceWarning)
+        for value in "12":
+            root.put("key", value)
+            assert asyncio.run(client.get("key")).reveal() == value
+        del client
+        gc.collect()
+
+
+def test_parent_and_child_both_get_pushes_after_a_fork(configured, root):
+    root.put("key", "1")
+    with holdfast.Client(cache_ttl=3600) as client:
+        client.get("key")
+        eventually(lambda: root.audit.query(operation="secret.watch"))
+        # As if another thread held the lock at the moment of the fork.
+        client._api.cache._mutex.acquire()
+        if (child := os.fork()) == 0:
+            code = 1
+            try:
+                assert client.get("key").reveal() == "1"
+                root.put("key", "2")
+                eventually(lambda: client.get("key").reveal() == "2")
+                client.close()
+                code = 0
+            finally:
+                os._exit(code)
+        client._api.cache._mutex.release()
+        assert os.waitpid(child, 0)[1] == 0
+        root.put("key", "3")
+        eventually(lambda: client.get("key").reveal() == "3")
+    assert len(root.audit.query(operation="secret.watch")) == 2
+
+
+def test_closing_or_dropping_a_client_ends_its_threads(configured, root):
+    root.put("key", "1")
+    with holdfast.Client() as client:
+        client.get("key")
+        eventually(lambda: root.audit.query(operation="secret.watch"))
+        assert background_threads()
+    eventually(lambda: not background_threads(), 5)
+    with pytest.raises(holdfast.SecretsManagementError, match="closed"):
+        client.get("key")
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", ResourceWarning)
+        holdfast.Client().get("key")
+        eventually(lambda: not background_threads(), 5)
+        gc.collect()
+
+
+def test_closing_a_client_ends_a_watch_in_another_thread(configured, root):
+    with ThreadPoolExecutor(1) as pool:
+        with holdfast.Client() as client:
+            changes = pool.submit(list, client.watch())
+            eventually(lambda: client._api.transport.runtime._streams)
+        assert changes.result(5) == []

@@ -1,0 +1,80 @@
+import os
+
+import pytest
+from pydantic import BaseModel, SecretStr
+from pydantic_settings import BaseSettings, SettingsConfigDict
+
+import holdfast
+from holdfast import config
+from holdfast.pydantic import HoldfastSettingsSource
+
+
+@pytest.fixture(autouse=True)
+def stored(configured, root, monkeypatch):
+    monkeypatch.setattr(os, "environ", dict(os.environ))
+    root.put("mahavishnu/api-key", "key")
+    root.put("mahavishnu/db/password", "hunter2")
+    root.put("mahavishnu/smtp", {"user": "mail", "port": 587})
+    root.put("shared/login", {"user": "shared"})
+
+
+def test_variables_come_from_the_folder_unless_the_environment_sets_them(root, reads):
+    os.environ["MAHAVISHNU_SECRETS__API_KEY"] = "override"
+    os.environ["MAHAVISHNU_SECRETS__SMTP__USER"] = f"holdfast://{root.environment}/shared/login#user"
+    names = config.export("mahavishnu")
+    assert {name.removeprefix("MAHAVISHNU_SECRETS__"): os.environ[name] for name in names} == {
+        "API_KEY": "override",
+        "DB__PASSWORD": "hunter2",
+        "SMTP__PORT": "587",
+        "SMTP__USER": "shared",
+    }
+    assert reads("mahavishnu/api-key") == 0
+    assert "hunter2" not in repr(config.load("mahavishnu"))
+
+
+def test_a_broken_reference_names_its_variable():
+    os.environ["MAHAVISHNU_SECRETS__TOKEN"] = "holdfast:///typo"
+    with pytest.raises(holdfast.SecretNotFoundError, match=r"MAHAVISHNU_SECRETS__TOKEN: .*typo"):
+        config.load("mahavishnu")
+
+
+def test_two_secrets_with_one_variable_name_are_refused(root):
+    root.put("mahavishnu/api_key", "other")
+    with pytest.raises(holdfast.SecretsManagementError, match="both give MAHAVISHNU_SECRETS__API_KEY"):
+        config.load("mahavishnu")
+
+
+class Base(BaseSettings):
+    model_config = SettingsConfigDict(env_prefix="MAHAVISHNU_", env_nested_delimiter="__")
+
+    @classmethod
+    def settings_customise_sources(cls, settings_cls, init_settings, env_settings, dotenv_settings, file_secret_settings):
+        return init_settings, HoldfastSettingsSource(settings_cls, "mahavishnu"), env_settings
+
+
+def test_pydantic_settings_fill_a_nested_secrets_model():
+    class Smtp(BaseModel):
+        user: str
+        port: int
+
+    class Secrets(BaseModel):
+        api_key: SecretStr
+        db: dict[str, str]
+        smtp: Smtp | None = None
+
+    class Settings(Base):
+        secrets: Secrets
+
+    os.environ["MAHAVISHNU_SECRETS__API_KEY"] = "holdfast:///shared/login#user"
+    secrets = Settings().secrets
+    assert secrets.api_key.get_secret_value() == "shared"
+    assert (secrets.db, secrets.smtp) == ({"password": "hunter2"}, Smtp(user="mail", port=587))
+
+
+def test_pydantic_settings_read_only_the_secrets_that_have_a_field(reads):
+    class Settings(Base):
+        db_password: str
+        smtp_port: int
+
+    assert Settings().model_dump() == {"db_password": "hunter2", "smtp_port": 587}
+    assert reads("mahavishnu/api-key") == 0

@@ -1,0 +1,61 @@
+import os
+import signal
+import socket
+import stat
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+import holdfast
+from holdfast.local import LocalServer
+from servers import eventually
+
+
+@pytest.fixture
+def server(monkeypatch, tmp_path):
+    monkeypatch.delenv("HOLDFAST_LOCAL")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "état 'with' spaces"))
+    server = LocalServer()
+    yield server
+    server.stop()
+
+
+def read():
+    with holdfast.Client() as client:
+        assert client.is_local
+        return client.get("key").reveal()
+
+
+def test_the_local_server_is_shared_private_and_survives_what_happens_on_a_laptop(server, monkeypatch):
+    monkeypatch.setenv("APP_PASSWORD", "canary")
+    with ThreadPoolExecutor(4) as pool:
+        clients = list(pool.map(lambda _: holdfast.Client(), range(4)))
+    assert [client.put("key", "canary").version for client in clients] == [1, 2, 3, 4]
+    for client in clients:
+        client.close()
+    assert stat.S_IMODE(server.directory.stat().st_mode) == 0o700
+    files = [Path(f"/proc/{server.pid}/environ"), *(path for path in server.directory.rglob("*") if path.is_file())]
+    assert not [path for path in files if b"canary" in path.read_bytes()]
+
+    # It crashes, another program takes its port, and its certificate grows old.
+    os.kill(server.pid, signal.SIGKILL)
+    eventually(lambda: server.pid is None)
+    certificate = server.directory / "kit/node1/tls/client.pem"
+    old = certificate.read_text()
+    os.utime(certificate, (0, 0))
+    with socket.create_server(("127.0.0.1", int((server.directory / "port").read_text()))):
+        assert read() == "canary"
+    assert certificate.read_text() != old
+
+
+def test_it_can_be_turned_off():
+    with pytest.raises(holdfast.SecretsManagementError, match="HOLDFAST_LOCAL is off"):
+        read()
+
+
+def test_a_server_that_cannot_start_says_why(server):
+    server.start().stop()
+    (server.directory / "kit/node1/holdfast.toml").write_text("[nonsense]")
+    with pytest.raises(holdfast.BackendUnavailableError, match="nonsense"):
+        read()

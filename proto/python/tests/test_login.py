@@ -1,0 +1,120 @@
+import base64
+import hmac
+import json
+import re
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import holdfast
+from servers import eventually
+
+
+@pytest.fixture
+def grants(root, policy):
+    root.put("key", "value")
+    return {"policies": [policy("read", "list")], "ttl_ms": 600_000, "ttl_ms_max": 3_600_000}
+
+
+def machine(root, grants, **options):
+    root.request("POST", "/machines", json={"name": root.environment, "grants": grants, **options})
+    issued = root.request("POST", f"/machines/{root.environment}/secret-ids", json={})
+    return holdfast.MachineLogin(issued["role_id"], issued["secret_id"])
+
+
+def totp(seed, step):
+    digest = hmac.digest(base64.b32decode(seed), (int(time.time()) // 30 + step).to_bytes(8, "big"), "sha1")
+    return f"{(int.from_bytes(digest[digest[-1] & 15 :][:4], 'big') & 0x7FFFFFFF) % 10**6:06}"
+
+
+def base64url(content):
+    return base64.urlsafe_b64encode(content).rstrip(b"=").decode()
+
+
+def openssl(*arguments, content=None):
+    return subprocess.run(["openssl", *arguments], input=content, capture_output=True, check=True).stdout
+
+
+def test_password_login_with_a_second_factor(connect, root, grants):
+    user, password = root.environment, "correct horse battery staple"
+    root.request("POST", "/users", json={"name": user, "password": password, "grants": grants})
+    with pytest.raises(holdfast.AccessDeniedError):
+        connect(login=holdfast.PasswordLogin(user, "wrong")).get("key")
+    client = connect(login=holdfast.PasswordLogin(user, password))
+    seed = re.search("secret=([A-Z2-7]+)", client.request("POST", f"/users/{user}/totp", json={})["uri"])[1]
+    client.request("POST", f"/users/{user}/totp/confirm", json={"code": totp(seed, 0)})
+    client = connect(login=holdfast.PasswordLogin(user, password, code=lambda: totp(seed, 1)))
+    assert client.get("key").reveal() == "value"
+    assert client.request("GET", "/tokens/self")["mfa"]
+
+
+def test_certificate_login(connect, root, grants, pki):
+    root.request("PUT", f"/cert-roles/{root.environment}", json={"san_globs": ["app.example.org"], "grants": grants})
+    client = connect(login=holdfast.CertificateLogin(root.environment), cert_file=pki / "app.pem", key_file=pki / "app.key")
+    assert client.get("key").reveal() == "value"
+
+
+def test_jwt_and_kubernetes_login(connect, root, grants, tmp_path):
+    openssl("genpkey", "-algorithm", "ed25519", "-out", "key.pem")
+    key = {
+        "kty": "OKP",
+        "crv": "Ed25519",
+        "kid": "k",
+        "x": base64url(openssl("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")[-32:]),
+    }
+    url = f"https://{root.environment}.example.org"
+    issuer = {
+        "url": url,
+        "audience": "holdfast",
+        "jwks": json.dumps({"keys": [key]}),
+        "grants": grants,
+        "bound_claims": {"sub": "app"},
+    }
+    root.request("PUT", f"/issuers/{root.environment}", json=issuer)
+    claims = {"iss": url, "aud": "holdfast", "sub": "app", "iat": int(time.time()), "exp": int(time.time()) + 600}
+    signed = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "EdDSA", "kid": "k"}, claims))
+    (tmp_path / "signed").write_text(signed)
+    jwt = f"{signed}.{base64url(openssl('pkeyutl', '-sign', '-rawin', '-inkey', 'key.pem', '-in', 'signed'))}"
+    assert connect(login=holdfast.JwtLogin(root.environment, jwt)).get("key").reveal() == "value"
+
+    client = connect(login=holdfast.KubernetesLogin(root.environment, tmp_path / "token"))
+    with pytest.raises(holdfast.SecretsManagementError, match="cannot read the service account token"):
+        client.get("key")
+    (tmp_path / "token").write_text(jwt + "\n")
+    assert client.get("key").reveal() == "value"
+
+
+def test_concurrent_calls_share_one_login_and_a_revoked_token_is_replaced(connect, root, grants):
+    client = connect(login=machine(root, {**grants, "policies": ["root"]}), cache_ttl=0)
+    with ThreadPoolExecutor(8) as pool:
+        (accessor,) = set(pool.map(lambda _: client.request("GET", "/tokens/self")["accessor"], range(8)))
+    root.request("DELETE", f"/tokens/{accessor}")
+    assert client.put("key", "new").version == 2
+
+
+def test_an_idle_client_renews_its_token_so_one_login_is_enough(connect, root, grants):
+    client = connect(login=machine(root, {**grants, "ttl_ms": 3000}, secret_id_uses=1))
+    first = client.request("GET", "/tokens/self")
+    eventually(lambda: root.request("GET", f"/tokens/{first['accessor']}")["expires_at"] != first["expires_at"])
+    assert client.get("key").reveal() == "value"
+
+
+def test_pushes_continue_with_a_new_token(connect, root, grants):
+    client = connect(login=machine(root, grants), cache_ttl=3600)
+    client.get("key")
+    eventually(lambda: root.audit.query(operation="secret.watch"))
+    root.request("DELETE", f"/tokens/{client.request('GET', '/tokens/self')['accessor']}")
+    root.put("key", "new")
+    eventually(lambda: client.get("key").reveal() == "new")
+
+
+def test_a_replaced_token_file_is_read_again(connect, root, token, tmp_path):
+    root.put("key", "value")
+    file = tmp_path / "token"
+    file.write_text(token("read"))
+    client = connect(token_file=file, cache_ttl=0)
+    client.request("DELETE", "/tokens/self")
+    file.write_text(token("read"))
+    assert client.get("key").reveal() == "value"

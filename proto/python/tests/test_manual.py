@@ -1,0 +1,34 @@
+import doctest
+import os
+from pathlib import Path
+
+import pytest
+from fedzk.config.secrets_manager import get_secrets_manager
+
+import holdfast
+from manual import examples
+
+
+@pytest.mark.parametrize("page", ["python.md", "python-compat.md"])
+def test_the_examples_of_a_page_run_in_order(page, configured, cluster, root, monkeypatch):
+    name = root.environment
+    root.request("POST", "/machines", json={"name": name, "grants": {"policies": ["root"], "ttl_ms": 600_000}})
+    issued = root.request("POST", f"/machines/{name}/secret-ids", json={})
+    Path("secret-id").write_text(issued["secret_id"])
+    monkeypatch.setattr(os, "environ", {**os.environ, "ROLE_ID": issued["role_id"]})
+    names = {"__name__": "manual"}
+    try:
+        assert examples(page)
+        for example in examples(page):
+            example = example.replace("https://holdfast.example.com:7100", cluster.addresses[0]).replace("production", name)
+            exec(example.replace("/etc/holdfast/ca.pem", str(cluster.ca_file)).replace("/run/secrets/", ""), names)
+    finally:
+        for value in names.values():
+            if isinstance(client := getattr(value, "client", value), holdfast.Client):
+                client.close()
+        get_secrets_manager.cache_clear()
+
+
+def test_the_examples_in_docstrings_run():
+    result = doctest.testmod(holdfast._secret)
+    assert result.attempted and not result.failed
