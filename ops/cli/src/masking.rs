@@ -1,0 +1,128 @@
+//! Hides secret values in a stream of bytes, as they are and in their usual encodings.
+//!
+//! A [`Masker`] holds back only the bytes that may be the start of a value, so the result does not depend on how the stream is cut into
+//! chunks. Overlapping and adjacent matches become one `***`. Every other byte passes unchanged.
+//!
+//! This module uses nothing but the standard library, so that `examples/mask_speed.rs` builds with `rustc` alone.
+
+// Explicit paths, because the benchmark includes this file from another folder.
+#[path = "masking/encodings.rs"]
+mod encodings;
+#[path = "masking/patterns.rs"]
+mod patterns;
+#[cfg(test)]
+#[path = "masking/tests.rs"]
+mod tests;
+
+use std::{collections::VecDeque, ops::Range};
+
+pub(crate) use patterns::Patterns;
+
+/// Shorter values are not masked: they occur in ordinary output all the time.
+pub(crate) const VALUE_BYTES_MIN: usize = 4;
+
+const REPLACEMENT: &[u8] = b"***";
+
+/// Encoders wrap base64 at 60 (Ruby), 64 (OpenSSL) or 76 (coreutils, MIME) columns.
+const WRAPPED_LINE_MIN: usize = 60;
+
+/// The state of one masked stream.
+#[derive(Default)]
+pub(crate) struct Masker {
+    /// Input that has not been written yet, without the line breaks of wrapped base64, so that a match can span them.
+    pending: Vec<u8>,
+    /// Those line breaks, each with the position in `pending` of the byte that follows it.
+    breaks: VecDeque<(usize, u8)>,
+    /// Bytes of `pending` before this position are part of a match.
+    hidden_until: usize,
+    /// Whether the last thing written was the replacement.
+    is_hiding: bool,
+    /// How many base64 characters the input ends with, up to `WRAPPED_LINE_MIN`.
+    base64_run: usize,
+    /// Whether the input ends with the carriage return of a wrapped line.
+    is_after_wrap: bool,
+}
+
+impl Masker {
+    /// Takes the next chunk, and appends to `out` all that can be decided.
+    pub(crate) fn push(&mut self, patterns: &Patterns, chunk: &[u8], out: &mut Vec<u8>) {
+        for line in chunk.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
+            match line {
+                [text @ .., end @ (b'\n' | b'\r')] => {
+                    self.append(text);
+                    self.end_line(*end);
+                }
+                text => self.append(text),
+            }
+        }
+        self.scan(patterns, false, out);
+    }
+
+    /// Appends what was held back, at the end of the stream.
+    pub(crate) fn finish(mut self, patterns: &Patterns, out: &mut Vec<u8>) {
+        self.scan(patterns, true, out);
+    }
+
+    fn append(&mut self, text: &[u8]) {
+        let is_base64 = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'-' | b'_');
+        let run = text.iter().rev().take(WRAPPED_LINE_MIN).take_while(is_base64).count();
+        self.base64_run = if run == text.len() { (self.base64_run + run).min(WRAPPED_LINE_MIN) } else { run };
+        self.is_after_wrap &= text.is_empty();
+        self.pending.extend_from_slice(text);
+    }
+
+    fn end_line(&mut self, end: u8) {
+        let is_wrap = self.base64_run == WRAPPED_LINE_MIN || (self.is_after_wrap && end == b'\n');
+        if is_wrap {
+            self.breaks.push_back((self.pending.len(), end));
+        } else {
+            self.pending.push(end);
+        }
+        self.is_after_wrap = is_wrap && end == b'\r';
+        self.base64_run = 0;
+    }
+
+    fn scan(&mut self, patterns: &Patterns, is_last: bool, out: &mut Vec<u8>) {
+        let (mut written, mut at) = (0, 0);
+        loop {
+            at += patterns.skip(&self.pending[at..]);
+            let rest = &self.pending[at..];
+            if rest.is_empty() || (!is_last && patterns.may_continue(rest)) {
+                break;
+            }
+            if let Some(length) = patterns.longest_at_start(rest) {
+                self.write(written..at, out);
+                written = at;
+                self.hidden_until = self.hidden_until.max(at + length);
+            }
+            at += 1;
+        }
+        self.write(written..at, out);
+        self.pending.drain(..at);
+        self.hidden_until = self.hidden_until.saturating_sub(at);
+        self.breaks.iter_mut().for_each(|(position, _)| *position -= at);
+    }
+
+    /// Writes a part of `pending`, with the line breaks that were taken out of it.
+    fn write(&mut self, Range { mut start, end }: Range<usize>, out: &mut Vec<u8>) {
+        while let Some((position, byte)) = self.breaks.pop_front_if(|(position, _)| *position <= end) {
+            self.write_unbroken(start..position, out);
+            out.push(byte);
+            self.is_hiding = false;
+            start = position;
+        }
+        self.write_unbroken(start..end, out);
+    }
+
+    fn write_unbroken(&mut self, Range { start, end }: Range<usize>, out: &mut Vec<u8>) {
+        let visible = self.hidden_until.clamp(start, end);
+        if start < visible && !self.is_hiding {
+            out.extend_from_slice(REPLACEMENT);
+            self.is_hiding = true;
+        }
+        if visible < end {
+            out.extend_from_slice(&self.pending[visible..end]);
+            self.is_hiding = false;
+        }
+    }
+}
