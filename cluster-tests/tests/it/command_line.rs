@@ -29,6 +29,8 @@ impl Desk {
         let mut command = Command::new(binary("holdfast"));
         command.args(arguments).env("HOLDFAST_CONFIG", self.cluster.kit().join("client.toml")).stdin(Stdio::null());
         command.env("XDG_STATE_HOME", self.directory.path().join("state")).env_remove("HOLDFAST_TOKEN");
+        // In CI, `run` would mask the values that tests look for.
+        command.env("CI", "false");
         command
     }
 

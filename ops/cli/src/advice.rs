@@ -8,7 +8,8 @@ use crate::{
 };
 
 /// Commands that are about secrets.
-const SECRETS: [&str; 10] = ["secret", "get", "put", "ls", "rm", "run", "import", "export", "watch", "wrap"];
+const SECRETS: [&str; 13] =
+    ["template", "agent", "session", "secret", "get", "put", "ls", "rm", "run", "import", "export", "watch", "wrap"];
 
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {

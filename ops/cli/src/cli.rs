@@ -150,6 +150,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         | Command::Man(_)
         | Command::Version
         | Command::ExitCodes
+        | Command::Session(commands::session::Command::Prune { follow: Some(_) })
         | Command::Cluster(cluster::Command::Join(_))
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
         _ => Session::new(cli.globals.clone(), &|name| Some(bare_value(&std::env::var(name).ok()?).to_owned()))?,

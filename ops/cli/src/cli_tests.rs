@@ -119,7 +119,9 @@ fn no_argument_takes_a_token_or_a_value() {
     for (name, command) in commands() {
         for argument in command.get_arguments() {
             let id = argument.get_id().as_str();
-            assert!(!["token", "value", "password", "secret"].contains(&id), "{name} takes {id}");
+            // The one exception warns each time that it is used.
+            let is_exception = name == "holdfast secret create" && id == "value";
+            assert!(is_exception || !["token", "value", "password", "secret"].contains(&id), "{name} takes {id}");
         }
     }
 }

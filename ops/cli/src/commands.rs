@@ -1,5 +1,6 @@
 //! The commands: a file for each noun, with its arguments and what it does with them, and the list of all.
 
+pub(crate) mod agent;
 pub(crate) mod alert;
 pub(crate) mod audit;
 pub(crate) mod cert_role;
@@ -25,7 +26,9 @@ pub(crate) mod rotate;
 pub(crate) mod rule;
 pub(crate) mod run;
 pub(crate) mod secret;
+pub(crate) mod session;
 pub(crate) mod snapshot;
+pub(crate) mod template;
 pub(crate) mod token;
 pub(crate) mod transit;
 pub(crate) mod unwrap;
@@ -61,6 +64,13 @@ pub(crate) enum Command {
     Delete(secret::Delete),
     /// Run a program with secrets as environment variables.
     Run(run::Run),
+    /// Render a template with secrets in it to a file.
+    Template(template::Template),
+    /// Log in, render templates, and keep their files up to date.
+    Agent(agent::Agent),
+    /// Manage development sessions: a short-lived token, files and an offline cache for one repository.
+    #[command(subcommand)]
+    Session(session::Command),
     /// Manage secrets: versions, metadata, search, copy and move.
     #[command(subcommand, visible_alias = "secrets")]
     Secret(secret::Command),
@@ -162,6 +172,9 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::List(command) => command.run(session).await,
         Command::Delete(command) => command.run(session).await,
         Command::Run(command) => command.run(session).await,
+        Command::Template(command) => command.run(session).await,
+        Command::Agent(command) => command.run(session).await,
+        Command::Session(command) => command.run(session).await,
         Command::Secret(command) => command.run(session).await,
         Command::Environment(command) => command.run(session).await,
         Command::Import(command) => command.run(session).await,

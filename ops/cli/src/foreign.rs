@@ -26,7 +26,7 @@ const WORDS: [(&[&str], &str); 18] = [
     (&["auth", "signin"], "`holdfast login USER`"),
     (&["init", "seal", "unseal", "rekey"], "a subcommand of `holdfast operator`"),
     (&["envs", "environments"], "`holdfast env list`"),
-    (&["server", "agent", "start"], "`holdfastd`, the server"),
+    (&["server", "start"], "`holdfastd`, the server"),
 ];
 
 /// Verbs behind a noun such as `policy`, and those that may do the same there: the first that the noun has.
@@ -39,8 +39,7 @@ const VERBS: [(&[&str], &[&str]); 5] = [
 ];
 
 /// Flags that a command here does not have, and what is meant.
-const FLAGS: [(&[&str], &str); 4] = [
-    (&["--env-file"], "`holdfast import FILE`: `run` passes stored secrets to a program and reads no file"),
+const FLAGS: [(&[&str], &str); 3] = [
     (&["--json", "--yaml", "--format"], "`-o json` or `-o yaml`"),
     (&["--value", "--data", "--from-literal"], "- for standard input, or nothing to be prompted: a value is never an argument"),
     (&["--from-file"], "`@FILE` after the path"),
@@ -149,8 +148,7 @@ mod tests {
     #[test]
     fn flags_of_other_tools_lead_to_what_does_the_same() {
         for (arguments, ours) in [
-            (&["run", "--env-file", ".env", "--", "true"][..], "`holdfast import FILE`"),
-            (&["ls", "--json"], "`-o json`"),
+            (&["ls", "--json"][..], "`-o json`"),
             (&["put", "a", "--value", "hunter2"], "a value is never an argument"),
             (&["get", "-field=password", "a"], "write --field"),
             (&["ls", "-env", "qa"], "write --env"),

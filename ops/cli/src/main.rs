@@ -3,13 +3,16 @@
 //! The tree of commands is in [`cli`], each noun has a file in [`commands`], and all that is printed goes through [`output`].
 //!
 //! # This program never
-//! takes a secret as an argument, shows a value on a terminal unasked, or links the server.
+//! takes a secret as an argument (but `secrets create --value`, with a warning), shows a value on a terminal unasked, or links the server.
 
 mod accessor;
 mod advice;
+mod agent;
 mod cli;
 mod commands;
 mod completion;
+mod delivery;
+mod dev_session;
 mod documents;
 mod exit;
 mod flag_rules;
@@ -18,11 +21,14 @@ mod foreign;
 mod help;
 mod input;
 mod journal;
+mod masking;
 mod node_files;
 mod numbers;
 mod output;
+mod process;
 mod server;
 mod settings;
+mod templates;
 mod ticket;
 mod transfer;
 mod value;

@@ -30,6 +30,7 @@ pub(crate) enum Format {
 }
 
 /// Where the answer goes, and in what form.
+#[derive(Clone)]
 pub(crate) struct Output {
     chosen: Option<Format>,
     quiet: bool,

@@ -1,12 +1,16 @@
 //! Where the cluster is and who asks: the command line, then the environment, then the profile file.
 
 mod bare;
+mod connection;
 mod credentials;
 mod profile;
 
 use std::{
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -18,7 +22,10 @@ use proto_client::{Client, ClientConfig, Identity, Token};
 use proto_text::with_unix_line_ends;
 use zeroize::Zeroizing;
 
-pub(crate) use self::bare::Bare;
+pub(crate) use self::{
+    bare::Bare,
+    connection::{Connection, cache_home, state_home},
+};
 use self::{
     credentials::{TOKEN_VARIABLES, TokenFrom, login_file, read_token, token, write_private},
     profile::{profile, with_scheme},
@@ -142,12 +149,15 @@ pub(crate) struct Globals {
 }
 
 /// Everything a command needs besides its own arguments.
+#[derive(Clone)]
 pub(crate) struct Session {
+    /// What flags and variables said, before the profile filled in the rest.
+    given: Globals,
     pub(crate) out: Output,
     pub(crate) yes: bool,
     pub(crate) addresses: Vec<String>,
     environment: Option<String>,
-    has_used_environment: AtomicBool,
+    has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,
     /// The name in the nodes' certificates, where it is not the host of the address.
@@ -174,6 +184,7 @@ pub(crate) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 impl Session {
     /// Puts the settings together. Opens no connection.
     pub(crate) fn new(globals: Globals, variables: Variables<'_>) -> Result<Session, Failure> {
+        let given = globals.clone();
         let out = Output::new(globals.output, globals.quiet);
         let profile = profile(globals.profile_file.as_deref(), variables)?;
         let default = || vec![ADDRESS_DEFAULT.to_owned()];
@@ -188,12 +199,13 @@ impl Session {
         let kept = login_file.clone().filter(|file| file.is_file());
         let (token, token_from) = token(globals.token_file, kept, profile.token_file, variables, &out)?;
         Ok(Session {
+            given,
             out,
             yes: globals.yes,
             addresses,
             // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
             environment: globals.environment.or(profile.environment).map(|name| name.trim().to_owned()),
-            has_used_environment: AtomicBool::default(),
+            has_used_environment: Arc::default(),
             ca_file: globals.ca_file.or(profile.ca_file),
             certificate: globals.cert_file.zip(globals.key_file),
             server_name: profile.server_name,
@@ -209,11 +221,12 @@ impl Session {
     /// For commands that need no settings of a cluster: only how to print counts, and how long to wait.
     pub(crate) fn offline(globals: &Globals) -> Session {
         Session {
+            given: globals.clone(),
             out: Output::new(globals.output, globals.quiet),
             yes: globals.yes,
             addresses: Vec::new(),
             environment: None,
-            has_used_environment: AtomicBool::default(),
+            has_used_environment: Arc::default(),
             ca_file: None,
             certificate: None,
             server_name: None,

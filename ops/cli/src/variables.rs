@@ -11,8 +11,11 @@ use crate::{exit::Failure, value::Plain};
 
 /// A name that every shell takes.
 pub(crate) fn variable(name: &str) -> String {
-    let upper = |sign: char| if sign.is_ascii_alphanumeric() { sign.to_ascii_uppercase() } else { '_' };
-    let text: String = name.chars().map(upper).collect();
+    identifier(name).to_ascii_uppercase()
+}
+
+fn identifier(name: &str) -> String {
+    let text: String = name.chars().map(|sign| if sign.is_ascii_alphanumeric() { sign } else { '_' }).collect();
     if text.starts_with(|sign: char| sign.is_ascii_digit()) { format!("_{text}") } else { text }
 }
 
@@ -53,15 +56,48 @@ type Setting = Option<Zeroizing<Vec<u8>>>;
 
 /// Variables by name, each with the secret that it comes from.
 #[derive(Default)]
-pub(crate) struct Variables(BTreeMap<String, (String, Setting)>);
+pub(crate) struct Variables(BTreeMap<String, (String, Setting)>, Case);
+
+/// The case of the letters in a variable's name.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Case {
+    #[default]
+    Upper,
+    Kept,
+}
 
 impl Variables {
+    /// No variables yet. With `keep_case`, letters in their names stay as they are in the path.
+    pub(crate) fn with_case(keep_case: bool) -> Variables {
+        Variables(BTreeMap::new(), if keep_case { Case::Kept } else { Case::Upper })
+    }
+
+    /// The name of the variable for a path or field.
+    pub(crate) fn name(&self, name: &str) -> String {
+        if self.1 == Case::Upper { variable(name) } else { identifier(name) }
+    }
+
+    /// Adds `other`, whose variables override those of the same name.
+    pub(crate) fn overlay(&mut self, other: Variables) {
+        self.0.extend(other.0);
+    }
+
+    /// Sets or overrides the variable with exactly this name.
+    pub(crate) fn set(&mut self, name: &str, value: Setting) {
+        self.0.insert(name.to_owned(), (name.to_owned(), value));
+    }
+
+    /// Removes the variables whose names match, and returns those names.
+    pub(crate) fn remove_if(&mut self, matches: impl Fn(&str) -> bool) -> Vec<String> {
+        self.0.extract_if(.., |name, _| matches(name)).map(|(name, _)| name).collect()
+    }
+
     /// Adds what the secret at `path` becomes when it is called `name`.
     ///
     /// # Errors
     /// When another secret, or another field, has that name already.
     pub(crate) fn add(&mut self, path: &str, name: &str, plain: &Plain) -> Result<(), Failure> {
-        self.insert(variable(name), path.to_owned(), Some(plain.raw()))?;
+        self.insert(self.name(name), path.to_owned(), Some(plain.raw()))?;
         self.add_fields(path, &format!("{name}/"), plain)
     }
 
@@ -72,7 +108,7 @@ impl Variables {
     pub(crate) fn add_fields(&mut self, path: &str, start: &str, plain: &Plain) -> Result<(), Failure> {
         for field in plain.field_names() {
             let value = plain.field(field).filter(|_| !plain.is_null(field));
-            self.insert(variable(&format!("{start}{field}")), format!("{path} ({field})"), value)?;
+            self.insert(self.name(&format!("{start}{field}")), format!("{path} ({field})"), value)?;
         }
         Ok(())
     }
@@ -96,7 +132,7 @@ impl Variables {
             let mut known: Vec<_> = self.0.keys().chain(unread).map(String::as_str).collect();
             known.sort_unstable();
             let why = match variable(missing) {
-                name if name != *missing => format!("variables are named as {name} is"),
+                name if name != *missing && known.contains(&name.as_str()) => format!("variables are named as {name} is"),
                 _ if known.is_empty() => "there is none".to_owned(),
                 _ if known.len() > SHOWN => format!("there are {} and {} more", known[..SHOWN].join(", "), known.len() - SHOWN),
                 _ => format!("there are {}", known.join(", ")),
@@ -111,8 +147,7 @@ impl Variables {
     /// Takes away those that are the machine's own: with another PATH no program is found, and whoever writes a secret `ld-preload` would
     /// run his own. Their names.
     pub(crate) fn spare_the_machine(&mut self) -> Vec<String> {
-        let spared = self.0.extract_if(.., |name, _| is_of_the_machine(name));
-        spared.map(|(name, _)| name).collect()
+        self.remove_if(is_of_the_machine)
     }
 
     /// Names and values, by name.
@@ -123,10 +158,6 @@ impl Variables {
     /// Names for which there is no value.
     pub(crate) fn without_value(&self) -> Vec<&str> {
         self.0.iter().filter(|(_, (_, value))| value.is_none()).map(|(name, _)| name.as_str()).collect()
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
     }
 }
 

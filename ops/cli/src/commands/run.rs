@@ -1,20 +1,24 @@
 //! `holdfast run`: a program with secrets as variables of its environment.
 
-use std::{
-    ffi::{OsStr, OsString},
-    process::Command,
-};
+mod launch;
+mod supervisor;
+
+use std::{ffi::OsString, os::unix::process::CommandExt, path::PathBuf, time::Duration};
 
 use clap::Args;
-use proto_client::Client;
-use zeroize::Zeroizing;
+use rustix::process::Signal;
 
-use super::{folder_of, secret, secrets_below};
+use self::{
+    launch::Launch,
+    supervisor::{OnChange, Supervisor},
+};
 use crate::{
-    exit::{Exit, Failure},
+    delivery::{Reader, Selection},
+    dev_session::{Access, Project, SessionFlags},
+    exit::Failure,
+    output::time,
+    process::parse_signal,
     settings::Session,
-    transfer::several,
-    variables::{Variables, variable},
 };
 
 const EXAMPLES: &str = "\
@@ -22,178 +26,103 @@ Examples:
   holdfast run -e development --prefix app/ -- npm start
   holdfast run --prefix shared/ --prefix app/ -- ./server --port 8080
   holdfast run --prefix app/ --only DB_PASSWORD,API_KEY -- sh -c 'psql \"$DB_URL\"'
+  holdfast run --env-file secrets.env --mask -- ./deploy.sh
+  holdfast run --prefix app/ --watch -- ./server
 
-Names are made as `holdfast export --variables` makes them: the path below the folder, in capitals, with _ for every other sign.
-app/db/api-key is DB_API_KEY. A secret with fields is JSON in one variable, and each field is one, too:
-app/login is LOGIN, LOGIN_USER and LOGIN_PASSWORD. A field that is null is no variable.
-Variables that programs take orders from, such as PATH, LD_PRELOAD and NODE_OPTIONS, stay as they are, unless --only names them.
-The program takes this one's place: signals, terminal and exit code are its own. No file and no argument holds a value.";
+A variable is named after the path below the folder, in upper case, with _ for every other character: app/db/api-key is DB_API_KEY.
+A secret with fields is JSON in one variable, and each field is a variable too: app/login is LOGIN, LOGIN_USER and LOGIN_PASSWORD.
+An env file names variables itself: DB_PASSWORD=holdfast://production/db/login#password
+A folder does not set variables that control how programs run, such as PATH, LD_PRELOAD and PYTHONPATH, unless --allow or --only names them.
+The program does not get HOLDFAST_TOKEN. Its exit code is the exit code of this command. No file and no argument holds a value.";
+
+/// Between SIGTERM and SIGKILL.
+const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
 /// Starts a program with secrets as variables.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Run {
-    /// Folders whose secrets it gets; the whole environment when left out.
+    /// A folder whose secrets the program gets; a later one overrides an earlier one. Without this and --env-file: what the development
+    /// session lists, or else the whole environment.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
-    /// Only these variables. Nothing else is read.
+    /// A dotenv file whose values are holdfast:// references or plain text. It overrides folders and earlier files.
+    #[arg(long, value_name = "FILE")]
+    env_file: Vec<PathBuf>,
+    /// Set only these variables. Nothing else is read.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
+    /// Let folders set these variables although they control how programs run.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    allow: Vec<String>,
+    /// Do not convert names to upper case, as TF_VAR_db_password needs.
+    #[arg(long)]
+    keep_case: bool,
+    /// Give the program the token in use, as HOLDFAST_TOKEN.
+    #[arg(long)]
+    pass_token: bool,
+    /// Replace secret values in the program's output with ***. This is the default when CI is set.
+    #[arg(long, overrides_with = "no_mask")]
+    mask: bool,
+    /// Do not mask, even when CI is set.
+    #[arg(long)]
+    no_mask: bool,
+    /// Restart the program when one of its variables changes.
+    #[arg(long)]
+    watch: bool,
+    /// With --watch: send this signal, such as HUP, instead of restarting. The program keeps its old variables.
+    #[arg(long, value_name = "SIGNAL", requires = "watch", value_parser = parse_signal)]
+    signal: Option<Signal>,
+    /// With --watch: how long the program has to exit after SIGTERM before it is killed [default: 30s].
+    #[arg(long, value_name = "DURATION", requires = "watch", conflicts_with = "signal", value_parser = time::parse_duration)]
+    stop_timeout: Option<Duration>,
+    #[command(flatten)]
+    session: SessionFlags,
     /// The program and its arguments.
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     command: Vec<OsString>,
 }
 
 impl Run {
-    /// Comes back only when the program was not started, or where it cannot take this one's place.
+    /// Returns only if the program could not be started.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let client = session.client().await?;
-        let mut prefixes: Vec<Option<&str>> = self.prefix.iter().map(|prefix| Some(prefix.as_str())).collect();
-        if prefixes.is_empty() {
-            prefixes.push(None);
+        let access = Access::open(session, &self.session).await?;
+        let selection = self.selection(&access)?;
+        let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
+        selected.warnings.iter().for_each(|warning| session.out.warn(warning));
+        let launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
+        launch::explain(&session.out, &selected.variables);
+        let is_masked = self.mask || (!self.no_mask && is_ci(std::env::var("CI").ok().as_deref()));
+        if !is_masked && !self.watch {
+            // The program takes the place of this one, so that nothing stands between it and its terminal, its signals and its parent.
+            return Err(launch.failure(&launch.command(&selected.variables)?.exec()));
         }
-        let mut variables = Variables::default();
-        let mut unread = Vec::new();
-        for prefix in prefixes {
-            unread.extend(self.gather(session, &client, prefix, &mut variables).await?);
+        let restart = OnChange::Restart(self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT));
+        let on_change = self.watch.then(|| self.signal.map_or(restart, OnChange::Signal));
+        Supervisor { access: &access, selection: &selection, launch, is_masked, on_change }.run(selected.variables, reader).await
+    }
+
+    fn selection(&self, access: &Access) -> Result<Selection, Failure> {
+        let mut selection = Selection { prefixes: self.prefix.iter().cloned().map(Some).collect(), ..Selection::default() };
+        for file in &self.env_file {
+            selection.add_env_file(file)?;
         }
-        if self.only.is_empty() {
-            let spared = variables.spare_the_machine();
-            if !spared.is_empty() {
-                let names = several(&spared);
-                session.out.warn(&format!("{names} stay as they are here: --only gives the program the secrets of these names"));
+        if self.prefix.is_empty() && self.env_file.is_empty() {
+            match &access.session {
+                Some(session) => selection = Project::load(&session.record.root)?.selection,
+                None => selection.prefixes.push(None),
             }
-        } else {
-            variables.keep(&self.only, &unread)?;
         }
-        if variables.is_empty() {
-            let below = if self.prefix.is_empty() { String::new() } else { format!(" below {}", self.prefix.join(", ")) };
-            session.out.warn(&format!("there are no secrets{below}: the program gets no variables"));
-        }
-        let [program, arguments @ ..] = self.command.as_slice() else {
-            return Err(Failure::usage("no program is named", "there is nothing behind --", "name one, such as -- npm start"));
-        };
-        let mut command = Command::new(program);
-        command.args(arguments);
-        for (name, value) in variables.iter() {
-            command.env(name, as_variable(name, value)?);
-        }
-        let without_value = variables.without_value();
-        for name in &without_value {
-            command.env_remove(name);
-        }
-        if !without_value.is_empty() {
-            let names = several(&without_value);
-            session.out.note(&format!("the program gets no variable {names}: the field is null, which is no value"));
-        }
-        replaced(session, &variables);
-        start(command, program)
-    }
-
-    /// Reads what a folder holds, as far as it is wanted; the names of the variables that the rest would be.
-    async fn gather(
-        &self,
-        session: &Session,
-        client: &Client,
-        prefix: Option<&str>,
-        variables: &mut Variables,
-    ) -> Result<Vec<String>, Failure> {
-        let (environment, start) = folder_of(session, client, prefix).await?;
-        let below = |path: &str| path.strip_prefix(&start).unwrap_or(path).to_owned();
-        let found = secrets_below(client, &environment, &start).await?;
-        let (paths, others): (Vec<String>, Vec<String>) =
-            found.into_iter().map(|secret| secret.path).partition(|path| self.wants(&below(path)));
-        for (path, plain) in paths.iter().zip(secret::values(client, &environment, &paths).await?) {
-            variables.add(path, &below(path), &plain)?;
-        }
-        Ok(others.iter().map(|path| variable(&below(path))).collect())
-    }
-
-    /// Whether what is called so may become a variable that is wanted: its fields are known when it has been read.
-    fn wants(&self, name: &str) -> bool {
-        let name = variable(name);
-        let is_part = |only: &String| only.strip_prefix(&name).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
-        self.only.is_empty() || self.only.iter().any(is_part)
+        Ok(Selection {
+            only: self.only.clone(),
+            allow: self.allow.clone(),
+            keep_case: selection.keep_case || self.keep_case,
+            ..selection
+        })
     }
 }
 
-/// Says which variables were there already: a program that gets another value than the shell shows is hard to understand.
-fn replaced(session: &Session, variables: &Variables) {
-    let differs = |(name, value): &(&str, &Zeroizing<Vec<u8>>)| {
-        std::env::var_os(name).is_some_and(|set| set.as_encoded_bytes() != value.as_slice())
-    };
-    let names: Vec<_> = variables.iter().filter(differs).map(|(name, _)| name).collect();
-    if !names.is_empty() {
-        session.out.note(&format!("{} had another value here; the program gets the secret", names.join(", ")));
-    }
-}
-
-#[cfg(unix)]
-fn as_variable<'a>(name: &str, value: &'a [u8]) -> Result<&'a OsStr, Failure> {
-    if value.contains(&0) {
-        return Err(unfit(name, "a zero byte is in it, which no variable can hold"));
-    }
-    Ok(std::os::unix::ffi::OsStrExt::from_bytes(value))
-}
-
-#[cfg(not(unix))]
-fn as_variable<'a>(name: &str, value: &'a [u8]) -> Result<&'a OsStr, Failure> {
-    let text = std::str::from_utf8(value).map_err(|_| unfit(name, "it is not text"))?;
-    if text.contains('\0') { Err(unfit(name, "a zero byte is in it, which no variable can hold")) } else { Ok(OsStr::new(text)) }
-}
-
-fn unfit(name: &str, why: &str) -> Failure {
-    let next = "--only names those that the program needs; `holdfast get PATH > FILE` writes bytes to a file";
-    Failure::usage(format!("cannot make a variable of {name}"), why, next)
-}
-
-/// The program takes the place of this one, so that nothing is between it and its terminal, its signals and its parent.
-#[cfg(unix)]
-fn start(mut command: Command, program: &OsStr) -> Result<(), Failure> {
-    let error = std::os::unix::process::CommandExt::exec(&mut command);
-    Err(not_started(program, &error))
-}
-
-#[cfg(not(unix))]
-fn start(mut command: Command, program: &OsStr) -> Result<(), Failure> {
-    let status = command.status().map_err(|error| not_started(program, &error))?;
-    std::process::exit(status.code().unwrap_or(1))
-}
-
-fn not_started(program: &OsStr, error: &std::io::Error) -> Failure {
-    let what = format!("cannot start {}", program.to_string_lossy());
-    match error.kind() {
-        std::io::ErrorKind::NotFound => {
-            let is_line = program.as_encoded_bytes().contains(&b' ');
-            let next = if is_line { "a line for a shell is started by one: -- sh -c 'LINE'" } else { "check its name and PATH" };
-            Failure::new(Exit::NoProgram, what, "there is no such program").next(next)
-        }
-        std::io::ErrorKind::PermissionDenied => Failure::new(Exit::CannotStart, what, "this user may not run it")
-            .next("check its permissions: chmod +x makes a program of a file"),
-        std::io::ErrorKind::ArgumentListTooLong => {
-            Failure::new(Exit::CannotStart, what, "its variables and arguments are too large together")
-                .next("--only names the variables that it needs")
-        }
-        _ => Failure::new(Exit::CannotStart, what, error.to_string()).next("see whether it starts without `holdfast run`"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn run(only: &[&str]) -> Run {
-        Run { prefix: Vec::new(), only: only.iter().map(|name| (*name).to_owned()).collect(), command: Vec::new() }
-    }
-
-    #[test]
-    fn only_what_may_be_wanted_is_read() {
-        assert!(run(&[]).wants("anything"));
-        let some = run(&["DB_PASSWORD", "LOGIN_USER"]);
-        for (name, wanted) in
-            [("db/password", true), ("login", true), ("db", true), ("db/pass", false), ("log", false), ("api/key", false)]
-        {
-            assert_eq!(some.wants(name), wanted, "{name}");
-        }
-    }
+/// CI services set `CI` to `true`, `1` or their own name.
+fn is_ci(value: Option<&str>) -> bool {
+    value.is_some_and(|value| !["", "0", "false", "no", "off"].contains(&value.trim().to_ascii_lowercase().as_str()))
 }

@@ -4,6 +4,7 @@ mod browse;
 mod change;
 mod difference;
 mod metadata;
+mod named;
 mod put;
 mod read;
 mod several;
@@ -11,7 +12,7 @@ mod versions;
 
 pub(crate) use browse::List;
 pub(crate) use put::Put;
-pub(crate) use read::{Get, partial, values};
+pub(crate) use read::{Get, partial};
 pub(crate) use versions::Delete;
 
 pub(crate) use crate::variables::variable;
@@ -57,6 +58,12 @@ pub(crate) enum Command {
     /// Move a secret with all its versions to another path of the environment.
     #[command(visible_alias = "mv")]
     Move(change::Move),
+    /// Create a secret that does not exist yet.
+    Create(named::Create),
+    /// Rotate one secret now.
+    Rotate(named::Rotate),
+    /// Show the journal's records for a period.
+    Audit(named::Audit),
 }
 
 impl Command {
@@ -76,6 +83,9 @@ impl Command {
             Command::Destroy(command) => command.run(session).await,
             Command::Copy(command) => command.run(session).await,
             Command::Move(command) => command.run(session).await,
+            Command::Create(command) => command.run(session).await,
+            Command::Rotate(command) => command.run(session).await,
+            Command::Audit(command) => command.run(session).await,
         }
     }
 }

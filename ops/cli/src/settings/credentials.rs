@@ -11,7 +11,7 @@ use crate::{exit::Failure, input, output::Output};
 pub(super) const TOKEN_VARIABLES: [&str; 2] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"];
 
 /// Where the token in use came from.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum TokenFrom {
     #[default]
     Nowhere,

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::{
     accessor,
     commands::located,
+    dev_session::offline_at_ms,
     exit::{Doing, Failure},
     following::{opened_again, until_broken},
     journal::{hex, unhex},
@@ -259,7 +260,11 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
         record.accessor.clone(),
         record.policies.to_string(),
         record.source.clone(),
-        if record.reason.is_empty() { summary(&record.detail) } else { record.reason.clone() },
+        match offline_at_ms(&record.request_id) {
+            Some(at_ms) => format!("used offline at {} {}", time::local(at_ms), record.reason).trim_end().to_owned(),
+            None if record.reason.is_empty() => summary(&record.detail),
+            None => record.reason.clone(),
+        },
     ]
 }
 
@@ -294,6 +299,9 @@ fn document(record: &v1::AuditRecord) -> Value {
     });
     if let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
         document["detail"] = detail;
+    }
+    if let Some(at_ms) = offline_at_ms(&record.request_id) {
+        document["offline_at"] = time::utc(at_ms).into();
     }
     if record.archived {
         document["archived"] = true.into();

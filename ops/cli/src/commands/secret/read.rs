@@ -46,8 +46,11 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Get {
     /// Paths of the secrets; several are read in one request.
-    #[arg(required = true, value_name = "PATH")]
+    #[arg(required_unless_present = "path", value_name = "PATH")]
     paths: Vec<String>,
+    /// The path, as an option.
+    #[arg(long = "name", value_name = "PATH", conflicts_with = "paths")]
+    path: Option<String>,
     /// Read this version instead of the newest.
     #[arg(long, value_name = "VERSION", value_parser = numbers::version)]
     version: Option<u64>,
@@ -94,7 +97,8 @@ impl Found {
 }
 
 impl Get {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
+        self.paths.extend(self.path.take());
         let client = session.client().await?;
         match self.paths.as_slice() {
             [path] => {
@@ -204,14 +208,6 @@ async fn read(
         results.extend(together.iter().zip(answer.results).map(|(path, result)| outcome(environment, path, result)));
     }
     Ok(results)
-}
-
-/// The newest values at these paths, all of them.
-///
-/// # Errors
-/// The first refusal, when one of them cannot be read.
-pub(crate) async fn values(client: &Client, environment: &str, paths: &[String]) -> Result<Vec<Plain>, Failure> {
-    read(client, environment, paths, 0).await?.into_iter().map(|result| result.map(|found| found.plain)).collect()
 }
 
 type Outcome<'a> = (&'a String, Result<Found, Failure>);

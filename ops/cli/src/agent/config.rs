@@ -1,0 +1,104 @@
+//! The agent's configuration file.
+
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+
+use super::auth::{Auth, Method};
+use crate::{
+    delivery::Destination,
+    documents::{toml, typed},
+    exit::Failure,
+    input,
+    templates::{Template, TemplateConfig, beside},
+};
+
+const KUBERNETES_TOKEN_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ConfigFile {
+    environment: Option<String>,
+    auth: Option<AuthTable>,
+    #[serde(default)]
+    template: Vec<TemplateConfig>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AuthTable {
+    method: String,
+    role_id: Option<String>,
+    secret_id_file: Option<PathBuf>,
+    role: Option<String>,
+    issuer: Option<String>,
+    jwt_file: Option<PathBuf>,
+    token_sink: Option<PathBuf>,
+    token_sink_mode: Option<String>,
+}
+
+/// What `holdfast agent` is to do.
+pub(crate) struct Config {
+    pub(crate) environment: Option<String>,
+    pub(crate) auth: Auth,
+    pub(crate) templates: Vec<Template>,
+}
+
+impl Config {
+    pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
+        let invalid = |why: String| {
+            Failure::usage(format!("cannot use {}", path.display()), why, "`holdfast agent --help` shows an example")
+        };
+        let file: ConfigFile =
+            toml::read(&input::text_of(path)?).and_then(typed::of).map_err(|flaw| invalid(flaw.to_string()))?;
+        let (method, sink) = match file.auth {
+            None => (None, None),
+            Some(mut table) => {
+                let mode = table.token_sink_mode.take();
+                let sink = table.token_sink.take().map(|file| Destination::new(beside(path, &file), mode.as_deref(), None, None));
+                if mode.is_some() && sink.is_none() {
+                    return Err(invalid("token_sink_mode needs token_sink".to_owned()));
+                }
+                (Some(method(table, path).map_err(invalid)?), sink.transpose()?)
+            }
+        };
+        if file.template.is_empty() && sink.is_none() {
+            return Err(invalid("there is nothing to do; add a [[template]], or token_sink under [auth]".to_owned()));
+        }
+        Ok(Config {
+            environment: file.environment,
+            auth: Auth::new(method, sink),
+            templates: Template::load_all(file.template, path)?,
+        })
+    }
+}
+
+/// Takes the settings of the named method out of the table, and refuses those that are left.
+fn method(mut table: AuthTable, config: &Path) -> Result<Method, String> {
+    let name = table.method.clone();
+    let needs = |setting: &str| format!("the method {name} needs {setting}");
+    let method = match name.as_str() {
+        "machine" => Method::Machine {
+            role_id: table.role_id.take().ok_or_else(|| needs("role_id"))?,
+            secret_id_file: beside(config, &table.secret_id_file.take().ok_or_else(|| needs("secret_id_file"))?),
+        },
+        "certificate" => Method::Certificate { role: table.role.take().unwrap_or_default() },
+        "jwt" | "kubernetes" => {
+            let file = table.jwt_file.take().or_else(|| (name == "kubernetes").then(|| KUBERNETES_TOKEN_FILE.into()));
+            let issuer = table.issuer.take().ok_or_else(|| needs("issuer"))?;
+            Method::Jwt { issuer, jwt_file: beside(config, &file.ok_or_else(|| needs("jwt_file"))?) }
+        }
+        _ => return Err(format!("unknown method {name:?}; use machine, certificate, kubernetes or jwt")),
+    };
+    let left = [
+        ("role_id", table.role_id.is_some()),
+        ("secret_id_file", table.secret_id_file.is_some()),
+        ("role", table.role.is_some()),
+        ("issuer", table.issuer.is_some()),
+        ("jwt_file", table.jwt_file.is_some()),
+    ];
+    match left.into_iter().find(|(_, is_set)| *is_set) {
+        Some((setting, _)) => Err(format!("the method {name} does not use {setting}")),
+        None => Ok(method),
+    }
+}

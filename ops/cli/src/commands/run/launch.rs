@@ -1,0 +1,93 @@
+//! The command line and the environment of the program that `run` starts.
+
+use std::{
+    ffi::{OsStr, OsString},
+    io::{self, ErrorKind},
+    os::unix::ffi::OsStrExt,
+    process::Command,
+};
+
+use proto_client::Token;
+
+use crate::{
+    exit::{Exit, Failure},
+    output::Output,
+    process::withhold_credentials,
+    transfer::several,
+    variables::Variables,
+};
+
+/// A program to start.
+pub(super) struct Launch<'a> {
+    pub(super) program: &'a OsStr,
+    arguments: &'a [OsString],
+    pub(super) token: Option<&'a Token>,
+    passes_token: bool,
+}
+
+impl<'a> Launch<'a> {
+    pub(super) fn new(words: &'a [OsString], token: Option<&'a Token>, passes_token: bool) -> Result<Launch<'a>, Failure> {
+        let [program, arguments @ ..] = words else {
+            return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
+        };
+        Ok(Launch { program, arguments, token, passes_token })
+    }
+
+    pub(super) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
+        let mut command = Command::new(self.program);
+        command.args(self.arguments);
+        if self.passes_token {
+            command.envs(self.token.map(|token| ("HOLDFAST_TOKEN", token.expose())));
+        } else {
+            withhold_credentials(&mut command, self.token);
+        }
+        check(variables)?;
+        command.envs(variables.iter().map(|(name, value)| (name, OsStr::from_bytes(value))));
+        for name in variables.without_value() {
+            command.env_remove(name);
+        }
+        Ok(command)
+    }
+
+    /// Why the program did not start.
+    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+        let (exit, why, next) = match error.kind() {
+            ErrorKind::NotFound if self.program.as_bytes().contains(&b' ') => {
+                (Exit::NoProgram, "there is no such program".to_owned(), "to run a shell command, write -- sh -c 'LINE'")
+            }
+            ErrorKind::NotFound => (Exit::NoProgram, "there is no such program".to_owned(), "check its name and PATH"),
+            ErrorKind::PermissionDenied => (
+                Exit::CannotStart,
+                "this user may not run it".to_owned(),
+                "check its permissions; chmod +x makes a file executable",
+            ),
+            ErrorKind::ArgumentListTooLong => (
+                Exit::CannotStart,
+                "its variables and arguments are too large".to_owned(),
+                "name the variables it needs with --only",
+            ),
+            _ => (Exit::CannotStart, error.to_string(), "check whether it starts without `holdfast run`"),
+        };
+        Failure::new(exit, format!("cannot start {}", self.program.to_string_lossy()), why).next(next)
+    }
+}
+
+/// Refuses a value that no environment variable can hold.
+pub(super) fn check(variables: &Variables) -> Result<(), Failure> {
+    let Some((name, _)) = variables.iter().find(|(_, value)| value.contains(&0)) else { return Ok(()) };
+    let next = "name the variables it needs with --only; `holdfast get PATH > FILE` writes bytes to a file";
+    Err(Failure::usage(format!("cannot set the variable {name}"), "its value contains a zero byte", next))
+}
+
+/// Says where the program's environment differs from what the shell shows.
+pub(super) fn explain(out: &Output, variables: &Variables) {
+    let without_value = variables.without_value();
+    if !without_value.is_empty() {
+        out.note(&format!("the program gets no variable {}: the field is null", several(&without_value)));
+    }
+    let differs = |name: &str, value: &[u8]| std::env::var_os(name).is_some_and(|set| set.as_bytes() != value);
+    let names: Vec<_> = variables.iter().filter(|(name, value)| differs(name, value)).map(|(name, _)| name).collect();
+    if !names.is_empty() {
+        out.note(&format!("{} had another value here; the program gets the secret", names.join(", ")));
+    }
+}

@@ -1,0 +1,144 @@
+//! `holdfast secrets create`, `rotate` and `audit`: forms that name a secret with `--name`.
+
+use clap::{Args, FromArgMatches, Subcommand};
+use proto_client::v1;
+
+use super::{Expect, metadata::Changes, wrote};
+use crate::{
+    commands::{audit, located, rotate},
+    exit::{Doing, Exit, Failure},
+    input,
+    output::time,
+    settings::Session,
+    value::Plain,
+};
+
+/// Creates a secret.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secrets create --name api-key --env development               asks for the value
+  holdfast secrets create --name api-key --value - --env development     reads standard input
+
+This is `put --if-absent`. Prefer these forms to --value TEXT, which `ps` and the shell's history show.")]
+pub(crate) struct Create {
+    /// The path of the secret.
+    #[arg(long = "name", value_name = "PATH")]
+    path: String,
+    /// The value itself, or - for standard input. Without it, a prompt asks.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    value: Option<String>,
+    #[command(flatten)]
+    metadata: Changes,
+}
+
+impl Create {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let plain = match self.value {
+            Some(text) if text.is_empty() => {
+                let next = "check the variable that it comes from; `holdfast put PATH -` stores an empty value";
+                return Err(Failure::usage(format!("cannot create {}", self.path), "--value is empty", next));
+            }
+            Some(text) if text != "-" => {
+                session.out.warn(
+                    "other users can see --value in `ps`, and the shell's history keeps it; prefer --value - or the prompt",
+                );
+                Plain::bytes(text)
+            }
+            source => input::value(source.as_slice(), false, &session.out)?,
+        };
+        let client = session.client().await?;
+        let (environment, path) = located(session, &client, &self.path).await?;
+        let request = v1::PutRequest {
+            environment: environment.clone(),
+            path: path.clone(),
+            value: Some(v1::Value::from(&plain)),
+            expect: Expect { if_absent: true, if_version: None }.message(),
+            metadata: self.metadata.message(),
+        };
+        let answer =
+            client.secrets().put(request).await.doing(|| format!("create {path}")).map_err(|failure| match failure.exit {
+                Exit::Conflict => failure.next(format!("`holdfast put {path}` adds a version to a secret that exists")),
+                _ => failure,
+            })?;
+        wrote(session, &path, &environment, &answer)
+    }
+}
+
+/// Rotates one secret.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secrets rotate --name api-key --env production
+  holdfast secrets rotate --name api-key --emergency --reason 'it was in a build log'
+
+This is `rotate now` for one secret, which needs a schedule that says how it changes. An emergency asks for confirmation, or --yes.")]
+pub(crate) struct Rotate {
+    /// The path of the secret.
+    #[arg(long = "name", value_name = "PATH")]
+    path: String,
+    /// The value may have leaked: end it without a grace period, and raise an alert.
+    #[arg(long)]
+    emergency: bool,
+    /// The reason, for the journal.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+impl Rotate {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let reason = self.reason.or_else(|| self.emergency.then(|| "no reason given".to_owned()));
+        let mut words = vec!["now".to_owned()];
+        words.extend(self.emergency.then(|| "--emergency".to_owned()));
+        words.extend(reason.map(|reason| format!("--reason={reason}")));
+        words.extend(["--".to_owned(), self.path]);
+        parse::<rotate::Command>(words)?.run(session).await
+    }
+}
+
+/// Shows records of the journal.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast secrets audit --from 2026-11-01 --to 2026-11-30
+  holdfast secrets audit --name api-key --from 7d -o json
+
+This is `audit query`, which has more filters.")]
+pub(crate) struct Audit {
+    /// Only records about this secret.
+    #[arg(long = "name", value_name = "PATH")]
+    path: Option<String>,
+    /// From this time: 2h (ago), 2026-11-01, or RFC 3339.
+    #[arg(long = "from", value_name = "TIME", value_parser = moment)]
+    since: Option<String>,
+    /// Up to this time. A date includes that whole day.
+    #[arg(long = "to", value_name = "TIME", value_parser = last_moment)]
+    until: Option<String>,
+    /// At most this many records [default: 1000].
+    #[arg(long, value_name = "COUNT")]
+    limit: Option<u32>,
+}
+
+impl Audit {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let limit = self.limit.map(|limit| limit.to_string());
+        let options = [("subject", self.path), ("since", self.since), ("until", self.until), ("limit", limit)];
+        let words = options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?)));
+        parse::<audit::Command>(["query".to_owned()].into_iter().chain(words).collect())?.run(session).await
+    }
+}
+
+fn moment(text: &str) -> Result<String, String> {
+    time::parse_moment(text).map(|_| text.to_owned())
+}
+
+fn last_moment(text: &str) -> Result<String, String> {
+    let is_date = !text.trim().contains(['T', 't', ' ']) && text.trim().parse::<jiff::civil::Date>().is_ok();
+    moment(&if is_date { format!("{}T23:59:59.999", text.trim()) } else { text.to_owned() })
+}
+
+/// The command that a form stands for, with that command's own defaults and checks.
+fn parse<C: Subcommand + FromArgMatches>(words: Vec<String>) -> Result<C, Failure> {
+    let matches = C::augment_subcommands(clap::Command::new("holdfast").no_binary_name(true)).try_get_matches_from(words);
+    matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| {
+        let why = error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned();
+        Failure::new(Exit::Usage, "cannot use the arguments", why)
+    })
+}

@@ -1,0 +1,131 @@
+//! `holdfast session start`.
+
+use std::{
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use clap::Args;
+
+use crate::{
+    delivery::{Leases, Reader},
+    dev_session::{self, Access, DevSession, Project},
+    exit::{Exit, Failure},
+    settings::Session,
+};
+
+const EXAMPLES: &str = r#"Examples:
+  holdfast session start
+  holdfast session start --ttl 2h
+
+It reads .holdfast.toml from this folder, or the nearest one above it:
+
+  environment = "development"
+  ttl = "8h"
+  policies = ["shop-dev"]           # of the token; your own if omitted
+  prefixes = ["shared/", "shop/"]   # variables for `run`
+  env_files = ["secrets.env"]
+
+  [[template]]                      # files to write
+  source = "config/database.yml.j2"
+  destination = "config/database.yml"
+
+Inside the repository, `run` and `template` then use the session, and its cache when the cluster is unreachable.
+In an active session this command writes the files again and refreshes the cache."#;
+
+/// Starts or refreshes a session.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Start {
+    /// How long the session lasts, instead of what .holdfast.toml says; 7d at most.
+    #[arg(long, value_name = "DURATION", value_parser = dev_session::parse_ttl)]
+    ttl: Option<u64>,
+}
+
+impl Start {
+    pub(super) async fn run(self, user: &Session) -> Result<(), Failure> {
+        let mut project = Project::load(&super::root()?)?;
+        project.ttl_ms = self.ttl.unwrap_or(project.ttl_ms);
+        if let Some(other) = user.given_environment().filter(|name| *name != project.environment) {
+            let why = format!("-e or HOLDFAST_ENV names {other}, but .holdfast.toml names {}", project.environment);
+            return Err(Failure::usage("cannot start a session", why, "leave -e out, or unset HOLDFAST_ENV"));
+        }
+        let active = DevSession::active(&project.root)?;
+        check_destinations(&project, active.as_ref())?;
+        if let Some(session) = active {
+            self.check_unchanged(user, &project, &session)?;
+            return provision(user, &project, session).await;
+        }
+        let session = dev_session::begin(user, &project).await?;
+        let provisioned = provision(user, &project, session).await;
+        if provisioned.is_err() {
+            DevSession::active(&project.root)?.map(DevSession::close).transpose()?;
+        }
+        dev_session::settle_all(user).await.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}")));
+        provisioned
+    }
+
+    /// The token of an active session cannot be changed.
+    fn check_unchanged(&self, user: &Session, project: &Project, session: &DevSession) -> Result<(), Failure> {
+        let record = &session.record;
+        let why = if self.ttl.is_some() {
+            "--ttl applies to a new session"
+        } else if record.environment != project.environment || record.policies != project.policies {
+            "the environment or the policies in .holdfast.toml have changed"
+        } else if user.names_other_than(&record.connection) {
+            "it belongs to another cluster"
+        } else {
+            return Ok(());
+        };
+        Err(Failure::new(Exit::Conflict, "a session is active already", why).next("run `holdfast session end` first"))
+    }
+}
+
+/// Refuses to take over a file of the user's, which the session's end would delete.
+fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<(), Failure> {
+    let is_own = |path: &Path| active.is_some_and(|session| session.record.files.iter().any(|file| file == path));
+    let mut paths = project.templates.iter().map(|template| &template.destination.path);
+    match paths.find(|path| path.symlink_metadata().is_ok() && !is_own(path)) {
+        Some(path) => {
+            let why = "it exists, and a session deletes its files when it ends";
+            Err(Failure::new(Exit::Conflict, format!("cannot write {}", path.display()), why).next("move that file away"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Reads all that the project lists, which fills the cache, and writes its files.
+async fn provision(user: &Session, project: &Project, mut session: DevSession) -> Result<(), Failure> {
+    // Recorded before they are written, so that no crash leaves one behind unrecorded.
+    let mut new: Vec<_> = project.templates.iter().map(|template| template.destination.path.clone()).collect();
+    new.retain(|path| !session.record.files.contains(path));
+    session.record.files.extend(new);
+    session.record.cache_ttl_ms = project.cache_ttl_ms;
+    session.save()?;
+    let access = Access::of(user, session).await?;
+    let mut leases = Leases::default();
+    let read = async |reader: &mut Reader| {
+        let mut files = Vec::new();
+        for template in &project.templates {
+            files.push(template.body.render(reader, &mut leases).await?);
+        }
+        Ok((files, project.selection.read(reader).await?.warnings))
+    };
+    let ((files, warnings), _) = access.read(read).await?;
+    warnings.iter().for_each(|warning| user.out.warn(warning));
+    leases.warn_unrenewed(&user.out);
+    for (template, contents) in project.templates.iter().zip(files) {
+        template.destination.write(&contents)?;
+        if could_be_committed(&project.root, &template.destination.path) {
+            user.out.warn(&format!("git does not ignore {}; add it to .gitignore", template.destination.path.display()));
+        }
+    }
+    access.session.as_ref().map_or(Ok(()), |session| super::show(user, session))
+}
+
+/// False outside a git repository, and without git.
+fn could_be_committed(root: &Path, file: &Path) -> bool {
+    let mut git = Command::new("git");
+    git.args(["-c", "core.fsmonitor=false", "check-ignore", "--quiet", "--"]).arg(file).current_dir(root).stderr(Stdio::null());
+    git.status().is_ok_and(|status| status.code() == Some(1))
+}

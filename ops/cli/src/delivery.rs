@@ -1,0 +1,20 @@
+//! What `run`, `template`, `agent` and `session` share: reading secrets for a program, and noticing when they change.
+//!
+//! A [`Reader`] reads from the cluster or from an offline cache. It notes what was asked for (its [`Interest`], which a [`Watcher`]
+//! follows) and what it got (its [`Snapshot`], which a development session caches).
+
+mod file;
+mod leases;
+mod reader;
+mod reference;
+mod selection;
+mod snapshot;
+mod watch;
+
+pub(crate) use file::{Destination, write_private};
+pub(crate) use leases::{Leases, renewal_due_ms};
+pub(crate) use reader::Reader;
+pub(crate) use reference::Reference;
+pub(crate) use selection::{Selected, Selection};
+pub(crate) use snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot};
+pub(crate) use watch::{Backoff, Watcher};

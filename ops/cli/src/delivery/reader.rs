@@ -1,0 +1,201 @@
+//! Reads secrets from the cluster or from a cache, and keeps track of what it read.
+
+use std::collections::BTreeSet;
+
+use proto_client::{
+    Client,
+    v1::{self, get_many_result},
+};
+use zeroize::Zeroizing;
+
+use super::{
+    reference::Reference,
+    snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot},
+};
+use crate::{
+    exit::{self, Doing, Exit, Failure},
+    output::time,
+    settings::Session,
+    value::Plain,
+};
+
+/// Values of 1 MiB each still fit an answer of 64 MiB.
+const BATCH_MAX: usize = 50;
+const PAGE_ENTRIES_MAX: u32 = 10_000;
+
+enum Origin {
+    Cluster(Client),
+    Cache(Snapshot),
+}
+
+/// One round of reads. It asks for each secret and folder once.
+pub(crate) struct Reader {
+    origin: Origin,
+    settings: Session,
+    pub(crate) interest: Interest,
+    pub(crate) snapshot: Snapshot,
+}
+
+impl Reader {
+    pub(crate) fn online(settings: &Session, client: &Client) -> Reader {
+        Reader::new(settings, Origin::Cluster(client.clone()))
+    }
+
+    pub(crate) fn offline(settings: &Session, cache: Snapshot) -> Reader {
+        Reader::new(settings, Origin::Cache(cache))
+    }
+
+    fn new(settings: &Session, origin: Origin) -> Reader {
+        Reader { origin, settings: settings.clone(), interest: Interest::default(), snapshot: Snapshot::default() }
+    }
+
+    pub(crate) fn is_offline(&self) -> bool {
+        matches!(self.origin, Origin::Cache(_))
+    }
+
+    /// The client, for what no cache holds; `what` names that in the error.
+    pub(crate) fn client(&self, what: &str) -> Result<&Client, Failure> {
+        match &self.origin {
+            Origin::Cluster(client) => Ok(client),
+            Origin::Cache(_) => Err(not_cached(what)),
+        }
+    }
+
+    /// Environment and path of `production:db/password`, or of a path in the current environment. A path may contain a colon, too.
+    pub(crate) async fn locate(&self, text: &str) -> Result<(String, String), Failure> {
+        if let Some((name, path)) = text.split_once(':').filter(|(name, _)| !name.contains('/')) {
+            let is_environment = match &self.origin {
+                Origin::Cluster(client) => {
+                    let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
+                    known.doing(|| "list the environments".to_owned())?.environments.iter().any(|known| known.name == name)
+                }
+                // A session reads one environment.
+                Origin::Cache(_) => self.settings.environment()? == name,
+            };
+            if is_environment {
+                return Ok((name.to_owned(), path.to_owned()));
+            }
+        }
+        Ok((self.settings.environment()?, text.to_owned()))
+    }
+
+    /// The folder that `text` names, and the paths of the secrets below it.
+    pub(crate) async fn list(&mut self, text: &str) -> Result<(Folder, Vec<String>), Failure> {
+        let (environment, path) = self.locate(text).await?;
+        let prefix = if path.is_empty() || path.ends_with('/') { path } else { path + "/" };
+        let folder = Folder { environment, prefix };
+        self.interest.folders.insert(folder.clone());
+        let listing = match (self.snapshot.folders.get(&folder), &self.origin) {
+            (Some(listing), _) => listing.clone(),
+            (None, Origin::Cache(cache)) => {
+                let missing = || not_cached(&format!("the folder {}:{}", folder.environment, folder.prefix));
+                cache.folders.get(&folder).ok_or_else(missing)?.clone()
+            }
+            (None, Origin::Cluster(client)) => fetch_listing(client, &folder, &mut self.interest).await?,
+        };
+        let paths = listing.paths.clone();
+        self.snapshot.folders.insert(folder.clone(), listing);
+        Ok((folder, paths))
+    }
+
+    /// Reads these secrets in few calls, so that [`Reader::value`] needs no more.
+    pub(crate) async fn prefetch(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
+        let missing: BTreeSet<&SecretId> = ids.iter().filter(|id| !self.snapshot.secrets.contains_key(id)).collect();
+        let missing: Vec<&SecretId> = missing.into_iter().collect();
+        for batch in missing.chunk_by(|one, other| one.environment == other.environment).flat_map(|ids| ids.chunks(BATCH_MAX)) {
+            self.interest.secrets.extend(batch.iter().copied().cloned());
+            let results = match &self.origin {
+                Origin::Cluster(client) => fetch_values(client, batch, &mut self.interest).await?,
+                Origin::Cache(cache) => {
+                    let cached = |id: &&SecretId| cache.secrets.get(id).cloned().ok_or_else(|| not_cached(&id.path));
+                    batch.iter().map(cached).collect()
+                }
+            };
+            let mut refusal = None;
+            for (id, result) in batch.iter().zip(results) {
+                match result {
+                    Ok(entry) => drop(self.snapshot.secrets.insert((*id).clone(), entry)),
+                    Err(failure) => refusal = refusal.or(Some(failure)),
+                }
+            }
+            refusal.map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn value(&mut self, id: &SecretId) -> Result<Plain, Failure> {
+        self.prefetch(std::slice::from_ref(id)).await?;
+        self.snapshot.secrets.get(id).map(|entry| entry.plain.clone()).ok_or_else(|| no_answer(id))
+    }
+
+    pub(crate) fn id_of(&self, reference: &Reference) -> Result<SecretId, Failure> {
+        let environment = reference.environment.clone().map_or_else(|| self.settings.environment(), Ok)?;
+        Ok(SecretId { environment, path: reference.path.clone(), version: reference.version })
+    }
+
+    /// The bytes that a reference stands for; none where it names a field that is null.
+    pub(crate) async fn resolve(&mut self, reference: &Reference) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
+        let plain = self.value(&self.id_of(reference)?).await?;
+        let Some(field) = &reference.field else { return Ok(Some(plain.raw())) };
+        let missing = || {
+            let names = plain.field_names().join(", ");
+            let why = if names.is_empty() { "the value has no fields".to_owned() } else { format!("its fields are {names}") };
+            Failure::new(Exit::NotFound, format!("{} has no field {field}", reference.path), why).next("correct the reference")
+        };
+        Ok(Some(plain.field(field).ok_or_else(missing)?).filter(|_| !plain.is_null(field)))
+    }
+}
+
+async fn fetch_listing(client: &Client, folder: &Folder, interest: &mut Interest) -> Result<Listing, Failure> {
+    let mut request = v1::ListRequest {
+        environment: folder.environment.clone(),
+        prefix: folder.prefix.clone(),
+        recursive: true,
+        limit: PAGE_ENTRIES_MAX,
+        ..Default::default()
+    };
+    let mut paths = Vec::new();
+    loop {
+        let page =
+            client.secrets().list(request.clone()).await.doing(|| format!("list the secrets of {}", folder.environment))?;
+        interest.first_index.entry(folder.environment.clone()).or_insert(page.index);
+        paths.extend(page.entries.into_iter().filter_map(|entry| Some(entry.secret?.path)));
+        if page.next_cursor.is_empty() {
+            return Ok(Listing { paths, read_at_ms: time::now_ms() });
+        }
+        request.cursor = page.next_cursor;
+    }
+}
+
+/// Reads secrets of one environment in one call; each is answered or refused by itself.
+async fn fetch_values(
+    client: &Client,
+    ids: &[&SecretId],
+    interest: &mut Interest,
+) -> Result<Vec<Result<Entry, Failure>>, Failure> {
+    let environment = ids[0].environment.clone();
+    let items = ids.iter().map(|id| v1::GetManyItem { path: id.path.clone(), version: id.version }).collect();
+    let answer = client.secrets().get_many(v1::GetManyRequest { environment: environment.clone(), items }).await;
+    let answer = answer.doing(|| format!("read the secrets of {environment}"))?;
+    interest.first_index.entry(environment).or_insert(answer.index);
+    let entry = |(id, result): (&&SecretId, v1::GetManyResult)| match result.result {
+        Some(get_many_result::Result::Found(found)) => {
+            let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
+            Ok(Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms })
+        }
+        Some(get_many_result::Result::Refused(refusal)) => {
+            Err(exit::refused(&format!("read {}", id.path), refusal.code, &refusal.message))
+        }
+        None => Err(no_answer(id)),
+    };
+    Ok(ids.iter().zip(answer.results).map(entry).collect())
+}
+
+fn no_answer(id: &SecretId) -> Failure {
+    Failure::new(Exit::Unexpected, format!("cannot read {}", id.path), "the node's answer does not contain it")
+}
+
+fn not_cached(what: &str) -> Failure {
+    Failure::new(Exit::Unavailable, format!("cannot read {what} offline"), "it is not in the session's cache")
+        .next("try again when the cluster is reachable; `holdfast session status` shows what is cached")
+}

@@ -1,0 +1,193 @@
+//! Which secrets become which environment variables of a program.
+
+use std::path::Path;
+
+use zeroize::Zeroizing;
+
+use super::{reader::Reader, reference::Reference};
+use crate::{
+    documents::{Remark, dotenv},
+    exit::Failure,
+    input,
+    transfer::several,
+    variables::{self, Variables},
+};
+
+/// Variables from which common tools take code, search paths or trusted certificates, besides [`variables::is_of_the_machine`].
+const PROTECTED: &str = "BASHOPTS BUNDLE_GEMFILE CDPATH CLASSPATH CURL_CA_BUNDLE CURL_HOME EDITOR GCONV_PATH GEM_HOME \
+    GEM_PATH GIT_ASKPASS GIT_EDITOR GIT_EXEC_PATH GIT_EXTERNAL_DIFF GIT_PAGER GIT_PROXY_COMMAND GIT_SSH GIT_SSH_COMMAND GIT_TEMPLATE_DIR \
+    GLIBC_TUNABLES GOFLAGS GOROOT JAVA_HOME LESSOPEN LOCPATH LUA_CPATH LUA_PATH MAKEFILES NODE_EXTRA_CA_CERTS NODE_PATH \
+    NODE_TLS_REJECT_UNAUTHORIZED OPENSSL_CONF OPENSSL_ENGINES OPENSSL_MODULES PAGER PERL5LIB PERLLIB PHPRC PHP_INI_SCAN_DIR PROMPT_COMMAND \
+    PYTHONBREAKPOINT PYTHONHOME PYTHONINSPECT PYTHONPATH PYTHONPLATLIBDIR PYTHONPYCACHEPREFIX PYTHONSTARTUP PYTHONUSERBASE \
+    REQUESTS_CA_BUNDLE RUBYLIB RUSTC_WRAPPER SSH_ASKPASS SSL_CERT_DIR SSL_CERT_FILE SUDO_ASKPASS VISUAL XDG_CONFIG_HOME ZDOTDIR";
+
+/// Folders and env files, in rising precedence.
+#[derive(Default)]
+pub(crate) struct Selection {
+    /// None stands for the whole environment.
+    pub(crate) prefixes: Vec<Option<String>>,
+    pub(crate) assignments: Vec<Assignment>,
+    /// Only these variables, unless it is empty.
+    pub(crate) only: Vec<String>,
+    /// Protected variables that a folder may set.
+    pub(crate) allow: Vec<String>,
+    pub(crate) keep_case: bool,
+    /// What is odd about the env files.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// One line of an env file.
+pub(crate) struct Assignment {
+    name: String,
+    text: Zeroizing<Vec<u8>>,
+    reference: Option<Reference>,
+}
+
+/// The variables of a selection, and what the user should know about them.
+pub(crate) struct Selected {
+    pub(crate) variables: Variables,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Selection {
+    /// Adds the lines of a dotenv file, whose values are references or literal text.
+    pub(crate) fn add_env_file(&mut self, path: &Path) -> Result<(), Failure> {
+        let invalid = |why: String| {
+            let next = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
+            Failure::usage(format!("cannot use {}", path.display()), why, next)
+        };
+        let (entries, remarks) = dotenv::parse(&input::text_of(path)?).map_err(|flaw| invalid(flaw.to_string()))?;
+        if entries.is_empty() {
+            self.warnings.push(format!("{} sets no variables", path.display()));
+        }
+        for dotenv::Entry { name, value, line, .. } in entries {
+            let reference = Reference::parse(&value).map_err(|why| invalid(format!("line {line}: {why}")))?;
+            if remarks.contains(&(Remark::Reference, line)) {
+                self.warnings.push(format!("{}, line {line}: {name} is passed on as written, without expansion", path.display()));
+            }
+            self.assignments.push(Assignment { name, text: Zeroizing::new(value.into_bytes()), reference });
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn read(&self, reader: &mut Reader) -> Result<Selected, Failure> {
+        let mut selected = Selected { variables: Variables::default(), warnings: self.warnings.clone() };
+        let mut unread = Vec::new();
+        for prefix in &self.prefixes {
+            unread.extend(self.read_folder(reader, prefix.as_deref(), &mut selected).await?);
+        }
+        let is_named = |name: &str| self.only.iter().chain(&self.allow).any(|named| named == name);
+        let withheld = selected.variables.remove_if(|name| is_protected(name) && !is_named(name));
+        self.read_assignments(reader, &mut selected.variables).await?;
+        if !self.only.is_empty() {
+            unread.extend(withheld);
+            unread.extend(self.assignments.iter().map(|line| line.name.clone()).filter(|name| !self.only.contains(name)));
+            self.check_case(&selected.variables)?;
+            selected.variables.keep(&self.only, &unread)?;
+        } else if !withheld.is_empty() {
+            selected.warnings.push(format!(
+                "not set from secrets, because such variables control how programs run: {}. To set them, give --allow {}",
+                several(&withheld),
+                withheld.join(",")
+            ));
+        }
+        Ok(selected)
+    }
+
+    /// Reads what is wanted of a folder, and returns the names of the variables that the rest would be.
+    async fn read_folder(
+        &self,
+        reader: &mut Reader,
+        prefix: Option<&str>,
+        selected: &mut Selected,
+    ) -> Result<Vec<String>, Failure> {
+        let (folder, paths) = reader.list(prefix.unwrap_or_default()).await?;
+        if prefix.is_some() && folder.prefix.is_empty() {
+            selected.warnings.push(format!("--prefix is empty: the whole environment {} is meant", folder.environment));
+        }
+        if paths.is_empty() {
+            let below = prefix.map(|prefix| format!(" below {prefix}")).unwrap_or_default();
+            selected.warnings.push(format!("there are no secrets{below} in {} that this token may list", folder.environment));
+        }
+        let mut variables = Variables::with_case(self.keep_case);
+        let (wanted, others): (Vec<_>, Vec<_>) =
+            paths.iter().partition(|path| self.wants(&variables.name(folder.relative(path))));
+        let ids: Vec<_> = wanted.into_iter().map(|path| folder.id(path)).collect();
+        reader.prefetch(&ids).await?;
+        for id in &ids {
+            variables.add(&id.path, folder.relative(&id.path), &reader.value(id).await?)?;
+        }
+        let unread = others.into_iter().map(|path| variables.name(folder.relative(path))).collect();
+        selected.variables.overlay(variables);
+        Ok(unread)
+    }
+
+    async fn read_assignments(&self, reader: &mut Reader, variables: &mut Variables) -> Result<(), Failure> {
+        // A line that a later file overrides is not read.
+        let last: std::collections::BTreeMap<_, _> = self.assignments.iter().map(|line| (&line.name, line)).collect();
+        let wanted: Vec<_> = last.into_values().filter(|line| self.only.is_empty() || self.only.contains(&line.name)).collect();
+        let ids = wanted.iter().filter_map(|line| line.reference.as_ref()).map(|reference| reader.id_of(reference));
+        let ids = ids.collect::<Result<Vec<_>, _>>()?;
+        reader.prefetch(&ids).await?;
+        for line in wanted {
+            let value = match &line.reference {
+                Some(reference) => reader.resolve(reference).await?,
+                None => Some(line.text.clone()),
+            };
+            variables.set(&line.name, value);
+        }
+        Ok(())
+    }
+
+    /// Whether a secret with this variable name may give a wanted variable: its fields are known only once it is read.
+    fn wants(&self, name: &str) -> bool {
+        let is_part = |only: &String| only.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
+        self.only.is_empty() || self.only.iter().any(is_part)
+    }
+
+    fn check_case(&self, found: &Variables) -> Result<(), Failure> {
+        let is_missing = |name: &&String| !found.iter().any(|(known, _)| known == name.as_str());
+        let lower = self.only.iter().filter(is_missing).find(|name| name.contains(char::is_lowercase));
+        match lower.filter(|_| !self.keep_case && !self.prefixes.is_empty()) {
+            Some(name) => Err(Failure::usage(
+                format!("there is no variable {name}"),
+                format!("names are converted to upper case, as in {}", variables::variable(name)),
+                "write it that way, or give --keep-case",
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Whether a user who may only write a secret could take over the program through this variable.
+fn is_protected(name: &str) -> bool {
+    // Some tools, such as npm, read their variables in either case.
+    let name = name.to_ascii_uppercase();
+    variables::is_of_the_machine(&name)
+        || name.starts_with("GIT_CONFIG")
+        || PROTECTED.split_whitespace().any(|known| known == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_may_be_wanted_is_read() {
+        assert!(Selection::default().wants("ANYTHING"));
+        let some = Selection { only: vec!["DB_PASSWORD".into(), "LOGIN_USER".into()], ..Selection::default() };
+        for (name, wanted) in [("DB_PASSWORD", true), ("LOGIN", true), ("DB", true), ("DB_PASS", false), ("LOG", false)] {
+            assert_eq!(some.wants(name), wanted, "{name}");
+        }
+    }
+
+    #[test]
+    fn variables_that_load_code_are_protected_in_either_case() {
+        for name in ["PATH", "PYTHONPATH", "GIT_SSH_COMMAND", "GIT_CONFIG_COUNT", "npm_config_node_options", "ZDOTDIR"] {
+            assert!(is_protected(name), "{name}");
+        }
+        for name in ["DB_PATH", "GIT_TOKEN", "NODE_ENV", "SSL_KEY"] {
+            assert!(!is_protected(name), "{name}");
+        }
+    }
+}

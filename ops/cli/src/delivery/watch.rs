@@ -1,0 +1,166 @@
+//! Waits on the watch stream until something that was read has changed.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::{StreamExt, future};
+use proto_client::{Client, ClientError, v1};
+use tokio::time::sleep;
+use tonic::Code;
+
+use super::snapshot::{Interest, SecretId};
+use crate::{
+    exit::{Exit, Failure},
+    output::Output,
+};
+
+/// Changes come in bursts, such as an import. Waiting this long after the first makes one restart of them.
+const DEBOUNCE: Duration = Duration::from_millis(100);
+const RETRY_MIN: Duration = Duration::from_millis(500);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// Exponential back-off with jitter, so that a fleet does not retry in step.
+#[derive(Default)]
+pub(crate) struct Backoff {
+    failures: u32,
+}
+
+impl Backoff {
+    pub(crate) fn next(&mut self) -> Duration {
+        let longest = RETRY_MIN.saturating_mul(1 << self.failures.min(10)).min(RETRY_MAX);
+        self.failures = self.failures.saturating_add(1);
+        longest.mul_f64(0.5 + f64::from(uuid::Uuid::new_v4().as_bytes()[0]) / 510.0)
+    }
+}
+
+/// Says when to read again.
+#[derive(Default)]
+pub(crate) struct Watcher {
+    backoff: Backoff,
+    /// Secrets that the token is known to see in a watch.
+    visible: BTreeSet<SecretId>,
+}
+
+impl Watcher {
+    /// Returns after a change, after the stream broke, or when it is time to retry a round of reads that `has_failed`.
+    ///
+    /// # Errors
+    /// When the token is no longer accepted.
+    pub(crate) async fn wait(
+        &mut self,
+        client: &Client,
+        interest: &Interest,
+        has_failed: bool,
+        out: &Output,
+    ) -> Result<(), Failure> {
+        if has_failed {
+            // Not every cure shows in a watch: a corrected policy does not.
+            let retry = tokio::time::Instant::now() + self.backoff.next();
+            if let Ok(Err(_)) = tokio::time::timeout_at(retry, changed(client, interest)).await {
+                tokio::time::sleep_until(retry).await;
+            }
+            return Ok(());
+        }
+        let watched = match self.check(client, interest).await {
+            Ok(()) => {
+                self.backoff = Backoff::default();
+                changed(client, interest).await
+            }
+            refused => refused,
+        };
+        match watched {
+            Err(failure) if failure.exit != Exit::NotAuthenticated => {
+                let pause = if failure.exit == Exit::Unavailable { self.backoff.next() } else { RETRY_MAX };
+                out.warn(&format!("{failure:#}; reading again in {} s", pause.as_secs()));
+                sleep(pause).await;
+                Ok(())
+            }
+            watched => watched,
+        }
+    }
+
+    /// Refuses a secret whose changes the token would not see: a watch shows only the paths that it may list.
+    pub(crate) async fn check(&mut self, client: &Client, interest: &Interest) -> Result<(), Failure> {
+        for id in &interest.secrets {
+            if self.visible.contains(id) || interest.folders.iter().any(|folder| folder.contains(&id.environment, &id.path)) {
+                continue;
+            }
+            let request = v1::HistoryRequest { environment: id.environment.clone(), path: id.path.clone() };
+            client.secrets().history(request).await.map_err(|error| {
+                let failure = Failure::of_call(&format!("watch {}", id.path), &error);
+                if failure.exit == Exit::Denied {
+                    failure.next("watching needs `list` on the path, besides `read`")
+                } else {
+                    failure
+                }
+            })?;
+            self.visible.insert(id.clone());
+        }
+        Ok(())
+    }
+}
+
+/// Follows one stream for each environment.
+async fn changed(client: &Client, interest: &Interest) -> Result<(), Failure> {
+    if interest.first_index.is_empty() {
+        return future::pending().await;
+    }
+    let streams = interest.first_index.iter().map(|(name, index)| Box::pin(changed_in(client, interest, name, *index)));
+    match future::select_all(streams).await.0 {
+        Ok(()) => sleep(DEBOUNCE).await,
+        Err(error) if matches!(error.code, Code::Unavailable | Code::DeadlineExceeded | Code::OutOfRange | Code::Cancelled) => {
+            // Reading again, instead of resuming at an index, is also right after a restore, when indexes go back.
+            sleep(Backoff::default().next()).await;
+        }
+        Err(error) => return Err(Failure::of_call("watch for changes", &error)),
+    }
+    Ok(())
+}
+
+async fn changed_in(client: &Client, interest: &Interest, environment: &str, after_index: u64) -> Result<(), ClientError> {
+    let folders = || interest.folders.iter().filter(|folder| folder.environment == environment);
+    let paths = || interest.secrets.iter().filter(|id| id.environment == environment).map(|id| id.path.as_str());
+    let prefix = common_folder(folders().map(|folder| folder.prefix.as_str()).chain(paths())).to_owned();
+    let mut events =
+        client.secrets().watch(v1::WatchRequest { environment: environment.to_owned(), prefix, after_index }).await?;
+    while let Some(event) = events.next().await.transpose()? {
+        let is_read = folders().any(|folder| folder.contains(environment, &event.path)) || paths().any(|path| path == event.path);
+        // A move is reported at its destination only, so any move may have taken a secret away.
+        if !event.progress && (event.change == "move" || (is_read && event.change != "metadata")) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The deepest folder that contains all these paths and folders.
+fn common_folder<'a>(paths: impl Iterator<Item = &'a str>) -> &'a str {
+    let folder = |path: &'a str, length: usize| {
+        &path[..path.as_bytes()[..length].iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1)]
+    };
+    let shared = |one: &'a str, other: &'a str| folder(one, one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count());
+    paths.map(|path| folder(path, path.len())).reduce(shared).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_watch_covers_everything_that_was_read() {
+        for (paths, folder) in [
+            (&["app/db/password"][..], "app/db/"),
+            (&["app/db/", "app/dns/key"], "app/"),
+            (&["app/key", "app-billing/key"], ""),
+            (&["key"], ""),
+        ] {
+            assert_eq!(common_folder(paths.iter().copied()), folder);
+        }
+    }
+
+    #[test]
+    fn retries_slow_down_to_a_limit() {
+        let mut backoff = Backoff::default();
+        let pauses: Vec<_> = (0..40).map(|_| backoff.next()).collect();
+        assert!(pauses[0] <= RETRY_MIN && pauses[39] >= RETRY_MAX / 2 && pauses.iter().all(|pause| *pause <= RETRY_MAX));
+    }
+}

@@ -1,0 +1,136 @@
+//! The offline cache: one encrypted file for each session.
+//!
+//! The key is derived from the session's token, and the ciphertext is bound to the session's expiry. So the cache is unreadable once the
+//! token is deleted, and editing the expiry does not extend it.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use proto_client::{Client, v1};
+use serde::{Deserialize, Serialize};
+use storage_crypto::{Binding, Key, OsEntropy, Purpose};
+use zeroize::Zeroizing;
+
+use super::store::{DevSession, remove};
+use crate::{
+    delivery::{Entry, Folder, Listing, Reader, SecretId, Snapshot, write_private},
+    exit::{Doing, Exit, Failure},
+    output::time,
+    value::Plain,
+};
+
+/// A rule with exactly this path allows or forbids caching in its environment. Patterns such as `*` do neither.
+const PERMISSION_PATH: &str = "offline-cache";
+/// The one environment that is cached without such a rule.
+const CACHED_BY_DEFAULT: &str = "development";
+/// An entry that seems to be read this far in the future means that the clock was set back.
+const CLOCK_STEP_MS_MAX: u64 = 5 * 60 * 1000;
+
+#[derive(Serialize, Deserialize)]
+struct Contents {
+    folders: Vec<(Folder, Listing)>,
+    secrets: Vec<StoredEntry>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredEntry {
+    id: SecretId,
+    value: StoredValue,
+    version: u64,
+    read_at_ms: u64,
+    expires_at_ms: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+enum StoredValue {
+    Base64(Zeroizing<String>),
+    Fields(BTreeMap<String, Zeroizing<String>>),
+}
+
+/// What the cache holds that has not expired; none if there is no cache.
+pub(crate) fn load(session: &DevSession) -> Result<Option<Snapshot>, Failure> {
+    let path = &session.record.cache_file;
+    let what = || format!("cannot read the offline cache {}", path.display());
+    let blob = match std::fs::read(path) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|error| Failure::io(what(), &error))?,
+    };
+    let damaged = || {
+        Failure::new(Exit::Integrity, what(), "it or the session's files were changed or damaged")
+            .next("`holdfast session start` fills it again while the cluster is reachable")
+    };
+    let plaintext = storage_crypto::open(&key(session)?, &binding(session), &blob).map_err(|_| damaged())?;
+    let contents: Contents = serde_json::from_slice(plaintext.expose()).map_err(|_| damaged())?;
+    let now_ms = time::now_ms();
+    let is_fresh = |at_ms: u64| at_ms <= now_ms + CLOCK_STEP_MS_MAX && now_ms < at_ms.saturating_add(session.record.cache_ttl_ms);
+    let mut snapshot = Snapshot::default();
+    snapshot.folders.extend(contents.folders.into_iter().filter(|(_, listing)| is_fresh(listing.read_at_ms)));
+    for StoredEntry { id, value, version, read_at_ms, expires_at_ms } in contents.secrets {
+        let plain = match value {
+            StoredValue::Base64(text) => Plain::bytes(STANDARD.decode(text.as_str()).map_err(|_| damaged())?),
+            StoredValue::Fields(fields) => Plain::Fields(fields),
+        };
+        if is_fresh(read_at_ms) && !time::has_passed(expires_at_ms) {
+            snapshot.secrets.insert(id, Entry { plain, version, read_at_ms, expires_at_ms });
+        }
+    }
+    Ok(Some(snapshot))
+}
+
+/// Stores what `reader` got from the cluster, and forgets what it asked for in vain. Deletes the cache if it is not allowed.
+pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reader) -> Result<(), Failure> {
+    let path = &session.record.cache_file;
+    if session.record.cache_ttl_ms == 0 || !is_allowed(client, &session.record.environment).await? {
+        return remove(path);
+    }
+    // A damaged cache is replaced.
+    let mut cache = load(session).ok().flatten().unwrap_or_default();
+    let (asked, got) = (&reader.interest, &reader.snapshot);
+    cache.folders.retain(|folder, _| !asked.folders.contains(folder));
+    cache.secrets.retain(|id, _| {
+        let has_left = |folder: &Folder| {
+            folder.contains(&id.environment, &id.path)
+                && got.folders.get(folder).is_none_or(|listing| !listing.paths.contains(&id.path))
+        };
+        !asked.secrets.contains(id) && !asked.folders.iter().any(has_left)
+    });
+    cache.folders.extend(got.folders.clone());
+    cache.secrets.extend(got.secrets.clone());
+    let contents =
+        Contents { folders: cache.folders.into_iter().collect(), secrets: cache.secrets.into_iter().map(stored).collect() };
+    let plaintext = Zeroizing::new(serde_json::to_vec(&contents).expect("strings and numbers are valid JSON"));
+    write_private(path, &storage_crypto::seal(&key(session)?, 1, &binding(session), &plaintext, &OsEntropy))?;
+    if session.is_stored() { Ok(()) } else { remove(path) }
+}
+
+/// Asks the cluster which of the token's rules are about [`PERMISSION_PATH`].
+async fn is_allowed(client: &Client, environment: &str) -> Result<bool, Failure> {
+    let request = v1::TestPolicyRequest {
+        capability: "read".to_owned(),
+        environment: environment.to_owned(),
+        path: PERMISSION_PATH.to_owned(),
+        ..Default::default()
+    };
+    let answer = client.policies().test(request).await.doing(|| format!("check whether {environment} may be cached"))?;
+    let Some(judgement) = answer.judgements.first() else { return Ok(false) };
+    let mut applying = judgement.considered.iter().filter(|rule| rule.counts).filter_map(|considered| considered.rule.as_ref());
+    let is_named = applying.any(|rule| rule.path == PERMISSION_PATH);
+    Ok(if is_named { judgement.allowed } else { environment == CACHED_BY_DEFAULT })
+}
+
+fn stored((id, Entry { plain, version, read_at_ms, expires_at_ms }): (SecretId, Entry)) -> StoredEntry {
+    let value = match plain {
+        Plain::Bytes(bytes) => StoredValue::Base64(Zeroizing::new(STANDARD.encode(bytes))),
+        Plain::Fields(fields) => StoredValue::Fields(fields),
+    };
+    StoredEntry { id, value, version, read_at_ms, expires_at_ms }
+}
+
+/// A token has full entropy, so no slow derivation is needed.
+fn key(session: &DevSession) -> Result<Key, Failure> {
+    Ok(Key::from_bytes(blake3::derive_key("holdfast offline cache v1", session.token()?.expose().as_bytes())))
+}
+
+fn binding(session: &DevSession) -> Binding {
+    Binding::new(Purpose::Value).bytes(session.record.accessor.as_bytes()).u64(session.record.expires_at_ms)
+}

@@ -1,0 +1,161 @@
+//! How a session begins, expires and is settled with the cluster.
+
+use std::{
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use proto_client::{Token, v1};
+use tokio::time::Instant;
+
+use super::{
+    project::Project,
+    reports,
+    store::{DevSession, Record, no_home, remove},
+};
+use crate::{
+    exit::{Doing, Exit, Failure},
+    output::{Output, time},
+    process::withhold_credentials,
+    settings::{Session, cache_home},
+};
+
+/// How often the background process looks at the clock, which may jump after a suspend.
+const TICK: Duration = Duration::from_secs(1);
+/// How often it tries to reach the cluster while it has something to tell.
+const RETRY: Duration = Duration::from_secs(30);
+
+/// Creates a token for the project that ends with the user's own, and stores it.
+pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSession, Failure> {
+    let cache_folder = cache_home().ok_or_else(no_home)?.join("sessions");
+    let client = user.client().await?;
+    let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.doing(|| "start a session".to_owned())?;
+    let (policies, roles) =
+        if project.policies.is_empty() { (own.policies, own.roles) } else { (project.policies.clone(), Vec::new()) };
+    // The name root is reserved for tokens with the policy root.
+    let is_lesser_root = own.principal == "root" && !policies.iter().any(|policy| policy == "root");
+    let request = v1::CreateTokenRequest {
+        principal: if is_lesser_root { "session/root".to_owned() } else { own.principal },
+        policies,
+        roles,
+        ttl_ms: project.ttl_ms,
+        ttl_ms_max: project.ttl_ms,
+        environments: vec![project.environment.clone()],
+        ..Default::default()
+    };
+    let answer = client.tokens().create(request).await.doing(|| "create the session's token".to_owned()).map_err(advise)?;
+    let details = answer.details.unwrap_or_default();
+    let record = Record {
+        root: project.root.clone(),
+        environment: project.environment.clone(),
+        // By this machine's clock, which is the one that wipes the files.
+        expires_at_ms: time::now_ms() + details.expires_at_ms.saturating_sub(details.created_at_ms),
+        cache_file: cache_folder.join(&details.accessor),
+        accessor: details.accessor,
+        connection: user.connection(),
+        policies: project.policies.clone(),
+        cache_ttl_ms: project.cache_ttl_ms,
+        files: Vec::new(),
+    };
+    let session = DevSession::create(record, &Token::parse(answer.token)?)?;
+    if let Err(error) = spawn_follower(&session, user) {
+        user.out.warn(&format!("cannot start the process that wipes the session at its expiry: {error}"));
+    }
+    Ok(session)
+}
+
+fn advise(failure: Failure) -> Failure {
+    if failure.exit != Exit::Denied {
+        return failure;
+    }
+    failure.next("you need the policies that .holdfast.toml lists, and one with the rule 'vault:token/create:tokens'")
+}
+
+fn spawn_follower(session: &DevSession, user: &Session) -> std::io::Result<()> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.args(["session", "prune", "--follow", &session.record.accessor]).current_dir("/");
+    withhold_credentials(&mut command, user.token());
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(drop)
+}
+
+/// The background process of one session: reports its offline reads, wipes it at its expiry, and exits when nothing is left to do.
+pub(crate) async fn follow(settings: &Session, accessor: &str) {
+    // Closing the terminal must not end it.
+    let _ = rustix::process::setsid();
+    let mut next_try = Instant::now() + RETRY;
+    loop {
+        wipe_expired(&settings.out);
+        let find = || DevSession::all().into_iter().find(|session| session.record.accessor == accessor);
+        // Twice, because `session end` may move the folder during the search.
+        let session = find().filter(|session| session.token_file().exists()).or_else(find);
+        let Some(session) = session.filter(|session| session.token_file().exists()) else { return };
+        if Instant::now() >= next_try {
+            // What fails now is tried again.
+            let _ = if session.is_ended() { settle(&session, settings).await } else { report(&session, settings).await };
+            next_try = Instant::now() + RETRY;
+        }
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+/// Wipes every expired session of this user, and returns how many there were. Needs no cluster: their tokens have expired there, too.
+pub(crate) fn wipe_expired(out: &Output) -> usize {
+    let wipe = |session: DevSession| {
+        let was_active = !session.is_ended();
+        let ended = if was_active { session.close()? } else { session };
+        remove(&ended.token_file())?;
+        forget_if_settled(&ended);
+        Ok::<_, Failure>(was_active)
+    };
+    let expired = DevSession::all().into_iter().filter(DevSession::has_expired);
+    expired
+        .map(wipe)
+        .filter(|wiped| *wiped.as_ref().inspect_err(|failure| out.warn(&format!("{failure:#}"))).unwrap_or(&false))
+        .count()
+}
+
+/// Reports the offline reads of an ended session, and revokes its token.
+pub(crate) async fn settle(ended: &DevSession, user: &Session) -> Result<(), Failure> {
+    if ended.token_file().exists() {
+        let client = ended.settings(user)?.client().await?;
+        let reported = reports::send(ended, &client).await;
+        if reported.as_ref().is_err_and(|failure| failure.exit == Exit::Unavailable) {
+            return reported;
+        }
+        let revoked = client.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await;
+        match revoked.doing(|| "revoke the session's token".to_owned()) {
+            Err(failure) if failure.exit != Exit::NotAuthenticated => return Err(failure),
+            _ => remove(&ended.token_file())?,
+        }
+    }
+    // What the session's token could no longer report is reported with the user's own.
+    if user.reaches(&ended.record.connection) && !reports::pending(ended).is_empty() {
+        let sent = reports::send(ended, &user.client().await?).await;
+        sent.unwrap_or_else(|failure| user.out.warn(&format!("{failure:#}; `holdfast session prune` tries again")));
+    }
+    forget_if_settled(ended);
+    Ok(())
+}
+
+/// Settles every ended session, and returns the first failure.
+pub(crate) async fn settle_all(user: &Session) -> Result<(), Failure> {
+    let mut outcome = Ok(());
+    for ended in DevSession::all().into_iter().filter(DevSession::is_ended) {
+        outcome = outcome.and(settle(&ended, user).await);
+    }
+    outcome
+}
+
+async fn report(session: &DevSession, settings: &Session) -> Result<(), Failure> {
+    if reports::pending(session).is_empty() {
+        return Ok(());
+    }
+    reports::send(session, &session.settings(settings)?.client().await?).await
+}
+
+fn forget_if_settled(ended: &DevSession) {
+    if reports::pending(ended).is_empty() {
+        // It holds no secret any more, and is tried again next time.
+        let _ = std::fs::remove_dir_all(&ended.folder);
+    }
+}

@@ -1,0 +1,123 @@
+//! `.holdfast.toml`: what a repository needs.
+//!
+//! The file comes with a repository, so it is not trusted: it names no cluster, runs no command, and writes nothing outside its folder.
+
+use std::path::{Component, Path, PathBuf};
+
+use serde::Deserialize;
+
+use crate::{
+    delivery::Selection,
+    documents::{toml, typed},
+    exit::Failure,
+    input,
+    output::time,
+    templates::{Template, TemplateConfig, beside},
+};
+
+const FILE_NAME: &str = ".holdfast.toml";
+const HOUR_MS: u64 = 60 * 60 * 1000;
+const TTL_MS_DEFAULT: u64 = 8 * HOUR_MS;
+const TTL_MS_MAX: u64 = 7 * 24 * HOUR_MS;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ProjectFile {
+    environment: String,
+    ttl: Option<String>,
+    cache_ttl: Option<String>,
+    #[serde(default)]
+    policies: Vec<String>,
+    #[serde(default)]
+    prefixes: Vec<String>,
+    #[serde(default)]
+    env_files: Vec<PathBuf>,
+    #[serde(default)]
+    keep_case: bool,
+    #[serde(default)]
+    template: Vec<TemplateConfig>,
+}
+
+/// A repository with a `.holdfast.toml`.
+pub(crate) struct Project {
+    pub(crate) root: PathBuf,
+    pub(crate) environment: String,
+    pub(crate) ttl_ms: u64,
+    /// How long a cached value is used after it was read; 0 turns the cache off.
+    pub(crate) cache_ttl_ms: u64,
+    /// Empty means those of the user's own token.
+    pub(crate) policies: Vec<String>,
+    pub(crate) selection: Selection,
+    pub(crate) templates: Vec<Template>,
+}
+
+impl Project {
+    /// The nearest folder with a `.holdfast.toml`, from the working directory upwards.
+    pub(crate) fn find_root() -> Option<PathBuf> {
+        let here = std::env::current_dir().ok()?;
+        here.ancestors().find(|folder| folder.join(FILE_NAME).is_file()).map(Path::to_owned)
+    }
+
+    pub(crate) fn load(root: &Path) -> Result<Project, Failure> {
+        let path = root.join(FILE_NAME);
+        let invalid = |why: String| {
+            Failure::usage(format!("cannot use {}", path.display()), why, "`holdfast session start --help` shows an example")
+        };
+        let file: ProjectFile =
+            toml::read(&input::text_of(&path)?).and_then(typed::of).map_err(|flaw| invalid(flaw.to_string()))?;
+        let ttl_ms = file.ttl.as_deref().map_or(Ok(TTL_MS_DEFAULT), parse_ttl).map_err(|why| invalid(format!("ttl: {why}")))?;
+        let cache_ttl_ms = file.cache_ttl.as_deref().map_or(Ok(TTL_MS_MAX), time::parse_duration_ms);
+        let cache_ttl_ms = cache_ttl_ms.map_err(|why| invalid(format!("cache_ttl: {why}")))?;
+        if file.prefixes.is_empty() && file.env_files.is_empty() && file.template.is_empty() {
+            return Err(invalid("it lists no secrets; add prefixes, env_files or a [[template]]".to_owned()));
+        }
+        let prefixes = file.prefixes.into_iter().map(Some).collect();
+        let mut selection = Selection { prefixes, keep_case: file.keep_case, ..Selection::default() };
+        for env_file in &file.env_files {
+            selection.add_env_file(&beside(&path, env_file))?;
+        }
+        for table in &file.template {
+            if table.command.is_some() || table.owner.is_some() || table.group.is_some() {
+                return Err(invalid("command, owner and group are settings of `holdfast agent`, not of a session".to_owned()));
+            }
+            if !is_inside(root, &beside(&path, &table.destination)) {
+                return Err(invalid(format!("the destination {} is outside the working tree", table.destination.display())));
+            }
+        }
+        let (environment, policies) = (file.environment.trim().to_owned(), file.policies);
+        let templates = Template::load_all(file.template, &path)?;
+        Ok(Project { root: root.to_owned(), environment, ttl_ms, cache_ttl_ms, policies, selection, templates })
+    }
+}
+
+/// How long a session lasts, in milliseconds.
+pub(crate) fn parse_ttl(text: &str) -> Result<u64, String> {
+    let ttl_ms = time::parse_duration_ms(text)?;
+    if (1000..=TTL_MS_MAX).contains(&ttl_ms) { Ok(ttl_ms) } else { Err("a session lasts between 1s and 7d".to_owned()) }
+}
+
+/// Whether `path` is below `root` and not in `.git`, also through symbolic links.
+fn is_inside(root: &Path, path: &Path) -> bool {
+    let is_plain = |part: Component<'_>| matches!(part, Component::Normal(name) if !name.eq_ignore_ascii_case(".git"));
+    let is_below = |path: &Path| path.strip_prefix(root).is_ok_and(|rest| rest.components().all(is_plain));
+    let existing = path.ancestors().skip(1).find(|folder| folder.symlink_metadata().is_ok());
+    is_below(path) && existing.and_then(|folder| folder.canonicalize().ok()).is_some_and(|folder| is_below(&folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repository_cannot_have_files_written_outside_its_working_tree() {
+        let (folder, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = folder.path().canonicalize().unwrap();
+        std::os::unix::fs::symlink(elsewhere.path(), root.join("link")).unwrap();
+        for path in ["a", "./a", "new/folder/a"] {
+            assert!(is_inside(&root, &root.join(path)), "{path}");
+        }
+        for path in ["../a", "new/../../a", "/a", "link/a", "link/new/a", ".git/hooks/pre-commit"] {
+            assert!(!is_inside(&root, &root.join(path)), "{path}");
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! A session's folder in the user's state directory.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use proto_client::Token;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use crate::{
+    delivery::write_private,
+    exit::{Exit, Failure},
+    input,
+    journal::hex,
+    output::time,
+    settings::{Connection, Session, state_home},
+};
+
+const RECORD_FILE: &str = "session.json";
+const TOKEN_FILE: &str = "token";
+const ENDED: &str = "ended-";
+
+/// `session.json`. SDKs read it too: fields may be added, but none renamed.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub(crate) root: PathBuf,
+    pub(crate) environment: String,
+    pub(crate) accessor: String,
+    pub(crate) expires_at_ms: u64,
+    pub(crate) connection: Connection,
+    /// As `.holdfast.toml` listed them.
+    pub(crate) policies: Vec<String>,
+    pub(crate) cache_file: PathBuf,
+    pub(crate) cache_ttl_ms: u64,
+    /// The files that the session wrote, and deletes at its end.
+    pub(crate) files: Vec<PathBuf>,
+}
+
+/// A stored session, active or ended.
+pub(crate) struct DevSession {
+    pub(super) folder: PathBuf,
+    pub(crate) record: Record,
+}
+
+impl DevSession {
+    pub(super) fn create(record: Record, token: &Token) -> Result<DevSession, Failure> {
+        let session = DevSession { folder: folder_of(&record.root).ok_or_else(no_home)?, record };
+        write_private(&session.token_file(), format!("{}\n", token.expose()).as_bytes())?;
+        session.save()?;
+        Ok(session)
+    }
+
+    /// The session of the repository at `root`, unless there is none or it has expired.
+    pub(crate) fn active(root: &Path) -> Result<Option<DevSession>, Failure> {
+        let session = folder_of(root).map(DevSession::read).transpose()?.flatten();
+        Ok(session.filter(|session| !session.has_expired()))
+    }
+
+    /// All of this user's sessions that can be read.
+    pub(super) fn all() -> Vec<DevSession> {
+        let entries = state_home().and_then(|home| fs::read_dir(home.join("sessions")).ok()).into_iter().flatten().flatten();
+        entries.filter_map(|entry| DevSession::read(entry.path()).ok()?).collect()
+    }
+
+    fn read(folder: PathBuf) -> Result<Option<DevSession>, Failure> {
+        let path = folder.join(RECORD_FILE);
+        let what = || format!("cannot read {}", path.display());
+        let bytes = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            read => read.map_err(|error| Failure::io(what(), &error))?,
+        };
+        let record = serde_json::from_slice(&bytes).map_err(|error| {
+            Failure::usage(what(), format!("it is damaged: {error}"), "delete its folder, and the files that the session wrote")
+        })?;
+        Ok(Some(DevSession { folder, record }))
+    }
+
+    pub(crate) fn save(&self) -> Result<(), Failure> {
+        let path = self.folder.join(RECORD_FILE);
+        let failed =
+            |error: serde_json::Error| Failure::new(Exit::Usage, format!("cannot write {}", path.display()), error.to_string());
+        write_private(&path, &serde_json::to_vec_pretty(&self.record).map_err(failed)?)
+    }
+
+    pub(crate) fn token_file(&self) -> PathBuf {
+        self.folder.join(TOKEN_FILE)
+    }
+
+    pub(super) fn token(&self) -> Result<Token, Failure> {
+        Ok(Token::parse(input::text_of(&self.token_file())?.as_str())?)
+    }
+
+    /// The user's settings with this session's cluster, token and environment.
+    pub(super) fn settings(&self, user: &Session) -> Result<Session, Failure> {
+        let settings = user.with_connection(&self.record.connection, self.token()?, self.token_file());
+        Ok(settings.with_default_environment(&self.record.environment))
+    }
+
+    pub(super) fn has_expired(&self) -> bool {
+        self.record.expires_at_ms <= time::now_ms()
+    }
+
+    pub(super) fn is_ended(&self) -> bool {
+        self.folder.file_name().is_some_and(|name| name.to_string_lossy().starts_with(ENDED))
+    }
+
+    /// Whether no other process has ended it since it was read.
+    pub(super) fn is_stored(&self) -> bool {
+        self.folder.join(RECORD_FILE).exists()
+    }
+
+    /// Deletes the cache and the provisioned files, and moves the session out of the way of every program that looks for it.
+    pub(crate) fn close(self) -> Result<DevSession, Failure> {
+        // Every file is tried, whatever happens to the others.
+        let removed: Vec<_> = [&self.record.cache_file].into_iter().chain(&self.record.files).map(|file| remove(file)).collect();
+        let folder = self.folder.with_file_name(format!("{ENDED}{}", self.record.accessor));
+        match fs::rename(&self.folder, &folder) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(Failure::io(format!("cannot move {}", self.folder.display()), &error));
+            }
+            _ => removed.into_iter().collect::<Result<(), _>>()?,
+        }
+        Ok(DevSession { folder, record: self.record })
+    }
+}
+
+/// Deletes a file unless it is gone already.
+pub(super) fn remove(file: &Path) -> Result<(), Failure> {
+    match fs::remove_file(file) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(Failure::io(format!("cannot delete {}", file.display()), &error))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn no_home() -> Failure {
+    Failure::usage("there is no place to store the session", "HOME is not set", "set HOME, or XDG_STATE_HOME and XDG_CACHE_HOME")
+}
+
+/// SHA-256, because every SDK's standard library has it.
+fn folder_of(root: &Path) -> Option<PathBuf> {
+    let hash = Sha256::digest(root.as_os_str().as_encoded_bytes());
+    Some(state_home()?.join("sessions").join(hex(&hash[..16])))
+}

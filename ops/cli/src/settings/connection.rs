@@ -1,0 +1,84 @@
+//! Settings that a development session stores, and brings back in another shell.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::atomic::Ordering,
+};
+
+use proto_client::Token;
+use serde::{Deserialize, Serialize};
+
+use super::{Session, TIMEOUT, credentials::TokenFrom, home};
+
+/// How a cluster is reached.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Connection {
+    addresses: Vec<String>,
+    ca_file: Option<PathBuf>,
+    server_name: Option<String>,
+    certificate: Option<(PathBuf, PathBuf)>,
+}
+
+impl Session {
+    /// With absolute paths, so that it works from any folder.
+    pub(crate) fn connection(&self) -> Connection {
+        let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        Connection {
+            addresses: self.addresses.clone(),
+            ca_file: self.ca_file.as_deref().map(absolute),
+            server_name: self.server_name.clone(),
+            certificate: self.certificate.as_ref().map(|(certificate, key)| (absolute(certificate), absolute(key))),
+        }
+    }
+
+    /// Whether both have a node in common.
+    pub(crate) fn reaches(&self, connection: &Connection) -> bool {
+        self.addresses.iter().any(|address| connection.addresses.contains(address))
+    }
+
+    /// Whether a flag or a variable names another cluster.
+    pub(crate) fn names_other_than(&self, connection: &Connection) -> bool {
+        (!self.given.addr.is_empty() || self.given.profile_file.is_some()) && !self.reaches(connection)
+    }
+
+    pub(crate) fn has_token_flag(&self) -> bool {
+        self.given.token_file.is_some()
+    }
+
+    /// Whether the user chose the timeout.
+    pub(crate) fn has_own_timeout(&self) -> bool {
+        self.timeout != TIMEOUT
+    }
+
+    pub(crate) fn token(&self) -> Option<&Token> {
+        self.token.as_ref()
+    }
+
+    /// The environment that `-e` or `HOLDFAST_ENV` names.
+    pub(crate) fn given_environment(&self) -> Option<&str> {
+        self.has_used_environment.store(true, Ordering::Relaxed);
+        self.given.environment.as_deref().map(str::trim)
+    }
+
+    /// The same settings with `environment` instead of the profile's. `-e` and `HOLDFAST_ENV` still come first.
+    pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
+        Session { environment: Some(self.given_environment().unwrap_or(environment).to_owned()), ..self.clone() }
+    }
+
+    /// The same settings for a stored connection and its token, which was read from `file`.
+    pub(crate) fn with_connection(&self, connection: &Connection, token: Token, file: PathBuf) -> Session {
+        let Connection { addresses, ca_file, server_name, certificate } = connection.clone();
+        let (token, token_from) = (Some(token), TokenFrom::File(file));
+        Session { addresses, ca_file, server_name, certificate, token, token_from, ..self.clone() }
+    }
+}
+
+/// `$XDG_STATE_HOME/holdfast`.
+pub(crate) fn state_home() -> Option<PathBuf> {
+    home(&|name| std::env::var(name).ok(), "XDG_STATE_HOME", ".local/state")
+}
+
+/// `$XDG_CACHE_HOME/holdfast`.
+pub(crate) fn cache_home() -> Option<PathBuf> {
+    home(&|name| std::env::var(name).ok(), "XDG_CACHE_HOME", ".cache")
+}

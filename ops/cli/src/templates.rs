@@ -1,0 +1,116 @@
+//! Templates: what goes into a file, and the command that follows a change of it.
+
+mod engine;
+mod hook;
+
+use std::path::{Path, PathBuf};
+
+use proto_text::at_home;
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+pub(crate) use self::hook::Hook;
+use crate::{
+    delivery::{Destination, Leases, Reader},
+    exit::{Exit, Failure},
+    input,
+    output::time,
+};
+
+/// A `[[template]]` table of the agent's configuration or of `.holdfast.toml`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TemplateConfig {
+    source: Option<PathBuf>,
+    contents: Option<String>,
+    secret: Option<String>,
+    pub(crate) destination: PathBuf,
+    mode: Option<String>,
+    pub(crate) owner: Option<String>,
+    pub(crate) group: Option<String>,
+    pub(crate) command: Option<String>,
+    command_timeout: Option<String>,
+}
+
+/// A file to keep up to date.
+pub(crate) struct Template {
+    pub(crate) body: Body,
+    pub(crate) destination: Destination,
+    pub(crate) hook: Option<Hook>,
+}
+
+/// Where the contents of a file come from.
+pub(crate) enum Body {
+    /// A Jinja template, and its name for errors.
+    Jinja { name: String, text: String },
+    /// The exact bytes of one secret or field.
+    Value(String),
+}
+
+impl Body {
+    /// Checks the syntax.
+    pub(crate) fn jinja(name: String, text: &str) -> Result<Body, Failure> {
+        engine::check(&name, text)?;
+        Ok(Body::Jinja { name, text: text.to_owned() })
+    }
+
+    pub(crate) async fn render(&self, reader: &mut Reader, leases: &mut Leases) -> Result<Zeroizing<Vec<u8>>, Failure> {
+        match self {
+            Body::Jinja { name, text } => engine::render(name, text, reader, leases).await,
+            Body::Value(text) => {
+                let reference = engine::reference(reader, text).await?;
+                let null = || Failure::new(Exit::NotFound, format!("cannot use {text}"), "the field is null");
+                reader.resolve(&reference).await?.ok_or_else(null)
+            }
+        }
+    }
+}
+
+impl Template {
+    /// The templates of the configuration file `config`. Paths are relative to its folder.
+    pub(crate) fn load_all(tables: Vec<TemplateConfig>, config: &Path) -> Result<Vec<Template>, Failure> {
+        let mut templates: Vec<Template> = Vec::new();
+        for table in tables {
+            let template = Template::load(table, config)?;
+            let path = &template.destination.path;
+            if is_same_file(path, config) || templates.iter().any(|other| other.destination.path == *path) {
+                return Err(invalid(config, path, "it is this file, or the destination of another template"));
+            }
+            templates.push(template);
+        }
+        Ok(templates)
+    }
+
+    fn load(table: TemplateConfig, config: &Path) -> Result<Template, Failure> {
+        let path = beside(config, &table.destination);
+        let invalid = |why: &str| invalid(config, &path, why);
+        let body = match (table.source.map(|source| beside(config, &source)), table.contents, table.secret) {
+            (Some(source), None, None) if is_same_file(&source, &path) => return Err(invalid("it would overwrite its source")),
+            (Some(source), None, None) => Body::jinja(source.display().to_string(), &input::text_of(&source)?)?,
+            (None, Some(contents), None) => Body::jinja(format!("the contents of {}", path.display()), &contents)?,
+            (None, None, Some(secret)) => Body::Value(secret),
+            _ => return Err(invalid("give exactly one of source, contents and secret")),
+        };
+        let timeout = table.command_timeout.map(|text| time::parse_duration(&text)).transpose().map_err(|why| invalid(&why))?;
+        if timeout.is_some() && table.command.is_none() {
+            return Err(invalid("command_timeout needs a command"));
+        }
+        let hook = table.command.map(|line| Hook::new(line, timeout));
+        let destination = Destination::new(path, table.mode.as_deref(), table.owner.as_deref(), table.group.as_deref())?;
+        Ok(Template { body, destination, hook })
+    }
+}
+
+/// Where a path is that a configuration file names.
+pub(crate) fn beside(config: &Path, path: &Path) -> PathBuf {
+    config.parent().unwrap_or(Path::new("")).join(at_home(path))
+}
+
+pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
+    one.canonicalize().is_ok_and(|one| other.canonicalize().is_ok_and(|other| one == other))
+}
+
+fn invalid(config: &Path, destination: &Path, why: &str) -> Failure {
+    let why = format!("the template for {}: {why}", destination.display());
+    Failure::usage(format!("cannot use {}", config.display()), why, "correct that [[template]] table")
+}

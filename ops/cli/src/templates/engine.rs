@@ -1,0 +1,209 @@
+//! Jinja templates whose functions read secrets.
+//!
+//! Rendering is synchronous and reading is not. So a function that lacks its answer ends the pass, the answer is fetched, and the template
+//! is rendered again. Only the secrets on the branches that a template takes are read.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value, syntax::SyntaxConfig, value::ValueKind};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use zeroize::Zeroizing;
+
+use crate::{
+    delivery::{Leases, Reader, Reference},
+    documents::node::{Kind, Node},
+    exit::Failure,
+    value::Plain,
+};
+
+/// Different calls of `secret`, `secrets` and `credentials` in one template.
+const LOOKUPS_MAX: usize = 1_000;
+/// Instructions of one pass, so that a runaway loop ends.
+const FUEL: u64 = 5_000_000;
+/// All but the unreserved characters of RFC 3986. The built-in filter leaves `/`, which breaks a password in a URL.
+const URL_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+/// Begins the details of our own errors, which never quote a value.
+const OWN: &str = "cannot print ";
+
+/// A call of one of our functions.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Lookup {
+    Secret(String),
+    Folder(String),
+    Credentials(String),
+}
+
+#[derive(Default)]
+struct Lookups {
+    answered: BTreeMap<Lookup, Value>,
+    missing: Option<Lookup>,
+}
+
+pub(super) fn check(name: &str, text: &str) -> Result<(), Failure> {
+    environment(&Arc::default()).template_from_named_str(name, text).map(drop).map_err(|error| failure(name, &error))
+}
+
+pub(super) async fn render(
+    name: &str,
+    text: &str,
+    reader: &mut Reader,
+    leases: &mut Leases,
+) -> Result<Zeroizing<Vec<u8>>, Failure> {
+    let shared = Arc::<Mutex<Lookups>>::default();
+    let lookups = || shared.lock().unwrap_or_else(PoisonError::into_inner);
+    let environment = environment(&shared);
+    let template = environment.template_from_named_str(name, text).map_err(|error| failure(name, &error))?;
+    for _ in 0..=LOOKUPS_MAX {
+        let rendered = template.render(());
+        let Some(lookup) = lookups().missing.take() else {
+            return rendered.map(|text| Zeroizing::new(text.into_bytes())).map_err(|error| failure(name, &error));
+        };
+        let answer = fetch(&lookup, reader, leases).await?;
+        lookups().answered.insert(lookup, answer);
+    }
+    let why = format!("it looks up more than {LOOKUPS_MAX} secrets one by one");
+    Err(Failure::usage(format!("cannot render {name}"), why, "read a whole folder with secrets(\"FOLDER\")"))
+}
+
+/// What `db/password`, `production:db/password` or a `holdfast://` reference means.
+pub(super) async fn reference(reader: &Reader, text: &str) -> Result<Reference, Failure> {
+    let invalid = |why| Failure::usage(format!("cannot use the reference {text:?}"), why, "correct it in the template");
+    if let Some(reference) = Reference::parse(text).map_err(invalid)? {
+        return Ok(reference);
+    }
+    // No path contains `#`.
+    let (location, field) = text.split_once('#').map_or((text, None), |(location, field)| (location, Some(field.to_owned())));
+    let (environment, path) = reader.locate(location).await?;
+    Ok(Reference { environment: Some(environment), path, field, version: 0 })
+}
+
+async fn fetch(lookup: &Lookup, reader: &mut Reader, leases: &mut Leases) -> Result<Value, Failure> {
+    Ok(match lookup {
+        Lookup::Secret(text) => match reference(reader, text).await? {
+            whole @ Reference { field: None, .. } => of_plain(&reader.value(&reader.id_of(&whole)?).await?),
+            field => reader.resolve(&field).await?.map_or(Value::from(()), |bytes| of_bytes(&bytes)),
+        },
+        Lookup::Folder(text) => {
+            let (folder, paths) = reader.list(text).await?;
+            let ids: Vec<_> = paths.iter().map(|path| folder.id(path)).collect();
+            reader.prefetch(&ids).await?;
+            let mut values = Vec::new();
+            for id in &ids {
+                values.push((folder.relative(&id.path), of_plain(&reader.value(id).await?)));
+            }
+            Value::from_pairs(values)
+        }
+        Lookup::Credentials(role) => {
+            let (username, password) = leases.credentials(reader, role).await?;
+            Value::from_pairs([("username", username.as_str()), ("password", password.as_str())])
+        }
+    })
+}
+
+fn environment<'a>(lookups: &Arc<Mutex<Lookups>>) -> Environment<'a> {
+    let mut environment = Environment::new();
+    environment.set_undefined_behavior(UndefinedBehavior::Strict);
+    environment.set_auto_escape_callback(|_| AutoEscape::None);
+    environment.set_fuel(Some(FUEL));
+    environment
+        .set_syntax(SyntaxConfig::builder().keep_trailing_newline(true).build().expect("the default delimiters are valid"));
+    environment.set_formatter(|out, _, value| {
+        // Strict mode lets only one undefined value get here: that of `x if false`, which prints nothing.
+        let text = if value.is_undefined() { String::new() } else { text(value)? };
+        out.write_str(&text).map_err(|_| Error::from(ErrorKind::WriteFailure))
+    });
+    let functions =
+        [("secret", Lookup::Secret as fn(String) -> Lookup), ("secrets", Lookup::Folder), ("credentials", Lookup::Credentials)];
+    for (name, kind) in functions {
+        let shared = Arc::clone(lookups);
+        environment.add_function(name, move |argument: String| {
+            let (lookup, mut lookups) = (kind(argument), shared.lock().unwrap_or_else(PoisonError::into_inner));
+            lookups.answered.get(&lookup).cloned().ok_or_else(|| {
+                lookups.missing.get_or_insert(lookup);
+                Error::from(ErrorKind::InvalidOperation)
+            })
+        });
+    }
+    environment.add_filter("b64encode", |value: Value| bytes(&value).map(|bytes| STANDARD.encode(bytes)));
+    environment.add_filter("b64decode", |value: Value| {
+        let mut encoded = bytes(&value)?;
+        encoded.retain(|byte| !byte.is_ascii_whitespace());
+        STANDARD
+            .decode(encoded)
+            .map(|bytes| of_bytes(&bytes))
+            .map_err(|_| unprintable("the result of b64decode: it got no base64"))
+    });
+    environment
+        .add_filter("urlencode", |value: Value| bytes(&value).map(|bytes| percent_encode(&bytes, URL_ESCAPED).to_string()));
+    environment.add_filter("shellquote", |value: Value| text(&value).map(|text| format!("'{}'", text.replace('\'', r"'\''"))));
+    environment
+}
+
+/// A value as it is printed. What has no obvious text is an error, not a guess that ends up in a configuration file.
+fn text(value: &Value) -> Result<String, Error> {
+    match value.kind() {
+        ValueKind::String | ValueKind::Number => Ok(value.to_string()),
+        ValueKind::Bool => Ok(value.is_true().to_string()),
+        ValueKind::Undefined => Err(Error::from(ErrorKind::UndefinedError)),
+        ValueKind::None => Err(unprintable("a field that is null")),
+        ValueKind::Bytes => Err(unprintable("a binary value; use the filter b64encode")),
+        _ => Err(unprintable("a value with fields; name one, as in secret(\"db/login\").password, or use the filter tojson")),
+    }
+}
+
+fn bytes(value: &Value) -> Result<Vec<u8>, Error> {
+    value.as_bytes().map_or_else(|| text(value).map(String::into_bytes), |bytes| Ok(bytes.to_vec()))
+}
+
+fn unprintable(what: &str) -> Error {
+    Error::new(ErrorKind::InvalidOperation, format!("{OWN}{what}"))
+}
+
+fn of_plain(plain: &Plain) -> Value {
+    match plain {
+        Plain::Bytes(bytes) => of_bytes(bytes),
+        Plain::Fields(_) => of_node(&plain.node()),
+    }
+}
+
+fn of_bytes(bytes: &[u8]) -> Value {
+    std::str::from_utf8(bytes).map_or_else(|_| Value::from_bytes(bytes.to_vec()), Value::from)
+}
+
+fn of_node(node: &Node) -> Value {
+    match &node.kind {
+        Kind::Nothing | Kind::Null => Value::from(()),
+        // Other numbers stay text, so that they keep their digits.
+        Kind::Plain(word) => match (word.parse::<bool>(), word.parse::<i64>()) {
+            (Ok(truth), _) => Value::from(truth),
+            (_, Ok(number)) => Value::from(number),
+            _ => Value::from(word),
+        },
+        Kind::Text(text) => Value::from(text),
+        Kind::Bytes(bytes) => of_bytes(bytes),
+        Kind::List(items) => items.iter().map(of_node).collect(),
+        Kind::Members(members) => Value::from_pairs(members.iter().map(|member| (member.name.as_str(), of_node(&member.value)))),
+    }
+}
+
+fn failure(name: &str, error: &Error) -> Failure {
+    // The details of other errors may quote a value.
+    let about_the_source = [ErrorKind::SyntaxError, ErrorKind::UnknownFilter, ErrorKind::UnknownFunction, ErrorKind::UnknownTest]
+        .contains(&error.kind());
+    let why = match error.detail() {
+        Some(detail) if about_the_source || detail.starts_with(OWN) => detail.to_owned(),
+        _ if error.kind() == ErrorKind::UndefinedError => "a variable or field does not exist".to_owned(),
+        _ if error.kind() == ErrorKind::OutOfFuel => format!("the template takes more than {FUEL} steps"),
+        _ => error.kind().to_string(),
+    };
+    let line = error.line().map(|line| format!("line {line}: ")).unwrap_or_default();
+    Failure::usage(
+        format!("cannot render {name}"),
+        line + &why,
+        "correct the template; `holdfast template --help` shows its functions",
+    )
+}
