@@ -26,7 +26,8 @@ umask 022
 tree=$home/tree
 install -D -m 755 -t "$tree/usr/bin" "$bin/holdfast" "$bin/holdfastd"
 strip --strip-unneeded "$tree"/usr/bin/*
-install -D -m 644 -t "$tree/usr/lib/systemd/system" ops/deploy/systemd/holdfast.service
+install -D -m 644 -t "$tree/usr/lib/systemd/system" ops/deploy/systemd/holdfast.service ops/deploy/agent/holdfast-agent.service
+install -D -m 644 -t "$tree/usr/share/holdfast/agent" ops/deploy/agent/{agent.toml,*.yaml}
 install -D -m 644 ops/deploy/systemd/sysusers.conf "$tree/usr/lib/sysusers.d/holdfast.conf"
 install -D -m 644 -t "$tree/usr/share/holdfast/prometheus" ops/deploy/monitoring/alerts.yml
 install -D -m 644 -t "$tree/usr/share/holdfast/grafana" ops/deploy/monitoring/dashboards/*.json
