@@ -37,6 +37,7 @@ mod refusals;
 mod roots;
 mod rotation;
 mod rotation_end_state;
+mod rust_guide;
 mod seal;
 mod seal_kinds;
 mod self_repair;

@@ -1,7 +1,7 @@
 //! The code of `ops/docs/use/rust-client.md`. It writes the secret `guide/login` in `development`.
 //!
 //! ```sh
-//! HOLDFAST_ADDR=https://127.0.0.1:7101 HOLDFAST_CA_FILE=dev/ca.pem cargo run -p proto-client --example guide -- ROLE_ID SECRET_ID_FILE
+//! cargo run -p proto-client --example guide -- https://127.0.0.1:7101 dev/ca.pem ROLE_ID SECRET_ID_FILE
 //! ```
 
 use std::{env, fs, io::Write, time::Duration};
@@ -16,11 +16,14 @@ const ENVIRONMENT: &str = "development";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Error> {
-    let (Some(role_id), Some(secret_id_file)) = (env::args().nth(1), env::args().nth(2)) else {
-        return Err("usage: guide ROLE_ID SECRET_ID_FILE".into());
+    tour(&env::args().skip(1).collect::<Vec<_>>(), &mut std::io::stdout()).await
+}
+
+pub(crate) async fn tour(arguments: &[String], out: &mut impl Write) -> Result<(), Error> {
+    let [addresses, ca_file, role_id, secret_id_file] = arguments else {
+        return Err("usage: guide ADDRESSES CA_FILE ROLE_ID SECRET_ID_FILE".into());
     };
-    let client = log_in(&connect().await?, role_id, &secret_id_file).await?;
-    let mut out = std::io::stdout();
+    let client = log_in(&connect(addresses, ca_file).await?, role_id.clone(), secret_id_file).await?;
     writeln!(out, "missing: {}", read(&client, "guide/missing").await?.is_none())?;
 
     let first = write(&client, "guide/login", None).await?;
@@ -35,12 +38,12 @@ async fn main() -> Result<(), Error> {
     Ok(())
 }
 
-async fn connect() -> Result<Client, Error> {
+async fn connect(addresses: &str, ca_file: &str) -> Result<Client, Error> {
     let config = ClientConfig {
-        ca_pem: Some(fs::read(env::var("HOLDFAST_CA_FILE")?)?),
+        ca_pem: Some(fs::read(ca_file)?),
         token: env::var("HOLDFAST_TOKEN").ok().map(Token::parse).transpose()?,
         timeout: Duration::from_secs(10),
-        ..ClientConfig::new(env::var("HOLDFAST_ADDR")?.split(','))
+        ..ClientConfig::new(addresses.split(','))
     };
     Ok(Client::connect(config).await?)
 }
