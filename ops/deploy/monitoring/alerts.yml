@@ -43,7 +43,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} had {{ $value }} elections within 15 minutes"
-          manual: operate/alerts.md#elections-again-and-again
+          manual: operate/alerts.md#frequent-leader-elections
       - alert: HoldfastLagging
         expr: holdfast_indicator_status{indicator="lag"} > 0
         for: 10m
@@ -92,14 +92,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second because of rate limits"
-          manual: operate/alerts.md#a-caller-asks-too-much
+          manual: operate/alerts.md#a-caller-exceeds-a-rate-limit
       - alert: HoldfastConnectionsRefused
         expr: increase(holdfast_connections_refused_total[10m]) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is refusing connections at its connection limit"
-          manual: operate/alerts.md#no-room-for-connections
+          manual: operate/alerts.md#connection-limit-reached
 
   - name: holdfast-disk
     rules:
@@ -203,7 +203,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} has a critical alert of the kind {{ $labels.kind }} that nobody has acknowledged"
-          manual: operate/alerts.md#an-alert-of-the-cluster-itself
+          manual: operate/alerts.md#a-critical-alert-is-unacknowledged
       - alert: HoldfastAlertsUndelivered
         expr: increase(holdfast_alert_deliveries_total{outcome="failed"}[30m]) > 3
         labels: { severity: warning }
@@ -216,14 +216,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second"
-          manual: operate/alerts.md#many-refusals
+          manual: operate/alerts.md#many-denied-requests
       - alert: HoldfastStrangers
         expr: sum by (job) (rate(holdfast_refusals_unrecorded_total[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Unauthenticated clients send {{ $labels.job }} {{ $value | humanize }} requests a second"
-          manual: operate/alerts.md#many-refusals
+          manual: operate/alerts.md#many-denied-requests
       - alert: HoldfastRootTokenLeft
         expr: max by (job) (holdfast_indicator_status{indicator="root-token"}) > 0
         for: 6h
@@ -237,4 +237,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Every user of {{ $labels.instance }} may read keys or data of the node"
-          manual: operate/alerts.md#files-are-open-to-everybody
+          manual: operate/alerts.md#files-are-world-readable
