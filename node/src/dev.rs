@@ -2,7 +2,7 @@
 
 use crate::boot::Node;
 use node_core::ambient::{Ambient, BootError};
-use node_core::config::Config;
+use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,7 +10,9 @@ use std::time::Duration;
 /// How many nodes a development cluster has.
 pub const NODES: u64 = 3;
 /// How long the cluster may take until every node knows its founding.
-const READY: Duration = Duration::from_secs(30);
+const READY: Duration = Duration::from_secs(120);
+/// Delay before the first node starts an election again while there is no leader. It doubles each time.
+const ELECT_AGAIN: Duration = Duration::from_millis(250);
 
 /// Why a development cluster did not start.
 #[derive(Debug, thiserror::Error)]
@@ -49,12 +51,15 @@ impl DevCluster {
         if !directory.join("client.toml").exists() {
             kit::create(directory, &NodePlan::local(NODES, port))?;
         }
+        // A thread of low priority would starve on a busy machine, and only its owner connects here.
+        node_core::strangers::threads::keep_normal_priority();
         let mut nodes = Vec::new();
         for id in 1..=NODES {
             let file = kit::node_directory(directory, id).join("holdfast.toml");
             let mut config = Config::load(&file, std::iter::empty(), &[])?;
             // A development cluster holds nothing that needs a strong password.
             config.login.weak_passwords = true;
+            config.replication = with_long_timeouts(config.replication);
             nodes.push(Node::boot(config, Ambient::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
         }
         let cluster = DevCluster { directory: directory.to_owned(), nodes };
@@ -64,8 +69,15 @@ impl DevCluster {
 
     async fn ready(&self) -> Result<(), DevError> {
         let deadline = tokio::time::Instant::now() + READY;
+        let (mut next_election, mut delay) = (tokio::time::Instant::now(), ELECT_AGAIN);
         for node in &self.nodes {
             while !node.is_ready() {
+                // The start does not wait for the long election timeout.
+                let first = self.nodes[0].replica();
+                if first.leader().is_none() && tokio::time::Instant::now() >= next_election {
+                    first.start_election().await;
+                    (next_election, delay) = (tokio::time::Instant::now() + delay, delay * 2);
+                }
                 if tokio::time::Instant::now() > deadline {
                     return Err(DevError::NoLeader);
                 }
@@ -112,4 +124,14 @@ impl DevCluster {
             node.shutdown().await;
         }
     }
+}
+
+/// All nodes share one process, so a silent leader is waiting for a processor, and an election would only add to the load. Timeouts that
+/// the settings file changes are kept.
+fn with_long_timeouts(config: ReplicationConfig) -> ReplicationConfig {
+    let timeouts = |config: &ReplicationConfig| (config.heartbeat_ms, config.election_min_ms, config.election_max_ms);
+    if timeouts(&config) != timeouts(&ReplicationConfig::default()) {
+        return config;
+    }
+    ReplicationConfig { heartbeat_ms: 1_000, election_min_ms: 5_000, election_max_ms: 10_000, ..config }
 }

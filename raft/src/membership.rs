@@ -118,6 +118,12 @@ impl Replica {
         })
     }
 
+    /// Starts an election now, with a pre-vote, instead of after the election timeout. Nothing happens on a node that has stopped.
+    pub async fn start_election(&self) {
+        let raft = self.raft().clone();
+        let _ = self.uncancelled(async move { raft.trigger().elect(true).await }).await;
+    }
+
     /// Adds a node that follows without a vote. Returns when the cluster has agreed, not when the node has caught up.
     ///
     /// The caller keeps ids unique for ever: a node that lost its data must come back under a new id, because an old id

@@ -6,6 +6,7 @@
 use std::future::pending;
 use std::io;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use storage::workers;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -22,9 +23,17 @@ static HANDLE: LazyLock<Option<&'static Handle>> = LazyLock::new(|| {
     start().inspect_err(|error| tracing::warn!(%error, "no separate threads could be started for TLS handshakes, so they share the threads that serve requests")).ok()
 });
 
-/// Where strangers are let in; `None` where the system gave no thread for it.
+/// Set by [`keep_normal_priority`].
+static NORMAL_PRIORITY: AtomicBool = AtomicBool::new(false);
+
+/// From now on, handshakes and password checks of this process run on the ordinary threads.
+pub fn keep_normal_priority() {
+    NORMAL_PRIORITY.store(true, Ordering::Relaxed);
+}
+
+/// Where strangers are let in; `None` where the system gave no thread for it, or after [`keep_normal_priority`].
 pub fn handle() -> Option<&'static Handle> {
-    *HANDLE
+    if NORMAL_PRIORITY.load(Ordering::Relaxed) { None } else { *HANDLE }
 }
 
 /// Does long work on a thread that gives way. The caller limits how much of it there is at the same time. `work` must not start threads: they
