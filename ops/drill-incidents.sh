@@ -263,7 +263,6 @@ when_a_disk_is_full() {
     desk 'for at in $(seq 40); do head -c 700000 /dev/urandom | base64 -w 0 | holdfast put "filling/$at" - -e production > /dev/null; done'
     until_so "node 2 says what is wrong" service_says node2 'No space left on device'
     on node2 rm /var/lib/holdfast/other
-    on node2 systemctl restart holdfast
     well
 }
 when_data_was_deleted() {

@@ -300,6 +300,17 @@ impl Node {
         (lost || self.digests.came_apart()).then(|| self.custody.unsealed())
     }
 
+    /// Whether the node failed because its disk is full. `reason` is what [`failed`](Node::failed) returned: it may be a consequence only.
+    pub(crate) fn ran_out_of_space(&self, reason: &str) -> bool {
+        let stores = [self.wal.failed(), self.journal.failed(), self.materializer.watch_failure().borrow().clone()];
+        stores.iter().flatten().map(String::as_str).chain([reason]).any(crate::disk_full::is_cause_of)
+    }
+
+    /// The keys to start it again with.
+    pub(crate) fn unsealed(&self) -> Unsealed {
+        self.custody.unsealed()
+    }
+
     /// Stops in order: hands leadership over, answers the calls under way, then replication, then the stores.
     pub async fn shutdown(self) {
         let _ = self.let_go().await;
@@ -310,6 +321,12 @@ impl Node {
     /// # Errors
     /// When something still holds the stores; the process should then end.
     pub(crate) async fn let_go(mut self) -> Result<(), String> {
+        self.withdraw().await;
+        self.close().await
+    }
+
+    /// Stops serving clients and replicating. The stores stay open.
+    pub(crate) async fn withdraw(&mut self) {
         leadership::let_go(&self.replica).await;
         // Calls that come now are sent to another node; those under way are answered.
         self.gate.close();
@@ -322,6 +339,13 @@ impl Node {
         self.replica.shutdown().await;
         self.others.abort_all();
         drain(&mut self.others).await;
+    }
+
+    /// Closes the stores of a node that has [withdrawn](Node::withdraw).
+    ///
+    /// # Errors
+    /// When something still holds the stores.
+    pub(crate) async fn close(self) -> Result<(), String> {
         let (wal, journal, index, materializer) = (self.wal, self.journal, self.index, self.materializer);
         let closing = raft::offload(move || {
             drop(index);

@@ -9,6 +9,7 @@
 pub mod boot;
 pub mod check;
 pub mod dev;
+mod disk_full;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod logging;

@@ -327,7 +327,17 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
     ended.map_err(|error| match error {
         ServerError::Boot(_) => not_started(&error.to_string(), &config),
         ServerError::Stopped(_) => failed(error),
+        ServerError::NeedsNewProcess => failed(format!("{error}, and the program cannot be run again: {}", run_again())),
     })
+}
+
+/// Replaces this process by a new run of the same program, with the same arguments and process id. Returns only if that fails.
+fn run_again() -> std::io::Error {
+    use std::os::unix::process::CommandExt;
+    // After an upgrade the file is gone, and only this link still leads to the program that runs.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let mut arguments = std::env::args_os();
+    std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
 }
 
 /// Why a node did not start, with all that is wrong around it.
@@ -472,11 +482,17 @@ fn dev(data: Option<&Path>, port: u16, log: String) -> Result<(), Failure> {
     let temporary = tempfile::tempdir().map_err(failed)?;
     let directory = data.unwrap_or_else(|| temporary.path());
     runtime()?.block_on(async {
-        let mut cluster = DevCluster::start(directory, port).await.map_err(failed)?;
+        let mut stop = std::pin::pin!(asked_to_stop());
+        let mut cluster = tokio::select! {
+            // Polled first, so that no signal ends the process before the temporary directory is removed.
+            biased;
+            () = &mut stop => return Ok(()),
+            started = DevCluster::start(directory, port) => started.map_err(failed)?,
+        };
         say(&cluster.greeting());
         say("ready");
         let ended = tokio::select! {
-            () = asked_to_stop() => None,
+            () = stop => None,
             reason = cluster.failed() => Some(reason),
         };
         cluster.shutdown().await;

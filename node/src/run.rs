@@ -4,6 +4,7 @@
 //! there; everything else is told so, as unavailable, and clients go on to another node.
 
 use crate::boot::Node;
+use crate::disk_full::{self, DiskSpace};
 use crate::serve;
 use node_core::ambient::{Ambient, BootError};
 use node_core::certificates::ClientTls;
@@ -24,6 +25,9 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 /// How long a call to a sealed node may take once the node is to be one no more, or is to stop.
 const CLOSING: Duration = Duration::from_secs(2);
 
+/// How long each half of stopping may take on a full disk. After that, a write is taken to be blocked for ever.
+const BLOCKED: Duration = Duration::from_secs(20);
+
 /// Why the server ended by itself.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
@@ -33,6 +37,9 @@ pub enum ServerError {
     /// It ran, and a part of it failed.
     #[error("node stopped: {0}")]
     Stopped(String),
+    /// Its disk has space again, but only a new process can open the databases.
+    #[error("a database did not close after the disk was full")]
+    NeedsNewProcess,
 }
 
 fn failed(doing: &str, cause: impl std::fmt::Display) -> BootError {
@@ -61,7 +68,9 @@ pub async fn serve(
     let mut by_itself = true;
     // What a node that starts again by itself had been unsealed with.
     let mut again = None;
-    let mut sealed = SealedPort::open(&config, &listener, desk.clone())?;
+    let mut disk = DiskSpace::of(&config);
+    let sealed_port = || SealedPort::open(&config, &listener, desk.clone(), health.board.without_node());
+    let mut sealed = sealed_port()?;
     loop {
         // It may take long until somebody unseals it, a long log is read, or another member gives what is lacking. Nothing is promised before.
         let starting = async {
@@ -69,8 +78,7 @@ pub async fn serve(
                 Some(unsealed) => unsealed,
                 None => unseal(&config, &desk, by_itself, &mut opened, &say).await?,
             };
-            let own = listener.try_clone().map_err(|error| failed("listen.client", error))?;
-            Node::boot_unsealed(config.clone(), ambient.clone(), unsealed, own, desk.clone()).await
+            boot((&config, &ambient), unsealed, (&listener, &desk), (&mut disk, &health.board), &say).await
         };
         let mut node = tokio::select! {
             () = &mut stop => { sealed.close().await; return Ok(()) }
@@ -81,30 +89,91 @@ pub async fn serve(
         say(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
         let ended = tokio::select! {
             () = &mut stop => Some(Ok(())),
-            reason = node.failed() => {
-                again = node.to_start_again();
-                Some(Err(ServerError::Stopped(reason)))
-            }
+            reason = node.failed() => Some(Err(reason)),
             () = desk.asked_to_seal() => None,
         };
         health.board.set(None);
-        if again.is_some() {
-            tracing::error!("this node is restarting to repair its copy of the state");
-            sealed = SealedPort::open(&config, &listener, desk.clone())?;
-            node.let_go().await.map_err(ServerError::Stopped)?;
-            continue;
+        match ended {
+            Some(Err(reason)) if node.ran_out_of_space(&reason) => {
+                again = Some(node.unsealed());
+                announce_pause(&config, &reason, (&disk, &health.board), &say);
+                sealed = sealed_port()?;
+                if !pause(node, &mut disk, &mut stop).await? {
+                    sealed.close().await;
+                    return Ok(());
+                }
+            }
+            Some(ended) => {
+                again = node.to_start_again().filter(|_| ended.is_err());
+                if again.is_none() {
+                    node.shutdown().await;
+                    return ended.map_err(ServerError::Stopped);
+                }
+                tracing::error!("this node is restarting to repair its copy of the state");
+                sealed = sealed_port()?;
+                node.let_go().await.map_err(ServerError::Stopped)?;
+            }
+            None => {
+                desk.sealing();
+                sealed = sealed_port()?;
+                node.let_go().await.map_err(ServerError::Stopped)?;
+                // What is sealed on purpose is not unsealed by itself again.
+                by_itself = false;
+                desk.sealed_again().map_err(|cause| failed("the seal", cause))?;
+            }
         }
-        if let Some(ended) = ended {
-            node.shutdown().await;
-            return ended;
-        }
-        desk.sealing();
-        sealed = SealedPort::open(&config, &listener, desk.clone())?;
-        node.let_go().await.map_err(ServerError::Stopped)?;
-        // What is sealed on purpose is not unsealed by itself again.
-        by_itself = false;
-        desk.sealed_again().map_err(|cause| failed("the seal", cause))?;
     }
+}
+
+/// Starts the node. While its disk is full, it waits.
+async fn boot(
+    (config, ambient): (&Config, &Ambient),
+    unsealed: Unsealed,
+    (listener, desk): (&std::net::TcpListener, &Arc<SealDesk>),
+    (disk, board): (&mut DiskSpace, &Board),
+    say: &impl Fn(&str),
+) -> Result<Node, ServerError> {
+    loop {
+        let reason = if disk.is_full().await {
+            "the disk is full at the start".to_owned()
+        } else {
+            if board.set_paused(false) {
+                tracing::info!("the disk has space again: this node resumes");
+            }
+            let own = listener.try_clone().map_err(|error| failed("listen.client", error))?;
+            let keys = Unsealed { file: unsealed.file.clone(), key: unsealed.key.duplicate(), ring: unsealed.ring.duplicate() };
+            match Node::boot_unsealed(config.clone(), ambient.clone(), keys, own, desk.clone()).await {
+                Err(error) if disk_full::is_cause_of(&error.cause) => error.to_string(),
+                booted => return Ok(booted?),
+            }
+        };
+        announce_pause(config, &reason, (disk, board), say);
+        disk.wait_for_space().await;
+        if storage::materialized::is_stuck() {
+            return Err(ServerError::NeedsNewProcess);
+        }
+    }
+}
+
+fn announce_pause(config: &Config, reason: &str, (disk, board): (&DiskSpace, &Board), say: &impl Fn(&str)) {
+    let message = format!("node {} is {}", config.node.id, disk.pause_message());
+    board.set_paused(true);
+    tracing::error!(reason, "{message}");
+    say(&message);
+}
+
+/// Takes a node with a full disk out of the cluster, waits for space, and closes it. Returns `false` if `stop` came first.
+async fn pause(mut node: Node, disk: &mut DiskSpace, stop: impl Future<Output = ()>) -> Result<bool, ServerError> {
+    let has_withdrawn = tokio::time::timeout(BLOCKED, node.withdraw()).await.is_ok();
+    // The stores close only afterwards: closing writes to the disk.
+    let resumes = tokio::select! {
+        () = stop => false,
+        () = disk.wait_for_space() => true,
+    };
+    let closed = tokio::time::timeout(BLOCKED, tokio::spawn(node.close())).await;
+    let is_stuck = storage::materialized::is_stuck() || node_core::fault::is_set("full disk: a database does not close");
+    let is_closed = has_withdrawn && matches!(closed, Ok(Ok(Ok(())))) && !is_stuck;
+    if resumes && !is_closed { Err(ServerError::NeedsNewProcess) } else { Ok(resumes) }
 }
 
 /// The port for health, which answers through all phases; it ends when this is dropped.
@@ -182,15 +251,22 @@ struct SealedPort {
 }
 
 impl SealedPort {
-    fn open(config: &Config, listener: &std::net::TcpListener, desk: Arc<SealDesk>) -> Result<SealedPort, BootError> {
+    fn open(
+        config: &Config,
+        listener: &std::net::TcpListener,
+        desk: Arc<SealDesk>,
+        board: Board,
+    ) -> Result<SealedPort, BootError> {
         let own = listener.try_clone().and_then(tokio::net::TcpListener::from_std);
         let own = own.map_err(|error| failed("listen.client", error))?;
         let tls = Arc::new(ClientTls::load(&config.tls)?);
         let stop = CancellationToken::new();
-        let (board, clock) = (Board::new(desk.clone(), &config.node.zone), desk.clock());
+        let (watched, clock) = (board.clone(), desk.clock());
         let routes = tonic::service::Routes::new(SealServer::new(SealService { desk: desk.clone(), door: None }));
         let routes = routes.into_axum_router().fallback(move || {
-            let words = if desk.is_uninitialized() {
+            let words = if watched.is_paused() {
+                port::PAUSED
+            } else if desk.is_uninitialized() {
                 "this node has no keys yet: run holdfast operator init for a new cluster, or holdfast operator adopt to join an \
                  existing one"
             } else {

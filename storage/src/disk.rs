@@ -24,6 +24,13 @@ pub fn is_disk_failure(error: &io::Error) -> bool {
     error.raw_os_error().is_some_and(|code| FAILURES.contains(&code))
 }
 
+/// Bytes that an unprivileged process can still write to the file system of `path`. `None` if the file system does not report its size.
+#[must_use]
+pub fn free_bytes(path: &Path) -> Option<u64> {
+    let found = rustix::fs::statvfs(path).ok().filter(|found| found.f_blocks > 0)?;
+    Some(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
 /// Directories and files, by path.
 ///
 /// A change of names (create, rename, remove) is durable only after [`Disk::sync_dir`] of the directory; bytes are durable

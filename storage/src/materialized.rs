@@ -40,6 +40,8 @@ const LET_GO_LOOK: Duration = Duration::from_millis(5);
 const CLOSE: Duration = Duration::from_secs(5);
 /// Whether a database did not close in that time. What all databases of a process share in sled is locked from then on.
 static IS_STUCK: AtomicBool = AtomicBool::new(false);
+/// Free bytes below which sled is given nothing to write: twice its write buffer.
+const FREE_BYTES_MIN: u64 = 1 << 20;
 /// What fails before anything was synced.
 const OPENING: &str = "opening";
 
@@ -172,6 +174,7 @@ impl Database {
     pub fn apply(&self, ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         let mut rows: Vec<_> = ops.into_iter().map(|op| self.lying(op)).collect();
         rows.push((IVec::from(&MARKER_KEY), Some(self.keyspace.seal_marker(marker, &*self.entropy).into())));
+        self.check_free_space(rows.iter().map(|(_, blob)| blob.as_ref().map_or(0, |blob| blob.len())).sum())?;
         let mut applied = self.applied.lock();
         self.guarded(|| self.shelf.apply(rows))?;
         *applied = Some(marker);
@@ -184,6 +187,7 @@ impl Database {
     /// # Errors
     /// When sled fails; the database has to be rebuilt then.
     pub fn apply_in_order(&self, mut ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
+        self.check_free_space(ops.iter().map(|op| op.value.as_ref().map_or(0, |value| value.len())).sum())?;
         ops.sort_by_cached_key(|op| self.keyspace.place(&op.key));
         for op in ops {
             let (place, blob) = self.lying(op);
@@ -247,6 +251,7 @@ impl Database {
     /// # Errors
     /// When a sync fails or the marker read back is another. Nothing is known about the database then: rebuild it.
     pub fn make_durable(&self) -> Result<Option<u64>, MaterializedError> {
+        self.check_free_space(0)?;
         let applied = self.applied.lock();
         self.guarded(|| self.shelf.flush())?;
         if let Shelf::Sled(_) = self.shelf {
@@ -263,6 +268,15 @@ impl Database {
         } else {
             Err(self.unusable("the position marker read from the database differs from the one written"))
         }
+    }
+
+    /// Fails as a full disk does, before sled meets one: sled can block for ever after a failed write (see [`is_stuck`]).
+    fn check_free_space(&self, bytes: usize) -> Result<(), MaterializedError> {
+        let Shelf::Sled(_) = self.shelf else { return Ok(()) };
+        if crate::disk::free_bytes(&self.dir).is_none_or(|free| free >= FREE_BYTES_MIN + bytes as u64) {
+            return Ok(());
+        }
+        Err(MaterializedError::Io { doing: "writing", path: self.dir.clone(), source: rustix::io::Errno::NOSPC.into() })
     }
 
     /// Makes its files durable.
@@ -356,6 +370,12 @@ impl Drop for Database {
             tracing::error!(dir = %self.dir.display(), "the state database could not be closed; it will be recovered from the Raft log");
         }
     }
+}
+
+/// Whether a database failed to close. No database can be opened in this process after that.
+#[must_use]
+pub fn is_stuck() -> bool {
+    IS_STUCK.load(Relaxed)
 }
 
 /// A file or folder that was to be synced and could not be opened.

@@ -21,6 +21,7 @@ use crate::{
 
 /// What must come out well.
 const ENDS: &str = "a node whose log or journal fails to sync ends by itself";
+const PAUSES: &str = "a node whose disk is full keeps running";
 /// How long syncs are made to fail until one of them is of the log or the journal, at least.
 const MET: Duration = Duration::from_secs(10);
 /// How long a node may go on after that: it hands over, lets the calls under way end, and lets go of its stores.
@@ -35,8 +36,6 @@ const MEASURE_AGAIN: Duration = Duration::from_millis(500);
 const GIVING_UP: Duration = Duration::from_secs(4);
 /// How long values wait in memory, and a second. Only then does a node learn that a database has run out of space meanwhile.
 const VALUES_WAIT: Duration = Duration::from_secs(6);
-/// How much longer a node may take to end that was refused space: it answers the calls under way first, and tries to flush.
-const STOPPING: Duration = Duration::from_secs(15);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 fn disk(node: &Node) -> Result<LoopDisk, Trouble> {
@@ -124,8 +123,11 @@ pub(super) async fn full(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
     let before = node.log_bytes();
     let filled = fill(&disk, spare_kib, lasts).await;
     disk.empty()?;
-    let may_be_stopping = outlasts(&mut node, VALUES_WAIT + GIVING_UP).await && node.log_after(before).contains(ENOSPC);
-    let after = see_it_through(scene, &mut node, if may_be_stopping { STOPPING } else { Duration::ZERO }).await?;
+    let has_ended = !outlasts(&mut node, VALUES_WAIT + GIVING_UP).await;
+    let last_words = node.last_words(3);
+    let back = if has_ended { scene.start_and_wait(&mut node).await? } else { scene.wait_until_it_answers(&mut node).await? };
+    let after = format!("{} and {back}", if has_ended { "had ended" } else { "kept running" });
+    scene.tried(PAUSES, has_ended.then(|| format!("{} ended on a full disk: {last_words}", name(&node))));
     let (taken, left) = filled?;
     let said = node.log_after(before).contains(ENOSPC);
     if !said && left > NO_ROOM_KIB {

@@ -2,7 +2,6 @@
 
 use crate::command_line::Desk;
 use crate::seal::{get, put};
-use cluster_tests::disks::LoopDisk;
 use cluster_tests::processes::{ProcessCluster, READY, copy_directory};
 use cluster_tests::waiting::until;
 use node::members::moved;
@@ -203,41 +202,4 @@ async fn the_clone_of_a_member_disturbs_nobody() {
     }
     assert_eq!(led().await, before);
     assert!(std::fs::read_to_string(cluster.log(3)).is_ok_and(|log| !log.is_empty()), "it ran");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_disk_is_full_ends_with_the_reason_and_comes_back_with_everything_when_there_is_room() {
-    let directory = tempfile::tempdir().unwrap();
-    let disk = match LoopDisk::create(directory.path(), "small", 64) {
-        Ok(disk) => disk,
-        Err(reason) => {
-            return println!("NOT CHECKED: no loop-mounted disk here ({reason}); this test needs root and loop devices");
-        }
-    };
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    cluster.set("storage.segment_bytes=1048576");
-    cluster.move_data(2, &disk.path().join("data"));
-    cluster.start_all();
-    cluster.ready().await;
-    let other = disk.path().join("other");
-    let filled = std::io::copy(&mut std::io::repeat(7), &mut File::create(&other).unwrap());
-    assert_eq!(filled.unwrap_err().kind(), std::io::ErrorKind::StorageFull);
-
-    // More than the files that the log has made ahead can take.
-    let (client, value) = (cluster.client(None).await, |at: u8| vec![at; 200 << 10]);
-    for at in 0..40 {
-        put(&client, &format!("app/{at}"), &value(at)).await;
-    }
-    assert_ne!(cluster.wait_ended(2, READY), Some(0));
-    let said = std::fs::read_to_string(cluster.log(2)).unwrap();
-    assert!(said.contains("No space left"), "{said}");
-
-    std::fs::remove_file(other).unwrap();
-    cluster.start(2);
-    cluster.ready().await;
-    let back = cluster.client(Some(2)).await;
-    for at in 0..40 {
-        assert!(get(&back, &format!("app/{at}")).await == value(at), "app/{at}");
-    }
-    cluster.kill_all();
 }

@@ -118,7 +118,13 @@ impl SealService {
     }
 
     async fn seal(&self, call: Call<v1::SealRequest>) -> Reply<v1::SealStatusResponse> {
-        let Some(door) = self.door.clone() else { return self.standing().await };
+        let Some(door) = self.door.clone() else {
+            let status = self.standing().await?;
+            // A paused node still has its keys, and must not appear to have been sealed.
+            let paused =
+                "this node is paused or restarting and cannot be sealed now; stop its process to remove the keys from memory";
+            return if status.phase == "unsealed" { Err(Refused::failed_precondition(paused)) } else { Ok(status) };
+        };
         self.desk.check_sealable()?;
         let service = self.clone();
         // Once it is on record the node seals itself, even if the caller disconnects.

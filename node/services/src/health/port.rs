@@ -3,7 +3,7 @@
 //! `/health/live` is 200 unless a restart would help; `/health/ready` is 200 while the node answers requests; `/health` says everything, as
 //! JSON, and is 200 unless something fails. Where nothing else is said there is no port of its own.
 
-use super::{Grade, Health, Report, numbers};
+use super::{Grade, Health, Report, indicators, numbers};
 use crate::counted;
 use crate::seated::Seated;
 use arc_swap::ArcSwapOption;
@@ -21,20 +21,41 @@ use node_core::strangers::{HEALTH_CONNECTIONS_MAX, places};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
+
+/// What clients and health checks are told by a node whose disk is full.
+pub const PAUSED: &str = "this node is paused because its disk is full; it resumes by itself when space is freed";
 
 /// Whom to ask: the running node, or the desk of its seal while there is none.
 #[derive(Clone)]
 pub struct Board {
     running: Arc<ArcSwapOption<Health>>,
+    paused: Arc<AtomicBool>,
     desk: Arc<SealDesk>,
     zone: Arc<str>,
 }
 
 impl Board {
     pub fn new(desk: Arc<SealDesk>, zone: &str) -> Board {
-        Board { running: Arc::default(), desk, zone: zone.into() }
+        Board { running: Arc::default(), paused: Arc::default(), desk, zone: zone.into() }
+    }
+
+    /// A board that shows the same pauses, and never a running node.
+    #[must_use]
+    pub fn without_node(&self) -> Board {
+        Board { running: Arc::default(), ..self.clone() }
+    }
+
+    /// Sets whether the node is paused by a full disk. Returns whether it was.
+    pub fn set_paused(&self, paused: bool) -> bool {
+        self.paused.swap(paused, Ordering::Relaxed)
+    }
+
+    /// Whether the node is paused by a full disk.
+    pub fn is_paused(&self) -> bool {
+        self.paused.load(Ordering::Relaxed)
     }
 
     /// The node that runs from now on, or none.
@@ -48,7 +69,11 @@ impl Board {
             return health.report().await.for_strangers();
         }
         let status = self.desk.status();
-        Report::sealed(status.node_id, &self.zone, &status.phase).for_strangers()
+        let sealed = Report::sealed(status.node_id, &self.zone, &status.phase).for_strangers();
+        if self.is_paused() {
+            return Report { role: "paused", indicators: vec![indicators::fail("storage", PAUSED)], ..sealed };
+        }
+        sealed
     }
 }
 

@@ -1,0 +1,85 @@
+//! Pausing on a full disk: how to recognize one, and when the node may resume.
+//!
+//! The stores accept no write after a failed one, so a node resumes by opening them again, as it does at a start.
+
+use node_core::config::Config;
+use rustix::fs::{FallocateFlags, fallocate};
+use rustix::io::Errno;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use storage::disk::free_bytes;
+use tokio::time::Instant;
+
+/// A disk with fewer free bytes is full.
+const FULL_BYTES: u64 = 1 << 20;
+/// Segments that a node creates soon after it resumes: the current and the next one, of both the log and the journal.
+const SEGMENTS: u64 = 4;
+/// Space for the databases, in addition to the segments.
+const DATABASE_BYTES: u64 = 8 << 20;
+/// Time between two checks of the free space.
+const CHECK: Duration = Duration::from_millis(500);
+/// A node that pauses again this soon after it resumed needs more space than was free. It doubles its delay, up to this time.
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+
+/// The disk of one node's data directory.
+pub(crate) struct DiskSpace {
+    directory: PathBuf,
+    needed_bytes: u64,
+    backoff: Duration,
+    resumed: Option<Instant>,
+}
+
+impl DiskSpace {
+    pub(crate) fn of(config: &Config) -> DiskSpace {
+        let needed_bytes = SEGMENTS * config.storage.segment_bytes + DATABASE_BYTES;
+        DiskSpace { directory: config.node.data.clone(), needed_bytes, backoff: CHECK, resumed: None }
+    }
+
+    /// Whether too little is free to open the stores.
+    pub(crate) async fn is_full(&self) -> bool {
+        let directory = self.directory.clone();
+        raft::offload(move || free_bytes(&directory).is_some_and(|free| free < FULL_BYTES)).await.unwrap_or(false)
+    }
+
+    /// What the operator is told when the node pauses.
+    pub(crate) fn pause_message(&self) -> String {
+        let (directory, mebibytes) = (self.directory.display(), self.needed_bytes.div_ceil(1 << 20));
+        format!("paused: No space left on device for {directory}. It resumes by itself when {mebibytes} MiB are free")
+    }
+
+    /// Waits until the node has enough space to resume.
+    pub(crate) async fn wait_for_space(&mut self) {
+        let is_repeated = self.resumed.is_some_and(|resumed| resumed.elapsed() < BACKOFF_MAX);
+        self.backoff = if is_repeated { (self.backoff * 2).min(BACKOFF_MAX) } else { CHECK };
+        tokio::time::sleep(self.backoff).await;
+        loop {
+            let (directory, bytes) = (self.directory.clone(), self.needed_bytes);
+            if raft::offload(move || has_space(&directory, bytes)).await.unwrap_or(false) {
+                self.resumed = Some(Instant::now());
+                return;
+            }
+            tokio::time::sleep(CHECK).await;
+        }
+    }
+}
+
+/// Whether a failure was caused by a full disk or an exceeded quota. Failures arrive as text, because they pass through Raft.
+pub(crate) fn is_cause_of(failure: &str) -> bool {
+    [Errno::NOSPC, Errno::DQUOT].into_iter().any(|errno| failure.contains(&io::Error::from(errno).to_string()))
+}
+
+/// Any other error than a lack of space is left for the stores to report.
+fn has_space(directory: &Path, bytes: u64) -> bool {
+    let is_refused = |error: io::Error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+    free_bytes(directory).is_none_or(|free| free >= bytes) && !probe(directory, bytes).is_err_and(is_refused)
+}
+
+/// Allocates the space and releases it: the number of free bytes shows neither a quota nor a lack of inodes.
+fn probe(directory: &Path, bytes: u64) -> io::Result<()> {
+    let mut file = tempfile::tempfile_in(directory)?;
+    match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
+        Err(Errno::OPNOTSUPP) => file.write_all(&[0; 4096]).and_then(|()| file.sync_data()),
+        allocated => Ok(allocated?),
+    }
+}
