@@ -22,7 +22,7 @@ pub(crate) const LOGINS: &str = "logins/";
 /// Setting of a way to log in: its type. Without it, that is the type that the mount is called by.
 pub(crate) const LOGIN_TYPE: &str = "type";
 /// The folder of settings of the mounts where these people log in: the path of the mount follows.
-pub(crate) const LOGINS_ELSEWHERE: &str = "logins-elsewhere/";
+pub const LOGINS_ELSEWHERE: &str = "logins-elsewhere/";
 /// The folder of passwords by which nodes look for people in directories (LDAP), and of secrets by which issuers know them (OpenID Connect): the path
 /// of the mount follows. Like the passwords of administrators of databases, no policy about secrets alone reaches them.
 pub const DIRECTORIES: &str = "~directories/";

@@ -43,6 +43,19 @@ pub struct KeySets {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct NotNow;
 
+/// Why a Kubernetes API server did not review a token.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Unanswered {
+    /// It does not accept the credential of the request.
+    Unauthorized,
+    /// The credential lacks the permission to create token reviews.
+    Forbidden,
+    /// Too many reviews are under way.
+    Busy,
+    /// It cannot be reached or fails, with the cause.
+    Unreachable(String),
+}
+
 /// What is known of one address.
 #[derive(Default)]
 struct Place {
@@ -91,11 +104,17 @@ impl KeySets {
     /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
     /// goes on counting for an hour.
     pub(crate) async fn fetch(&self, url: &str, key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
-        self.fetch_at(url, key, Instant::now()).await
+        self.fetch_trusting((url, ""), key).await
     }
 
-    async fn fetch_at(&self, url: &str, key: Option<&str>, now: Instant) -> Result<Arc<JwkSet>, NotNow> {
-        let place = self.place(url);
+    /// As `fetch`, from a server whose certificate was issued by one of the authorities in a PEM text.
+    pub(super) async fn fetch_trusting(&self, server: (&str, &str), key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
+        self.fetch_at(server, key, Instant::now()).await
+    }
+
+    async fn fetch_at(&self, (url, ca_pem): (&str, &str), key: Option<&str>, now: Instant) -> Result<Arc<JwkSet>, NotNow> {
+        // What was fetched under one mount's authority is never used for another's.
+        let place = self.place(&format!("{url} {}", blake3::hash(ca_pem.as_bytes())));
         if let Some(settled) = place.kept.lock().settled(key, now) {
             return settled;
         }
@@ -113,7 +132,7 @@ impl KeySets {
         if let Some(settled) = place.kept.lock().settled(key, now) {
             return settled;
         }
-        let fetched = self.read(url).await;
+        let fetched = self.read(url, ca_pem).await;
         let mut kept = place.kept.lock();
         kept.tried = Some(now);
         kept.unanswered = fetched.is_err();
@@ -148,8 +167,9 @@ impl KeySets {
         check_named(issuer, &keys).map(|()| (told, keys))
     }
 
-    async fn read(&self, url: &str) -> Result<JwkSet, String> {
-        parse(&self.bytes(url).await?)
+    async fn read(&self, url: &str, ca_pem: &str) -> Result<JwkSet, String> {
+        check_address(url)?;
+        parse(&whole(self.send_trusting(ca_pem, |http| http.get(url)).await?).await?)
     }
 
     async fn bytes(&self, url: &str) -> Result<Vec<u8>, String> {
@@ -157,28 +177,53 @@ impl KeySets {
         whole(self.send(|http| http.get(url)).await?).await
     }
 
-    /// Posts `question`, which is JSON, with `token` as the credential. `None` means that the token is not accepted there. Logins
-    /// of strangers cause such requests, so their number is limited.
-    pub(super) async fn ask(&self, url: &str, token: &str, question: String) -> Result<Option<Vec<u8>>, String> {
-        check_address(url)?;
+    /// Posts a token review, which is JSON, with `token` as the credential. Unauthenticated clients cause such requests, so their number is limited.
+    pub(super) async fn ask(&self, (url, ca_pem): (&str, &str), token: &str, review: String) -> Result<Vec<u8>, Unanswered> {
+        check_address(url).map_err(Unanswered::Unreachable)?;
         let turns = self.questions.at(url);
-        let turn = tokio::time::timeout(TURN, turns.acquire()).await;
-        let _turn = turn.map_err(|_| "too many logins are in progress".to_owned())?;
-        let asked = self.send(|http| http.post(url).bearer_auth(token).header("content-type", "application/json").body(question));
-        match asked.await? {
-            refused if refused.status() == reqwest::StatusCode::UNAUTHORIZED => Ok(None),
-            answer => whole(answer).await.map(Some),
+        let _turn = tokio::time::timeout(TURN, turns.acquire()).await.map_err(|_| Unanswered::Busy)?;
+        let post =
+            |http: &reqwest::Client| http.post(url).bearer_auth(token).header("content-type", "application/json").body(review);
+        let answer = self.send_trusting(ca_pem, post).await.map_err(Unanswered::Unreachable)?;
+        match answer.status() {
+            reqwest::StatusCode::UNAUTHORIZED => Err(Unanswered::Unauthorized),
+            reqwest::StatusCode::FORBIDDEN => Err(Unanswered::Forbidden),
+            reqwest::StatusCode::TOO_MANY_REQUESTS => Err(Unanswered::Busy),
+            _ => whole(answer).await.map_err(Unanswered::Unreachable),
         }
+    }
+
+    /// Notes that an API server could not be reached.
+    pub(super) fn note_unreachable(&self, host: &str) {
+        self.place(host).kept.lock().tried = Some(Instant::now());
+    }
+
+    /// Whether an API server could not be reached a moment ago. Logins that can do without it do not wait for it again.
+    pub(super) fn was_unreachable(&self, host: &str) -> bool {
+        self.place(host).kept.lock().tried.is_some_and(|tried| tried.elapsed() < AGAIN)
     }
 
     pub(super) fn send(
         &self,
         asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
     ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
+        self.send_trusting("", asking)
+    }
+
+    /// Certificates in `ca_pem` replace the system's authorities. Those of the setting `outgoing.ca` are always trusted.
+    fn send_trusting(
+        &self,
+        ca_pem: &str,
+        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
+    ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
+        let authorities = reqwest::Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
+        let adapt = move |builder: reqwest::ClientBuilder| {
+            if authorities.is_empty() { builder } else { builder.tls_certs_only(authorities) }.timeout(FETCH)
+        };
         async move {
             // A new client for each request: the authorities that it trusts may have changed.
             let outgoing = self.outgoing.clone();
-            let http = raft::offload(move || outgoing.client(|builder| builder.timeout(FETCH))).await;
+            let http = raft::offload(move || outgoing.client(adapt)).await;
             let http = http.map_err(|error| error.to_string())??;
             asking(&http).send().await.map_err(told)
         }
@@ -288,8 +333,8 @@ mod tests {
         let (sets, other) = (KeySets::new(Outgoing::default()), issuer(&[401]).await);
         let away = sets.questions.at("http://127.0.0.1/away");
         let _all = away.acquire_many(QUESTIONS_MAX as u32).await.unwrap();
-        let asked = async |url: &str| sets.ask(url, "token", "{}".to_owned()).await.err();
-        let busy = Some("too many logins are in progress".to_owned());
+        let asked = async |url: &str| sets.ask((url, ""), "token", "{}".to_owned()).await.err();
+        let busy = Some(Unanswered::Busy);
         assert_eq!(asked("http://127.0.0.1/away").await, busy);
         assert_ne!(asked(&other).await, busy);
     }
@@ -315,7 +360,8 @@ mod tests {
     async fn the_last_set_goes_on_counting_for_an_hour_while_the_issuer_does_not_answer() {
         let (sets, start) = (KeySets::new(Outgoing::default()), Instant::now());
         let url = issuer(&[503, 200]).await;
-        let fetch = async |key, seconds| sets.fetch_at(&url, Some(key), start + Duration::from_secs(seconds)).await.map(drop);
+        let fetch =
+            async |key, seconds| sets.fetch_at((&url, ""), Some(key), start + Duration::from_secs(seconds)).await.map(drop);
         assert_eq!(fetch("one", 0).await, Err(NotNow), "there is none yet");
         assert_eq!(fetch("one", 2).await, Err(NotNow), "asked a moment ago");
         assert_eq!(fetch("one", 4).await, Ok(()), "whoever waits for keys does not wait long");

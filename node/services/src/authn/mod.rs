@@ -8,6 +8,7 @@ pub mod directories;
 pub mod jwt;
 pub mod jwt_rules;
 pub mod key_sets;
+pub mod kubernetes;
 pub(crate) mod passwords;
 pub(crate) mod token_reviews;
 mod tries;

@@ -1,7 +1,7 @@
-//! Token reviews: a Kubernetes cluster that does not publish its keys is asked whose a token is.
+//! Token reviews: a Kubernetes API server is asked whether a token is valid. Only a review notices that the token's pod was deleted.
 
-use super::jwt::{Verified, Wrong, check_bound, check_time, wrong};
-use super::key_sets::KeySets;
+use super::jwt::{Verified, Wrong, check_bound, wrong};
+use super::key_sets::{KeySets, Unanswered};
 use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::Stamp;
 use serde_json::{Map, Value, json};
@@ -14,46 +14,42 @@ const ACCOUNT: &str = "system:serviceaccount:";
 /// How long a review is valid, in milliseconds. The login follows at once.
 const COUNTS_MS: u64 = 60_000;
 
-/// Where a cluster reviews tokens, if `keys` is where a Kubernetes cluster publishes its keys.
-pub(crate) fn address(keys: &str) -> Option<String> {
-    keys.strip_suffix(KEYS).map(|host| format!("{host}{REVIEWS}"))
+/// The API server, if `keys` is where a Kubernetes cluster publishes its keys.
+pub(crate) fn host_of(keys: &str) -> Option<&str> {
+    keys.strip_suffix(KEYS)
 }
 
-/// Asks the cluster whose a token is. The credential of this request is the token itself.
-///
-/// # Errors
-/// Why the token is refused; `None` where the cluster does not answer.
-pub(crate) async fn review(
+/// Has the API server at `host` review `jwt`, for `audience` or else for its own. Returns the `status` of the review.
+pub(super) async fn review(
     keys: &KeySets,
-    address: &str,
-    (issuer, jwt): (&Issuer, &str),
-    now: Stamp,
-) -> Result<Verified, Option<Wrong>> {
-    // A cluster would also accept tokens that never expire.
-    check_time(jwt, now).map_err(Some)?;
-    // A role without an audience has the URL of the issuer there. The cluster then checks for its own audience.
-    let audience = (issuer.audience != issuer.url).then_some(issuer.audience.as_str());
+    (host, ca_pem): (&str, &str),
+    credential: &str,
+    (jwt, audience): (&str, Option<&str>),
+) -> Result<Value, Unanswered> {
     let mut spec = json!({ "token": jwt });
     if let Some(audience) = audience {
         spec["audiences"] = json!([audience]);
     }
     let asked = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec });
-    match keys.ask(address, jwt, asked.to_string()).await {
-        Ok(Some(told)) => verified(issuer, audience, &serde_json::from_slice(&told).unwrap_or_default(), now).map_err(Some),
-        // The cluster refused the token as the credential of the request.
-        Ok(None) => wrong(FailedBy::Signature, "the Kubernetes cluster does not recognize the token").map_err(Some),
-        Err(cause) => {
-            tracing::warn!(issuer = %issuer.name, cause, "a Kubernetes token review failed");
-            Err(None)
-        }
-    }
+    let answer = keys.ask((&format!("{}{REVIEWS}", host.trim_end_matches('/')), ca_pem), credential, asked.to_string()).await?;
+    let status = serde_json::from_slice::<Map<String, Value>>(&answer).ok().and_then(|mut answer| answer.remove("status"));
+    status.ok_or_else(|| Unanswered::Unreachable("the answer is not a TokenReview".to_owned()))
 }
 
-fn verified(issuer: &Issuer, audience: Option<&str>, told: &Value, now: Stamp) -> Result<Verified, Wrong> {
-    let status = &told["status"];
-    if status["authenticated"] != true {
-        return wrong(FailedBy::Signature, "the Kubernetes cluster does not recognize the token");
+/// Refuses a token that the review did not authenticate.
+pub(super) fn check_authenticated(status: &Value) -> Result<(), Wrong> {
+    if status["authenticated"] == true {
+        return Ok(());
     }
+    wrong(
+        FailedBy::Signature,
+        "the Kubernetes API rejects it: its pod or service account was deleted, or it is for another audience",
+    )
+}
+
+/// Who logs in by a reviewed token, if the role allows that service account.
+pub(super) fn verified(issuer: &Issuer, audience: Option<&str>, status: &Value, now: Stamp) -> Result<Verified, Wrong> {
+    check_authenticated(status)?;
     let is_for = |audience: &str| status["audiences"].as_array().is_some_and(|all| all.iter().any(|one| one == audience));
     if audience.is_some_and(|audience| !is_for(audience)) {
         return wrong(FailedBy::Claims, "the token is for another audience");
@@ -74,12 +70,8 @@ fn verified(issuer: &Issuer, audience: Option<&str>, told: &Value, now: Stamp) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outgoing::Outgoing;
-    use base64::Engine as _;
-    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use node_domain::identity::{Grants, IssuerKeys};
     use node_domain::ids::IdentityName;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     fn issuer() -> Issuer {
         let claim = |name: &str, value: &str| (name.to_owned(), value.to_owned());
@@ -99,7 +91,7 @@ mod tests {
     fn whoever_the_cluster_vouches_for_is_held_against_the_role() {
         let told = |is_known: bool, user: &str, audience: &str| {
             let status = json!({ "authenticated": is_known, "user": { "username": user }, "audiences": [audience] });
-            verified(&issuer(), Some("holdfast"), &json!({ "status": status }), Stamp(1)).map(|found| found.subject).ok()
+            verified(&issuer(), Some("holdfast"), &status, Stamp(1)).map(|found| found.subject).ok()
         };
         let web = "system:serviceaccount:shop:web";
         assert_eq!(told(true, web, "holdfast"), Some(web.to_owned()));
@@ -111,25 +103,6 @@ mod tests {
         ] {
             assert_eq!(told(is_known, user, audience), None, "{user}");
         }
-        let keys = "https://10.0.0.1:6443/openid/v1/jwks";
-        assert_eq!(address(keys), Some("https://10.0.0.1:6443/apis/authentication.k8s.io/v1/tokenreviews".to_owned()));
-    }
-
-    #[tokio::test]
-    async fn a_token_without_an_end_is_shown_to_nobody_and_one_that_its_cluster_refuses_is_wrong() {
-        let cluster = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = format!("http://{}{REVIEWS}", cluster.local_addr().unwrap());
-        tokio::spawn(async move {
-            let (mut stream, _) = cluster.accept().await.unwrap();
-            let _ = stream.read(&mut [0; 4096]).await;
-            let _ = stream.write_all(b"HTTP/1.1 401 x\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").await;
-            let _ = stream.read(&mut [0; 4096]).await;
-        });
-        let keys = KeySets::new(Outgoing::default());
-        for (claims, cause) in [(json!({}), FailedBy::Claims), (json!({ "exp": 9 }), FailedBy::Signature)] {
-            let token = format!("x.{}.y", URL_SAFE_NO_PAD.encode(claims.to_string()));
-            let (found, _) = review(&keys, &address, (&issuer(), &token), Stamp(1)).await.unwrap_err().unwrap();
-            assert_eq!(found, cause, "{claims}");
-        }
+        assert_eq!(host_of("https://10.0.0.1:6443/openid/v1/jwks"), Some("https://10.0.0.1:6443"));
     }
 }

@@ -2,6 +2,7 @@
 
 mod browsers;
 mod directories;
+mod kubernetes;
 mod settings;
 
 pub use browsers::ShownCode;
@@ -10,7 +11,8 @@ pub use directories::ShownToDirectory;
 use super::without_token;
 use crate::api::convert;
 use crate::authn::key_sets::{self, NotNow};
-use crate::authn::{certificate, codes, jwt, token_reviews};
+use crate::authn::kubernetes::{Failure, check_not_stale};
+use crate::authn::{certificate, codes, jwt};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
 use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
@@ -101,36 +103,53 @@ impl LoginService {
         Ok(LoginCommand::Password(PasswordLogin { user: name.clone(), credential, password_fits, factor, token }))
     }
 
-    /// What is to be decided, and whether only keys are missing.
+    /// What is to be decided, and what the caller is told instead of a refusal if the token may be valid.
     async fn check_jwt(
         &self,
         message: &v1::LoginJwtRequest,
         name: &IdentityName,
         caller: &Caller,
         token: TokenHash,
-    ) -> Result<(LoginCommand, bool), Rejection> {
+    ) -> Result<(LoginCommand, Option<Refused>), Rejection> {
         caller.admitted()?;
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
             // The leader may know it: then it says so, and this node looks again.
             let (subject, id, expires) = (String::new(), String::new(), node_domain::ids::Stamp(u64::MAX));
-            return Ok((LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token }), false));
+            return Ok((LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token }), None));
         };
         let (issuer_name, version) = (name.clone(), issuer.version);
         let refused = |cause| LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
         let verified = match self.0.as_written(&view, issuer).await {
-            Ok(issuer) => self.verify(&issuer, &message.jwt).await,
+            Ok(issuer) => match self.0.kubernetes_cluster(&view, &issuer).await? {
+                Some(cluster) if !issuer.is_of_browser() => {
+                    match cluster.verify(&self.0.authn.key_sets, &issuer, &message.jwt, self.0.authn.clock.now()).await {
+                        Ok(verified) => Ok(verified),
+                        Err(Failure::Invalid(wrong)) => Err(Flaw::Wrong(wrong)),
+                        Err(Failure::Unavailable) => {
+                            let why = "the Kubernetes API cannot review the token now; try again. The node's log has the cause";
+                            return Ok((refused(FailedBy::Keys), Some(Refused::unavailable(why))));
+                        }
+                        Err(Failure::Misconfigured(why)) => {
+                            return Ok((refused(FailedBy::Keys), Some(Refused::permission_denied(why))));
+                        }
+                    }
+                }
+                _ => self.verify(&issuer, &message.jwt).await,
+            },
             Err(why) => Err(Flaw::Wrong((FailedBy::Claims, why))),
         };
         Ok(match verified {
             Ok(jwt::Verified { subject, id, expires }) => {
-                (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), false)
+                (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), None)
             }
             Err(Flaw::Wrong((cause, why))) => {
                 tracing::info!(issuer = %name, why, "a JWT login was rejected");
-                (refused(cause), false)
+                (refused(cause), None)
             }
-            Err(Flaw::LacksKeys) => (refused(FailedBy::Keys), true),
+            Err(Flaw::LacksKeys) => {
+                (refused(FailedBy::Keys), Some(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again")))
+            }
         })
     }
 
@@ -145,15 +164,9 @@ impl LoginService {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?),
             IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
-            IssuerKeys::Url(url) => match (self.0.authn.key_sets.fetch(url, key.as_deref()).await, token_reviews::address(url)) {
-                (Err(NotNow), Some(address)) => {
-                    let (authn, now) = (&self.0.authn, self.0.authn.clock.now());
-                    let reviewed = token_reviews::review(&authn.key_sets, &address, (issuer, text), now).await;
-                    return reviewed.map_err(|wrong| wrong.map_or(Flaw::LacksKeys, Flaw::Wrong));
-                }
-                (fetched, _) => fetched?,
-            },
+            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch(url, key.as_deref()).await?,
         };
+        check_not_stale(text, self.0.authn.clock.now())?;
         let rules = self.0.jwt_rules(issuer).await?;
         let (claims, expires) = jwt::signed(issuer, &rules, text, &keys, self.0.authn.clock.now())?;
         Ok(jwt::fitting(issuer, &claims, expires)?)
@@ -239,14 +252,12 @@ impl LoginService {
                 Ok(name) => self.check_jwt(&message, &name, &caller, drawn.hash).await,
                 Err(bad) => Err(bad.into()),
             };
-            let lacks_keys = matches!(looked, Ok((_, true)));
+            let instead = looked.as_ref().ok().and_then(|(_, instead)| instead.clone());
             let command = looked.map(|(command, _)| command);
             match self.log_in(&caller, &message, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 // For the journal it is a refusal as any other; who logs in may come again.
-                Err(Rejection::NotLoggedIn(_)) if lacks_keys => {
-                    return Err(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again"));
-                }
+                Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
                 outcome => return Ok(outcome?),
             }
         }

@@ -8,6 +8,7 @@ use crate::vault::identity::{are_own, own_keys};
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
 use node_services::authn::browsers::{FOUND as FOUND_PLACES, places};
 use node_services::authn::claims::{any_of, bound};
+use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use proto::v1;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or
 /// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
 pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
 /// Settings that are not kept with the others: secrets, and what this node finds out itself.
-const NOT_KEPT: [&str; 5] = [CLIENT_SECRET, "token_reviewer_jwt", FOUND, FOUND_ISSUER, FOUND_PLACES];
+const NOT_KEPT: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND, FOUND_ISSUER, FOUND_PLACES];
 
 /// What was said of a mount, where all of it can be used.
 pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
@@ -34,8 +35,12 @@ pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Ma
         call.body.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), value.clone())).collect();
     let has_secret = call.nonempty_text(CLIENT_SECRET)?.is_some();
     said.retain(|name, _| !NOT_KEPT.contains(&name.as_str()));
+    if kind == "kubernetes" && !super::kubernetes::reviewer(call)?.is_empty() {
+        said.insert(REVIEWER_SET.to_owned(), true.into());
+    }
     let call = &call.with_body(said.clone());
     if kind == "kubernetes" {
+        call.is_on("disable_iss_validation")?;
         call.nonempty_text("kubernetes_host")?.ok_or_else(|| Refusal::bad("no host provided"))?;
         let has_authority = call.nonempty_text("kubernetes_ca_cert")?.is_some();
         if call.is_on("disable_local_ca_jwt")? && !has_authority {
@@ -326,9 +331,9 @@ pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
             ("kubernetes_ca_cert", json!("")),
             ("pem_keys", json!([])),
             ("issuer", json!("")),
-            ("disable_iss_validation", json!(true)),
+            ("disable_iss_validation", json!(!checks_issuer(&said))),
             ("disable_local_ca_jwt", json!(false)),
-            ("token_reviewer_jwt_set", json!(false)),
+            (REVIEWER_SET, json!(false)),
         ],
         "cert" => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
         _ => vec![

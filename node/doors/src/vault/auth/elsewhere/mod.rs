@@ -9,6 +9,7 @@ mod certificates;
 mod directories;
 mod issuers;
 mod keys;
+mod kubernetes;
 mod logins;
 mod naming;
 mod schema;
@@ -311,7 +312,7 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let named_by = named_by.unwrap_or_default();
     let warning = match role.mount.kind {
         "cert" => certificates::warning(vault, &whole),
-        "kubernetes" => None,
+        "kubernetes" => kubernetes::warning(about.as_ref(), &whole),
         _ => naming::warning(&named_by).filter(|_| naming::has_aliases(vault, role.mount)),
     };
     let wanted = role.wanted(&whole).await?;
@@ -365,6 +366,9 @@ async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answ
     let is_first = vault.shelved(MOUNTS, mount.path).is_none();
     if has_browsers(mount.kind) {
         browsers::keep_secret(vault, call, mount).await?;
+    }
+    if mount.kind == "kubernetes" {
+        kubernetes::store_reviewer(vault, call, mount).await?;
     }
     vault.shelve(call, MOUNTS, mount.path, about, &Value::Object(said).to_string()).await?;
     if mount.kind == "cert" {

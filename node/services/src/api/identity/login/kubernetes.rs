@@ -1,0 +1,73 @@
+//! Finds the Kubernetes cluster behind an issuer.
+
+use crate::authn::kubernetes::{Cluster, REVIEWER_SET, checks_issuer};
+use crate::authn::token_reviews;
+use crate::request::ServiceContext;
+use node_core::engine::View;
+use node_domain::Rejection;
+use node_domain::folder::Folder;
+use node_domain::identity::mount_names::start_of_names;
+use node_domain::identity::{Issuer, IssuerKeys};
+use node_domain::ids::EnvironmentName;
+use node_domain::policy::vault_settings::{DIRECTORIES, HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
+use serde_json::{Map, Value};
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+const KUBERNETES: &str = "kubernetes";
+
+impl ServiceContext {
+    /// The cluster of a role of a `kubernetes` mount, or of an issuer that fetches its keys from an API server. `None` for other issuers.
+    pub(super) async fn kubernetes_cluster(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Option<Cluster>, Rejection> {
+        let Some((mount, role)) = mount_and_role(view, issuer) else { return Ok(by_key_url(issuer)) };
+        let settings = self.opened_words(view, &format!("{LOGINS_ELSEWHERE}{mount}")).await?.unwrap_or_default();
+        let host = text(&settings, "kubernetes_host");
+        let reviewer = if settings.get(REVIEWER_SET) == Some(&Value::Bool(true)) {
+            let stored = self.opened_setting(view, &format!("{DIRECTORIES}{mount}")).await?;
+            let mut fields = stored.map(|(_, fields)| fields).unwrap_or_default();
+            // The token goes only to the host that it was given for. An empty one is rejected there, so that logins fail.
+            let token = fields.remove("password").filter(|_| fields.get("username") == Some(&host));
+            Some(Zeroizing::new(token.unwrap_or_default()))
+        } else {
+            None
+        };
+        // A role without an audience has the issuer's URL there, which a role may also name.
+        let has_audience = issuer.audience != issuer.url
+            || self.opened_words(view, &role).await?.is_some_and(|role| !text(&role, "audience").is_empty());
+        let (ca_pem, audience) = (text(&settings, "kubernetes_ca_cert"), has_audience.then(|| issuer.audience.clone()));
+        Ok(Some(Cluster { host, ca_pem, reviewer, checks_issuer: checks_issuer(&settings), audience }))
+    }
+}
+
+/// The path of the `kubernetes` mount that has this issuer as a role, and where the role is stored.
+fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
+    let home = view.state.environment(&EnvironmentName::parse(HOME).ok()?).ok()?;
+    let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = &issuer.keys;
+    let (source, folder) = (Issuer::source_of(&issuer.url, keys), Folder::parse(LOGINS_ELSEWHERE).ok()?);
+    // `holdfast issuer` can put an issuer with other keys under the name of a role.
+    let mut mounts = home
+        .under(&folder, "")
+        .filter(|mount| mount.live().is_some() && mount.about.custom.get(Issuer::SOURCE).is_none_or(|own| *own == source));
+    mounts.find_map(|mount| {
+        let (path, name) = (&mount.path.as_str()[LOGINS_ELSEWHERE.len()..], issuer.name.as_str());
+        let name = if path == KUBERNETES { name } else { name.strip_prefix(&start_of_names(path))? };
+        let stored_at = format!("{ROLES_ELSEWHERE}{path}/{name}");
+        let role = home.secrets.get(stored_at.as_str()).filter(|role| role.live().is_some())?;
+        role.about.custom.get("kind").is_some_and(|kind| kind == KUBERNETES).then(|| (path.to_owned(), stored_at))
+    })
+}
+
+fn by_key_url(issuer: &Issuer) -> Option<Cluster> {
+    let IssuerKeys::Url(url) = &issuer.keys else { return None };
+    Some(Cluster {
+        host: token_reviews::host_of(url)?.to_owned(),
+        ca_pem: String::new(),
+        reviewer: None,
+        checks_issuer: issuer.is_named(),
+        audience: Some(issuer.audience.clone()),
+    })
+}
+
+fn text(settings: &Map<String, Value>, name: &str) -> String {
+    settings.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
+}

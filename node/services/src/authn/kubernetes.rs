@@ -1,0 +1,156 @@
+//! Verifies the token of a Kubernetes service account.
+//!
+//! | available | check |
+//! |---|---|
+//! | a reviewer token | a token review, and the signature if keys are configured. No login while the API is unreachable |
+//! | keys only | the signature, and a review with the pod's own token where the API allows that |
+//! | neither | a review with the pod's own token |
+
+use super::jwt::{self, Verified, Wrong, wrong};
+use super::key_sets::{self, KeySets, Unanswered};
+use super::token_reviews::{self, check_authenticated, review};
+use jsonwebtoken::jwk::JwkSet;
+use node_domain::identity::{ANY_ISSUER, FailedBy, Issuer, IssuerKeys};
+use node_domain::ids::Stamp;
+use serde_json::{Map, Value};
+use std::sync::Arc;
+use zeroize::Zeroizing;
+
+/// The setting of a mount that says whether it has a reviewer token.
+pub const REVIEWER_SET: &str = "token_reviewer_jwt_set";
+/// Usual audiences of an API server, besides its issuer. EKS uses the first.
+const API_AUDIENCES: [&str; 2] = ["https://kubernetes.default.svc", "https://kubernetes.default.svc.cluster.local"];
+
+const REVIEWER_REJECTED: &str = "the Kubernetes API does not accept the mount's token_reviewer_jwt; an administrator must write the \
+                                 mount's config again with a valid token";
+const REVIEWER_FORBIDDEN: &str = "the mount's token_reviewer_jwt may not create token reviews; an administrator must bind its service \
+                                  account to the cluster role system:auth-delegator";
+const POD_FORBIDDEN: &str = "the service account may not create token reviews; an administrator must set token_reviewer_jwt on the \
+                             mount, or bind the service account to the cluster role system:auth-delegator";
+const OTHER_AUDIENCE: &str = "a token with a custom audience cannot request its own review; an administrator must set \
+                              token_reviewer_jwt on the mount";
+
+/// A Kubernetes cluster, and what one role requires of its tokens.
+pub(crate) struct Cluster {
+    /// The URL of the API server.
+    pub(crate) host: String,
+    /// The authorities of its certificate; may be empty.
+    pub(crate) ca_pem: String,
+    pub(crate) reviewer: Option<Zeroizing<String>>,
+    /// Whether `iss` must be the issuer's URL.
+    pub(crate) checks_issuer: bool,
+    /// `None`: the token must be for the API server.
+    pub(crate) audience: Option<String>,
+}
+
+/// Why a token does not log in.
+pub(crate) enum Failure {
+    Invalid(Wrong),
+    /// The API server cannot be asked now.
+    Unavailable,
+    /// No token can log in until an administrator does what the text says.
+    Misconfigured(&'static str),
+}
+
+impl From<Wrong> for Failure {
+    fn from(wrong: Wrong) -> Failure {
+        Failure::Invalid(wrong)
+    }
+}
+
+/// Whether a mount with these settings checks `iss`. Without `disable_iss_validation`, it does if `issuer` is set.
+#[must_use]
+pub fn checks_issuer(settings: &Map<String, Value>) -> bool {
+    match settings.get("disable_iss_validation") {
+        Some(Value::Bool(disabled)) => !disabled,
+        Some(Value::String(text)) if !text.is_empty() => !["true", "t", "1"].contains(&text.to_lowercase().as_str()),
+        Some(Value::Number(number)) => number.as_u64() == Some(0),
+        _ => settings.get("issuer").and_then(Value::as_str).is_some_and(|issuer| !issuer.is_empty()),
+    }
+}
+
+/// Refuses an unreviewed token after the lifetime that its pod asked for. Kubernetes extends `exp` to a year, and relies on reviews.
+pub(crate) fn check_not_stale(jwt: &str, now: Stamp) -> Result<(), Wrong> {
+    match jwt::claim(&jwt::said(jwt), "/kubernetes.io/warnafter").and_then(Value::as_u64) {
+        Some(seconds) if now.as_ms() / 1000 > seconds => {
+            wrong(FailedBy::Time, "it is past kubernetes.io.warnafter and cannot be reviewed; read the token file again")
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Cluster {
+    /// Checks a token against the role `issuer`.
+    pub(crate) async fn verify(&self, sets: &KeySets, issuer: &Issuer, jwt: &str, now: Stamp) -> Result<Verified, Failure> {
+        let (key, claims) = (jwt::key_id(jwt)?, jwt::said(jwt));
+        // The API server would also accept tokens that never expire.
+        jwt::check_time(jwt, now)?;
+        if self.checks_issuer && claims.get("iss").and_then(Value::as_str) != Some(issuer.url.as_str()) {
+            return Err((FailedBy::Claims, format!("its claim iss is not {}", issuer.url)).into());
+        }
+        let keys = match &issuer.keys {
+            IssuerKeys::Inline(json) => Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?)),
+            IssuerKeys::Url(_) if self.reviewer.is_some() => None,
+            IssuerKeys::Url(url) => sets.fetch_trusting((url, &self.ca_pem), key.as_deref()).await.ok(),
+        };
+        let signed = keys.map(|keys| self.signed(issuer, jwt, &keys, now)).transpose()?;
+        let is_for_api = audiences(&claims).any(|audience| is_of_api(audience, &claims));
+        // Otherwise only a review can tell whether the token is for the API server.
+        let has_known_audience = self.audience.is_some() || is_for_api || audiences(&claims).any(|one| one == issuer.url);
+        // Without a reviewer, a valid signature is enough where no review is possible.
+        let is_optional = self.reviewer.is_none() && has_known_audience;
+        let unreviewed = |signed: Verified| check_not_stale(jwt, now).map(|()| signed).map_err(Failure::Invalid);
+        let signed = match signed {
+            // The API server refuses a token for another audience as a credential, whether its pod exists or not.
+            Some(signed) if is_optional && (!is_for_api || sets.was_unreachable(&self.host)) => return unreviewed(signed),
+            signed => signed,
+        };
+        let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
+        match (review(sets, (&self.host, &self.ca_pem), credential, (jwt, self.audience.as_deref())).await, signed) {
+            (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
+            (Ok(status), None) => Ok(token_reviews::verified(issuer, self.audience.as_deref(), &status, now)?),
+            (Err(Unanswered::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
+            (Err(Unanswered::Unreachable(cause)), Some(signed)) if is_optional => {
+                tracing::warn!(issuer = %issuer.name, cause, "the Kubernetes API is unreachable, so tokens of deleted pods are not detected");
+                sets.note_unreachable(&self.host);
+                unreviewed(signed)
+            }
+            (Err(unanswered), _) => Err(self.failure(unanswered, issuer, is_for_api)),
+        }
+    }
+
+    /// Checks the signature and the bound claims. The caller checks `iss`, and the audience of a role that names none.
+    fn signed(&self, issuer: &Issuer, jwt: &str, keys: &JwkSet, now: Stamp) -> Result<Verified, Wrong> {
+        let claimed = || audiences(&jwt::said(jwt)).next().map(str::to_owned);
+        let audience = self.audience.clone().or_else(claimed).unwrap_or_else(|| issuer.audience.clone());
+        jwt::verify(&Issuer { url: ANY_ISSUER.to_owned(), audience, ..issuer.clone() }, jwt, keys, now)
+    }
+
+    fn failure(&self, unanswered: Unanswered, issuer: &Issuer, is_for_api: bool) -> Failure {
+        let advice = match (unanswered, self.reviewer.is_some()) {
+            (Unanswered::Unauthorized, true) => REVIEWER_REJECTED,
+            (Unanswered::Forbidden, true) => REVIEWER_FORBIDDEN,
+            (Unanswered::Forbidden, false) => POD_FORBIDDEN,
+            (Unanswered::Unauthorized, false) if self.audience.is_some() && !is_for_api => OTHER_AUDIENCE,
+            (Unanswered::Unauthorized, false) => {
+                return (FailedBy::Signature, "the Kubernetes API rejects it as a credential".to_owned()).into();
+            }
+            (Unanswered::Busy, _) => return Failure::Unavailable,
+            (Unanswered::Unreachable(cause), _) => {
+                tracing::warn!(issuer = %issuer.name, cause, "the Kubernetes API cannot be asked for a token review");
+                return Failure::Unavailable;
+            }
+        };
+        tracing::warn!(issuer = %issuer.name, "{advice}");
+        Failure::Misconfigured(advice)
+    }
+}
+
+fn audiences(claims: &Map<String, Value>) -> impl Iterator<Item = &str> {
+    let all = claims.get("aud").map(|aud| aud.as_array().map_or(std::slice::from_ref(aud), Vec::as_slice));
+    all.unwrap_or_default().iter().filter_map(Value::as_str)
+}
+
+fn is_of_api(audience: &str, claims: &Map<String, Value>) -> bool {
+    API_AUDIENCES.contains(&audience) || claims.get("iss").is_some_and(|issuer| issuer == audience)
+}
