@@ -37,7 +37,7 @@ impl<'a> Parsed<'a> {
 
     fn has_signed(&self, other: &Parsed<'_>) -> bool {
         let (signer, signed) = (&self.certificate, &other.certificate);
-        signer.subject().as_raw() == signed.issuer().as_raw() && signed.verify_signature(Some(signer.public_key())).is_ok()
+        signer.subject().as_raw() == signed.issuer().as_raw() && crate::pki::is_signed_by(signed, signer.public_key())
     }
 
     /// A certificate that is no authority signs nobody, even if the key fits: some authority may have the same key.

@@ -25,7 +25,7 @@ fn above(authority: &Authority, der: &[u8]) -> Option<Bytes> {
         let parsed = X509Certificate::from_der(&other.certificate).ok();
         parsed.is_some_and(|(_, parsed)| {
             let is_named = parsed.subject().as_raw() == certificate.issuer().as_raw();
-            is_named && certificate.verify_signature(Some(parsed.public_key())).is_ok()
+            is_named && super::signature::is_signed_by(&certificate, parsed.public_key())
         })
     };
     authority.issuers.values().find(|other| is_above(other)).map(|other| other.certificate.clone())

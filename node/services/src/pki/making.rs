@@ -1,6 +1,8 @@
 //! Certificates, requests and lists, signed.
 
 use super::keys::Key;
+use super::reading::Requested;
+use super::signature::is_signed_by;
 use bytes::Bytes;
 use node_domain::areas::pki::{Authority, Draft, Issuer, PkiTerms, Rank, Subject, SubjectPart, Usages};
 use node_domain::ids::{SerialNumber, Stamp};
@@ -112,10 +114,29 @@ pub fn sign(
     terms: &PkiTerms,
     serial: &SerialNumber,
 ) -> Made<Vec<u8>> {
-    let with_id = |urls: &Vec<String>| urls.iter().map(|url| url.replace(ISSUER_ID, issuer.id.as_str())).collect();
-    let params = params(draft, &with_urls(terms, with_id), serial)?;
-    let signed = params.signed_by(subject_key, &signer(issuer, key)?).map_err(unsigned)?;
+    let signed = issued_params(draft, issuer, terms, serial)?.signed_by(subject_key, &signer(issuer, key)?).map_err(unsigned)?;
     Ok(signed.der().to_vec())
+}
+
+/// As [`sign`], for the key of a request. The certificate of an authority keeps the request's key identifier and the encoding of its subject.
+pub(crate) fn sign_request(
+    draft: &Draft,
+    request: &Requested,
+    (issuer, key): (&Issuer, &Key),
+    terms: &PkiTerms,
+    serial: &SerialNumber,
+) -> Made<Vec<u8>> {
+    let mut params = issued_params(draft, issuer, terms, serial)?;
+    if let Rank::Authority { .. } = draft.rank {
+        request.identity.apply(&mut params, request.left_out.is_none() && draft.subject == request.wish.subject);
+    }
+    let signed = params.signed_by(&request.key, &signer(issuer, key)?).map_err(unsigned)?;
+    Ok(signed.der().to_vec())
+}
+
+fn issued_params(draft: &Draft, issuer: &Issuer, terms: &PkiTerms, serial: &SerialNumber) -> Made<CertificateParams> {
+    let with_id = |urls: &Vec<String>| urls.iter().map(|url| url.replace(ISSUER_ID, issuer.id.as_str())).collect();
+    params(draft, &with_urls(terms, with_id), serial)
 }
 
 fn signer<'a>(issuer: &Issuer, key: &'a Key) -> Made<rcgen::Issuer<'static, &'a KeyPair>> {
@@ -155,7 +176,7 @@ pub(crate) fn check_issuer(issuer: &Issuer, key: &Key) -> Made<()> {
     if signed.issuer().as_raw() != own.subject().as_raw() {
         return Err("the subject of the certificate has a part more than once, which is not supported here".to_owned());
     }
-    signed.verify_signature(Some(own.public_key())).map_err(|_| "the key does not belong to the certificate".to_owned())
+    is_signed_by(&signed, own.public_key()).then_some(()).ok_or_else(|| "the key does not belong to the certificate".to_owned())
 }
 
 /// The list of revoked certificates that this one has signed, as DER.

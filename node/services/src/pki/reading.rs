@@ -1,6 +1,8 @@
 //! What comes in: certificates, keys and requests from elsewhere.
 
+use super::cross_signing::IssuerIdentity;
 use super::keys::{Key, id_of, kind_of};
+use super::signature::check_request;
 use bytes::Bytes;
 use node_domain::areas::pki::{Issuer, Rank, Subject, SubjectPart, Wish};
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
@@ -23,6 +25,21 @@ pub(crate) struct Requested {
     pub(crate) key: SubjectPublicKeyInfo,
     /// What it says and no certificate from here has.
     pub(crate) left_out: Option<String>,
+    /// What a certificate of an authority repeats.
+    pub(super) identity: IssuerIdentity,
+}
+
+/// Older PEM labels that tools still write, each with the standard one (RFC 7468, 5.3 and 7).
+const OLD_LABELS: [(&str, &str); 3] = [
+    (" NEW CERTIFICATE REQUEST-----", " CERTIFICATE REQUEST-----"),
+    (" X509 CERTIFICATE-----", " CERTIFICATE-----"),
+    (" X.509 CERTIFICATE-----", " CERTIFICATE-----"),
+];
+
+/// The text with standard labels, and without a byte order mark, which would hide its first section.
+fn normalized(text: &str) -> zeroize::Zeroizing<String> {
+    let text = zeroize::Zeroizing::new(text.replace('\u{feff}', ""));
+    OLD_LABELS.iter().fold(text, |text, (old, standard)| text.replace(old, standard).into())
 }
 
 /// The sections of a PEM text: certificates as DER, and keys.
@@ -31,6 +48,7 @@ pub(crate) struct Requested {
 /// When it is none, or a key in it cannot be read. Nothing of it is repeated.
 pub(crate) fn bundle(text: &str) -> Result<(Vec<Vec<u8>>, Vec<Key>), String> {
     let (mut certificates, mut keys) = (Vec::new(), Vec::new());
+    let text = normalized(text);
     for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()) {
         let (kind, der) = section.map_err(|error| flaw(&error).to_owned())?;
         match kind {
@@ -124,11 +142,12 @@ fn stamp(time: ASN1Time) -> Stamp {
 /// # Errors
 /// When it is none, or signed by another key.
 pub(crate) fn requested(text: &str) -> Result<Requested, String> {
+    let text = normalized(text);
     let mut sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(text.as_bytes()).flatten();
     let der = sections.find_map(|(kind, der)| (kind == SectionKind::Csr).then_some(der));
     let der = der.ok_or("csr contains no data: expected PEM that starts with -----BEGIN CERTIFICATE REQUEST-----")?;
     let (_, request) = X509CertificationRequest::from_der(&der).map_err(|_| "certificate request could not be parsed")?;
-    request.verify_signature().map_err(|_| "request signature invalid")?;
+    check_request(&request)?;
     let about = &request.certification_request_info;
     let key = public_key(about.subject_pki.raw)?;
     let mut wish = Wish { excludes_common_name: true, ..Wish::of(kind_of(&key)?) };
@@ -140,7 +159,8 @@ pub(crate) fn requested(text: &str) -> Result<Requested, String> {
             other => left_out = take_extension(&mut wish, other).or(left_out),
         }
     }
-    Ok(Requested { wish, key, left_out })
+    let identity = IssuerIdentity::of(&about.subject, request.requested_extensions().into_iter().flatten());
+    Ok(Requested { wish, key, left_out, identity })
 }
 
 /// The certificate of an authority that has signed itself, to be signed by another: for the same key and time.
@@ -172,7 +192,8 @@ pub(crate) fn self_issued(text: &str) -> Result<Requested, String> {
             left_out = take_extension(&mut wish, extension.parsed_extension()).or(left_out);
         }
     }
-    Ok(Requested { wish, key, left_out })
+    let identity = IssuerIdentity::of(certificate.subject(), certificate.extensions().iter().map(|one| one.parsed_extension()));
+    Ok(Requested { wish, key, left_out, identity })
 }
 
 /// Takes over whom something is about; what there is no place for, where there is something.

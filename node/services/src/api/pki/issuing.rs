@@ -2,7 +2,7 @@
 
 use super::bench::Bench;
 use super::{PkiService, Place, command, show, wishes};
-use crate::pki::{Key, Requested, certificate_pem, chain, requested, self_issued, serial, sign};
+use crate::pki::{Key, Requested, certificate_pem, chain, requested, self_issued, serial, sign, sign_request};
 use crate::request::{Asked, Caller, Done, TRIES};
 use node_core::status::Refused;
 use node_domain::areas::pki::{Authority, Certificate, Issuer, Issuing, PkiAsk, PkiKeyKind, PkiRole, Signing, Wish};
@@ -196,7 +196,7 @@ impl Order {
                 let request = read(message, self.signing)?;
                 let wish = wanted(message, &request, self.signing, role.map(|role| &**role))?;
                 let draft = limits.draft(&wish, bench.now, latest)?;
-                let der = sign(&draft, &request.key, (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
+                let der = sign_request(&draft, &request, (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
                 (wish, draft, der, None)
             }
         };
