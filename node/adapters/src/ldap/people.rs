@@ -109,12 +109,11 @@ impl Directory {
 
     /// As whom somebody binds whom nobody looks for.
     pub(super) fn bound_as(&self, name: &str) -> String {
-        let name = escaped(name);
         if self.domain.is_empty() {
-            format!("{}={name},{}", self.attribute, self.people)
-        } else {
-            format!("{name}@{}", self.domain)
+            return format!("{}={},{}", self.attribute, escaped(name), self.people);
         }
+        // A user principal name has no escapes (MS-ADTS, 5.1.1.1.1). A control character could cut it short at the server, and no name has one.
+        if name.contains(char::is_control) { self.shown(&escaped(name)) } else { self.shown(name) }
     }
 
     /// Somebody who has bound so. `None` where the directory does not say how his name is written, and there are many ways.
@@ -315,6 +314,14 @@ mod tests {
         for (written, group) in [("ana", ana), ("a\u{ad}na", ana), (ana, ana), ("jörg", other)] {
             let found = directory.ask(&directory.ways().unwrap(), written, PASSWORD).await.unwrap();
             assert_eq!(found.map(|person| person.groups), Some(vec![group.to_owned()]), "{written}");
+        }
+    }
+
+    #[test]
+    fn a_user_principal_name_is_not_escaped_like_a_distinguished_name() {
+        let directory = Directory { domain: "corp".into(), ..directory(String::new()) };
+        for (name, bound) in [("jörg", "jörg@corp"), ("#ops", "#ops@corp"), ("a+b", "a+b@corp"), ("a\0", "a\\00@corp")] {
+            assert_eq!(directory.bound_as(name), bound);
         }
     }
 

@@ -136,6 +136,12 @@ impl Session {
             match result.code {
                 LdapResultCode::Success => {}
                 LdapResultCode::NoSuchObject if search.is_one => return Ok(Vec::new()),
+                // Active Directory refers to another domain of the forest, which is not asked. The SID stands in for the group's name, so that
+                // the user does not lose what the group denies.
+                LdapResultCode::Referral if search.is_one && search.base.starts_with("<SID=") => {
+                    let dn = search.base.trim_start_matches("<SID=").trim_end_matches('>').to_owned();
+                    return Ok(vec![LdapSearchResultEntry { dn, attributes: Vec::new() }]);
+                }
                 // One entry alone may be the first of several that fit.
                 LdapResultCode::SizeLimitExceeded if search.most > 0 && found.len() > 1 => return Ok(found),
                 _ => return Err(self.refused("complete the user search", &result)),
@@ -261,6 +267,10 @@ mod tests {
 
     /// What a session says to a search that the server answers with these bytes.
     async fn searched(answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, Fault> {
+        searched_at("dc=b", false, answer).await
+    }
+
+    async fn searched_at(base: &str, is_one: bool, answer: Vec<u8>) -> Result<Vec<LdapSearchResultEntry>, Fault> {
         let (own, mut server) = tokio::io::duplex(64 << 10);
         tokio::spawn(async move {
             let _ = server.read(&mut [0; 1024]).await;
@@ -270,7 +280,7 @@ mod tests {
         let (aliases, most, page) = (LdapDerefAliases::Never, 0, 0);
         let stream: Box<dyn Duplex> = Box::new(own);
         let mut session = Session::new(stream, Duration::from_secs(1), "dc1".to_owned());
-        session.search(Search { base: "dc=b", is_one: false, filter, attribute: "cn", most, aliases, page }).await
+        session.search(Search { base, is_one, filter, attribute: "cn", most, aliases, page }).await
     }
 
     fn bytes(messages: impl IntoIterator<Item = LdapOp>) -> Vec<u8> {
@@ -302,6 +312,17 @@ mod tests {
         assert!(matches!(searched(bytes([done(LdapResultCode::NoSuchObject)])).await, Err(Fault::Refused(_))));
         let cut = searched(bytes([entry("ops"), done(LdapResultCode::SizeLimitExceeded)])).await.unwrap_err();
         assert!(cut.to_string().contains("so it is"), "who lacks a group may lack a denial: {cut}");
+    }
+
+    #[tokio::test]
+    async fn a_group_of_another_domain_is_named_by_its_sid() {
+        let referral = || {
+            let (code, referral) = (LdapResultCode::Referral, vec!["ldap://other.example.org/".to_owned()]);
+            bytes([LdapOp::SearchResultDone(LdapResult { code, matcheddn: String::new(), message: String::new(), referral })])
+        };
+        let found = searched_at("<SID=S-1-5-21-7-513>", true, referral()).await.unwrap();
+        assert_eq!(found.iter().map(|group| group.dn.as_str()).collect::<Vec<_>>(), ["S-1-5-21-7-513"]);
+        assert!(matches!(searched(referral()).await, Err(Fault::Refused(_))), "any other referral hides entries");
     }
 
     #[tokio::test]
