@@ -13,8 +13,10 @@ use lettre::transport::smtp::extension::ClientId;
 use node_core::network::machine_name;
 use node_domain::guard::Alert;
 use node_domain::ids::{ClusterId, Stamp};
+use parking_lot::Mutex;
 use serde_json::json;
 use sha2::Sha256;
+use std::collections::HashSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -27,6 +29,11 @@ const MAIL_TAKEN: Duration = Duration::from_secs(10 * 60);
 const MAIL: Duration = Duration::from_secs(15 * 60);
 /// A machine that is there takes a connection in this time; otherwise the next address of its name is tried.
 const MAIL_CONNECT: Duration = Duration::from_secs(30);
+/// How long after an alert a deferred recipient is still tried once another has the mail. Greylisting ends sooner, and a mailbox that stays
+/// full must not slow the sink down for ever.
+const MAIL_DEFERRED: Duration = Duration::from_secs(3600);
+/// Maximum number of remembered deliveries to single recipients. Forgetting one causes a duplicate mail.
+const ACCEPTED_MAX: usize = 4096;
 const CONNECT: Duration = Duration::from_secs(5);
 /// When the body was signed, in milliseconds since 1970.
 const TIMESTAMP: &str = "x-holdfast-timestamp";
@@ -39,6 +46,8 @@ const DELIVERY_ID: &str = "x-holdfast-delivery";
 pub(super) struct Letter {
     id: String,
     sent_ms: u64,
+    /// Time since the alert was raised.
+    age: Duration,
     line: String,
     /// For people.
     words: String,
@@ -85,6 +94,7 @@ impl Letter {
         Letter {
             id: format!("{cluster}-{}", alert.id),
             sent_ms: now.as_ms(),
+            age: Duration::from_millis(now.as_ms().saturating_sub(alert.first.as_ms())),
             line: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
             words,
             body: body.to_string(),
@@ -92,15 +102,19 @@ impl Letter {
     }
 }
 
+/// Letter, mail server and recipient of each mail that was accepted while its alert is still owed to another recipient.
+type Accepted = Mutex<HashSet<(String, String, String)>>;
+
 /// Keeps what deliveries share.
 pub(super) struct Courier {
     outgoing: Outgoing,
     http: OnceLock<reqwest::Client>,
+    accepted: Accepted,
 }
 
 impl Courier {
     pub(super) fn new(outgoing: Outgoing) -> Courier {
-        Courier { outgoing, http: OnceLock::new() }
+        Courier { outgoing, http: OnceLock::new(), accepted: Accepted::default() }
     }
 
     /// Delivers, or says why not, without anything secret in it.
@@ -108,7 +122,7 @@ impl Courier {
         let delivery = async {
             match target {
                 Target::Webhook { url, secret } => self.post(url, secret, letter).await,
-                Target::Smtp(smtp) => mail(smtp, letter).await,
+                Target::Smtp(smtp) => mail(smtp, letter, &self.accepted).await,
                 Target::Log => {
                     tracing::warn!(alert = %letter.body, "{}", letter.line);
                     Ok(())
@@ -151,33 +165,50 @@ fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
     format!("v1={}", storage_crypto::hex::encode(&mac.finalize().into_bytes()))
 }
 
-/// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told. One who was reached is enough.
-async fn mail(smtp: &Smtp, letter: &Letter) -> Result<(), String> {
+/// Writes to each recipient by itself: a mailbox that is gone keeps nobody else from being told.
+///
+/// A temporary failure for any recipient fails the delivery, so that it is tried again (RFC 5321, 4.2.1). Recipients in `accepted` are skipped then.
+async fn mail(smtp: &Smtp, letter: &Letter, accepted: &Accepted) -> Result<(), String> {
     let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is not a valid email address"));
     let message = Message::builder()
         .from(address(&smtp.from)?)
         .subject(format!("Holdfast {}", letter.line))
         .message_id(Some(format!("<{}@holdfast>", letter.id)))
         .header(ContentType::TEXT_PLAIN);
-    let (mut failure, mut is_told) = (None, false);
-    for recipient in &smtp.to {
+    let key = |recipient: &String| (letter.id.clone(), format!("{}:{}", smtp.host, smtp.port), recipient.clone());
+    let pending: Vec<&String> = smtp.to.iter().filter(|recipient| !accepted.lock().contains(&key(recipient))).collect();
+    let (mut failure, mut deferred, mut is_told) = (None, None, pending.len() < smtp.to.len());
+    for recipient in pending {
         let message = message.clone().to(address(recipient)?);
         let message = message.body(format!("{}\n\n{}\n", letter.words, letter.body)).map_err(|error| error.to_string())?;
         let Err(hindrance) = hand_over(smtp, &message).await else {
             is_told = true;
+            let mut accepted = accepted.lock();
+            if accepted.len() >= ACCEPTED_MAX {
+                accepted.clear();
+            }
+            accepted.insert(key(recipient));
             continue;
         };
+        let is_permanent = matches!(&hindrance, Hindrance::Server(error) if error.is_permanent());
         let (is_refused, error) = match hindrance {
             Hindrance::Server(error) => (error.is_permanent() || error.is_transient(), chain(&error)),
             Hindrance::Silence(patience) => (false, format!("the mail server did not respond within {patience:?}")),
         };
         tracing::warn!(recipient, error, "the mail server rejected one of the recipients of an alert");
+        if !is_permanent && letter.age < MAIL_DEFERRED {
+            deferred.get_or_insert_with(|| format!("not delivered to {recipient} yet: {error}"));
+        }
         failure.get_or_insert(error);
         if !is_refused {
             break;
         }
     }
-    failure.filter(|_| !is_told).map_or(Ok(()), Err)
+    if let Some(error) = if is_told { deferred } else { failure } {
+        return Err(error);
+    }
+    smtp.to.iter().for_each(|recipient| drop(accepted.lock().take(&key(recipient))));
+    Ok(())
 }
 
 /// Why a mail was not taken.
@@ -262,7 +293,14 @@ mod tests {
             user: String::new(),
             password: String::new().into(),
         };
-        let letter = Letter { id: "1".into(), sent_ms: 1, line: "planted".into(), words: "in words".into(), body: "{}".into() };
+        let letter = Letter {
+            id: "1".into(),
+            sent_ms: 1,
+            age: Duration::ZERO,
+            line: "planted".into(),
+            words: "in words".into(),
+            body: "{}".into(),
+        };
         (Target::Smtp(smtp), letter)
     }
 
@@ -285,6 +323,49 @@ mod tests {
         assert!(refused.contains("did not respond within 300s"), "{refused}");
         assert!(begun.elapsed() < MAIL_GREETING + DELIVERY, "{:?}", begun.elapsed());
         serving.abort();
+    }
+
+    /// A mail server that answers `RCPT TO` with these codes, one for each connection. Returns the recipients that it accepted.
+    async fn answer_recipients(listener: TcpListener, codes: &[u16]) -> std::io::Result<Vec<String>> {
+        let mut accepted = Vec::new();
+        for code in codes {
+            let mut stream = BufReader::new(listener.accept().await?.0);
+            stream.write_all(b"220 ready\r\n").await?;
+            let (mut line, mut is_data) = (String::new(), false);
+            while stream.read_line(&mut line).await.unwrap_or(0) > 0 {
+                let answer = match (line.trim_end(), line.strip_prefix("RCPT TO:")) {
+                    (_, Some(recipient)) => {
+                        accepted.extend((*code == 250).then(|| recipient.trim().to_owned()));
+                        *code
+                    }
+                    ("DATA", _) => 354,
+                    (text, _) if is_data && text != "." => 0,
+                    _ => 250,
+                };
+                if answer != 0 {
+                    is_data = answer == 354;
+                    let _ = stream.write_all(format!("{answer} x\r\n").as_bytes()).await;
+                }
+                line.clear();
+            }
+        }
+        Ok(accepted)
+    }
+
+    #[tokio::test]
+    async fn a_deferred_recipient_is_tried_again_and_the_others_get_no_second_mail() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (Target::Smtp(mut smtp), mut letter) = sink(&listener) else { panic!("a sink for mail") };
+        smtp.to = vec!["a@example.com".into(), "b@example.com".into()];
+        let serving = tokio::spawn(answer_recipients(listener, &[250, 451, 250, 250, 550, 250, 452]));
+        let accepted = Accepted::default();
+        assert!(mail(&smtp, &letter, &accepted).await.unwrap_err().starts_with("not delivered to b@example.com yet"));
+        assert_eq!(mail(&smtp, &letter, &accepted).await, Ok(()));
+        assert_eq!(mail(&smtp, &letter, &accepted).await, Ok(()), "a permanent refusal is not tried again");
+        letter.age = MAIL_DEFERRED;
+        assert_eq!(mail(&smtp, &letter, &accepted).await, Ok(()), "a mailbox that stays full is given up");
+        assert_eq!(serving.await.unwrap().unwrap(), ["a", "b", "a", "a"].map(|name| format!("<{name}@example.com>")));
+        assert!(accepted.lock().is_empty());
     }
 
     #[test]
