@@ -17,6 +17,7 @@ tests:
       - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="storage"}', values: '0x60' }
       - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="clock"}', values: '0x60' }
       - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="backup"}', values: '0x60' }
+      - { series: 'holdfast_members{job="holdfast",instance="node1"}', values: '3x60' }
       - { series: 'holdfast_term{job="holdfast",instance="node1"}', values: '3x60' }
       - { series: 'holdfast_indicator_value{job="holdfast",instance="node1",indicator="certificate-peer"}', values: '300x60' }
       - { series: 'holdfast_indicator_value{job="holdfast",instance="node1",indicator="certificate-client"}', values: '0.7x60' }
@@ -49,6 +50,34 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="HoldfastNodeDown"}', value: 1 }]
+  - name: one of two pods is pending
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_members{job="holdfast",instance="node1"}', values: '2x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="HoldfastNodeMissing"}', value: 1 }]
+  - name: all pods of one of two clusters are gone
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast-a",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast-a",instance="node1"}', values: '1x60' }
+      - { series: 'up{job="holdfast-b",instance="node1"}', values: '1 1 stale' }
+      - { series: 'holdfast_ready{job="holdfast-b",instance="node1"}', values: '1 1 stale' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="HoldfastClusterMissing"}', value: 1 }]
+  - name: no pod has ever run
+    interval: 1m
+    input_series: []
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="HoldfastClusterMissing"}', value: 1 }]
   - name: one of two is not ready
     interval: 1m
     input_series:

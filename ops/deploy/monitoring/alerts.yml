@@ -17,6 +17,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           manual: operate/alerts.md#a-node-is-down
+      # A pod that is pending or deleted is not a target, so it has no `up` series at all.
+      - alert: HoldfastNodeMissing
+        expr: max by (job) (holdfast_members) > count by (job) (up{job=~".*holdfast.*"})
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} members, and Prometheus finds fewer"
+          manual: operate/alerts.md#a-node-is-down
+      - alert: HoldfastClusterMissing
+        expr: |
+          (group by (job) (last_over_time(up{job=~".*holdfast.*"}[1d])) unless group by (job) (up{job=~".*holdfast.*"}))
+            or (absent(up{job=~".*holdfast.*"}) unless on () last_over_time(up{job=~".*holdfast.*"}[1d]))
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus finds no node of {{ or $labels.job \"Holdfast\" }}"
+          manual: operate/alerts.md#no-node-answers-requests
       - alert: HoldfastNodeNotReady
         expr: holdfast_ready == 0 unless on (job, instance) holdfast_indicator_status{indicator="keys"} == 2
         for: 10m
