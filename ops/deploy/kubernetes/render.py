@@ -36,6 +36,7 @@ WISHES = {
         "reach": {"clients": [{"namespaceSelector": {}}], "monitoring": []}, "serviceAnnotations": {"a/b": "c"}, "podAnnotations": {"a/b": "c"},
         "drill": {"schedule": "30 4 * * 0"}, "nodeSelector": {"disk": "local"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
     },
+    "nested": {"settings": {"backup": {"to": "s3://bucket/holdfast"}, "journal": {"keep_ms": 7776000000}}, "drill": {"schedule": "30 4 * * 0"}},
     "shares": {"sealKey": False, "reach": {"enabled": False}},
 }
 
@@ -70,7 +71,8 @@ def lost_settings(values, resources):
     """Settings that do not reach the nodes as they were written."""
     pods = [resource["spec"]["template"]["spec"] for resource in resources if resource["kind"] == "StatefulSet"]
     told = {variable.get("value") for pod in pods for container in pod["containers"] for variable in container["env"]}
-    return [name for name, value in values.get("settings", {}).items() if str(value) not in told]
+    tables = {name: value.values() if isinstance(value, dict) else [value] for name, value in values.get("settings", {}).items()}
+    return [name for name, table in tables.items() if any(str(value) not in told for value in table)]
 
 
 def main():

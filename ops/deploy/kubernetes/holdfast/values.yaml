@@ -10,7 +10,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Settings of the nodes over those of the kit, as table.key: value.
+# Settings of the nodes over those of the kit, as table.key: value or as nested tables (--set settings.backup.to=…).
 settings: {}
 #  backup.to: s3://bucket/holdfast
 #  journal.keep_ms: 7776000000

@@ -35,7 +35,7 @@ spec:
               image: {{ include "holdfast.image" . }}
               imagePullPolicy: {{ .Values.image.pullPolicy }}
               command: [holdfast, drill, --seal, /drill, --report, /scratch/drill.json, --report-to-cluster, --from]
-              args: [{{ required "drill.schedule needs settings.backup.to" (index .Values.settings "backup.to") | quote }}]
+              args: [{{ required "drill.schedule needs settings.backup.to" (index (include "holdfast.settings" . | fromJson) "backup.to") | quote }}]
               env:
                 - { name: HOLDFAST_ADDR, value: "https://{{ .Release.Name }}.{{ .Release.Namespace }}.svc:7100" }
                 - { name: HOLDFAST_CA_FILE, value: /drill/ca.pem }
