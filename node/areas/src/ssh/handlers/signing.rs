@@ -17,6 +17,10 @@ use std::sync::Arc;
 use storage_crypto::entropy::random;
 use zeroize::Zeroizing;
 
+/// The warning for a certificate without principals.
+const NO_PRINCIPALS: &str = "the certificate has no principals: OpenSSH 10.3 and later reject it, and earlier versions may accept it for any \
+                             name. Name the users or hosts that it is for";
+
 /// A request whose key is at hand.
 struct Draft {
     environment: EnvironmentName,
@@ -120,6 +124,7 @@ impl SshService {
         let base = draft.role.as_str().rsplit('/').next().unwrap_or_default();
         // The leader has come to the same by the same role.
         let certificate = role.certificate(base, who.as_str(), &draft.wish)?;
+        let warnings = certificate.principals.is_empty().then(|| NO_PRINCIPALS.to_owned()).into_iter().collect();
         let home = state.environment(&draft.environment)?.about.clone();
         let terms = Terms { kind: authority.kind, ..Terms::default() };
         let opened = opened(&self.0.sealing, &home, terms, authority.key.clone())?;
@@ -143,6 +148,7 @@ impl SshService {
             expires_at_ms: convert::show_end(Some(expires)),
             private_key: draft.private_key.map(|key| key.to_string()).unwrap_or_default(),
             index: done.index,
+            warnings,
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Desk;
 use super::authority::{NONE, issuer_id, key_type};
-use crate::vault::answer::{Answer, Refusal};
+use crate::vault::answer::{Answer, Envelope, Refusal};
 use crate::vault::mounts::LEASE_SECONDS;
 use node_domain::areas::ssh::SshGives;
 use proto::v1;
@@ -12,7 +12,7 @@ use tonic::Code;
 pub(super) async fn sign(desk: &Desk<'_>, role: &str) -> Result<Answer, Refusal> {
     let public_key = desk.call.nonempty_text("public_key")?.ok_or_else(|| Refusal::bad("missing public_key"))?;
     let signed = ask(desk, role, v1::SignSshKeyRequest { public_key, ..v1::SignSshKeyRequest::default() }).await?;
-    Ok(Answer::data(shown(desk, &signed)))
+    Ok(Envelope { data: shown(desk, &signed), warnings: signed.warnings, ..Envelope::default() }.into())
 }
 
 /// A new pair of keys, signed.
@@ -22,7 +22,7 @@ pub(super) async fn issue(desk: &Desk<'_>, role: &str) -> Result<Answer, Refusal
     let mut shown = shown(desk, &signed);
     shown["private_key"] = signed.private_key.into();
     shown["private_key_type"] = desk.call.text("key_type")?.unwrap_or_else(|| "rsa".into()).into();
-    Ok(Answer::data(shown))
+    Ok(Envelope { data: shown, warnings: signed.warnings, ..Envelope::default() }.into())
 }
 
 async fn ask(desk: &Desk<'_>, role: &str, key: v1::SignSshKeyRequest) -> Result<v1::SshCertificate, Refusal> {
