@@ -25,7 +25,7 @@ const HINT: &str = "holdfast-hint";
 pub const RETRY_AFTER: &str = "retry-after-ms";
 
 /// The metadata key that says which kind of refusal it is, in one word for programs.
-const REASON: &str = "holdfast-reason";
+pub const REASON: &str = "holdfast-reason";
 
 /// The metadata key that tells the other APIs of this node which case of a reason it is, so that none of them reads the message.
 const CASE: &str = "holdfast-case";

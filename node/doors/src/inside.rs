@@ -123,6 +123,13 @@ impl Asker {
         (self.shown.and_then(|shown| shown.credential), address.map(|address| address.ip().to_canonical()))
     }
 
+    /// The newest version of a secret that is not deleted, as far as this node knows. No permission is checked: never show it to the caller.
+    pub(crate) fn live_version(&self, environment: &str, path: &str) -> Option<u64> {
+        let view = self.inside.door.as_ref()?.view();
+        let environment = view.state.environment(&node_domain::ids::EnvironmentName::parse(environment).ok()?).ok()?;
+        environment.secrets.get(path).filter(|secret| secret.live().is_some()).map(|secret| secret.newest)
+    }
+
     /// The same caller with another request id.
     pub(crate) fn with_request_id(self, id: uuid::Uuid) -> Asker {
         Asker { request_id: Some(id_as_header(id)), ..self }

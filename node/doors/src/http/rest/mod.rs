@@ -2,6 +2,7 @@
 
 mod call;
 mod form;
+mod if_match;
 mod openapi;
 mod parts;
 mod reading;
@@ -123,7 +124,11 @@ async fn answer(
     if call.method.is_server_streaming() {
         return Ok(stream::answer(call.open(asker, message).await?, Framing::wanted(&parts.headers)));
     }
-    let answer = call.ask(asker, message).await.map_err(|status| condition.refused(status))?;
+    let answer = match &condition {
+        versions::Condition::OfChangeAmong(wanted) => wanted.send(call, asker, message).await,
+        _ => call.ask(asker, message).await,
+    };
+    let answer = answer.map_err(|status| condition.refused(status))?;
     Ok(condition.answer(&answer, json(&answer)))
 }
 
@@ -328,7 +333,7 @@ mod tests {
             (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request does not support if-match"),
             (Request::put("/api/v1/policies/b").header("if-none-match", "\"3\""), "{}", "this request does not support if-match"),
             (Request::delete(secret).header("if-match", "\"3\""), "", "this request does not support if-match"),
-            (Request::put(secret).header("if-match", "*"), "{}", "if-match takes one version"),
+            (Request::put(secret).header("if-match", "three"), "{}", "If-Match must be"),
             (Request::get("/api/v1/environments/development/watch").header("last-event-id", "x"), "", "last-event-id takes"),
             (Request::put("/api/v1/policies/b"), r#"{"name": "c"}"#, "name is \"b\" in the URL"),
             (Request::post("/api/v1/wrappings"), r#"{"contents": 5}"#, "contents: expected a string or an object"),

@@ -118,6 +118,9 @@ fn parameters(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
     of_path.chain(behind).chain(headers(operation, input)).collect()
 }
 
+/// The pattern of `If-Match`: `*`, or a list of versions and entity tags.
+const IF_MATCH: &str = r#"^(\*|("*\+?[0-9]+"*|(W/)?"[^",]*")( *, *("*\+?[0-9]+"*|(W/)?"[^",]*"))*)$"#;
+
 /// The headers that an operation takes. A generated client has no other way to send them.
 fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
     let has = |field| input.get_field_by_name(field).is_some();
@@ -129,7 +132,7 @@ fn headers(operation: &Operation, input: &MessageDescriptor) -> Vec<Value> {
             "^.*$",
             "Idempotency key: a request that is retried with the same key is applied once and gets the same response.",
         ),
-        (has_condition, "If-Match", r#"^"*\+?[0-9]+"*$"#, "Apply the change only if this is the current version."),
+        (has_condition, "If-Match", IF_MATCH, "Apply the change only if the current version is listed; `*` matches any."),
         (has_condition, "If-None-Match", r"^\*$", "With `*`, apply the change only if the resource does not exist yet."),
         (has(stream::AFTER), "Last-Event-ID", "^[0-9]*$", "Resume the stream after the event with this id."),
     ];

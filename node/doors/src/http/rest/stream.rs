@@ -92,5 +92,7 @@ pub(super) fn answer(messages: Streaming<DynamicMessage>, framing: Framing) -> R
     let mut answer = Response::new(Body::from_stream(frames));
     let kind = if framing == Framing::Events { "text/event-stream" } else { "application/x-ndjson" };
     answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    // Without this, nginx holds messages back until its buffer is full.
+    answer.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
     answer
 }

@@ -1,5 +1,6 @@
 //! Versions as HTTP knows them: `ETag` says one, `If-Match` and `If-None-Match` say what must be true of it.
 
+use super::if_match::IfMatch;
 use crate::http::body::Refused;
 use axum::body::Body;
 use axum::http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
@@ -14,6 +15,8 @@ pub(super) enum Condition {
     None,
     /// It is part of the message: a change that it does not hold for is refused.
     OfChange,
+    /// As `OfChange`, where several versions or none would meet it: the message gets its version when it is sent.
+    OfChangeAmong(IfMatch),
     /// The caller has this version already.
     Known(String),
 }
@@ -23,20 +26,26 @@ pub(super) enum Condition {
 /// # Errors
 /// When it cannot be one, or the call takes none.
 pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut DynamicMessage) -> Result<Condition, Refused> {
-    let text = |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or_default().trim());
+    // Several lines of one header are one list (RFC 9110, 5.3).
+    let text = |name| {
+        let lines: Vec<&str> = headers.get_all(name).iter().map(|line| line.to_str().unwrap_or_default().trim()).collect();
+        (!lines.is_empty()).then(|| lines.join(","))
+    };
     if !headers.contains_key(IF_MATCH) && !headers.contains_key(IF_NONE_MATCH) {
         return Ok(Condition::None);
     }
-    if [IF_MATCH, IF_NONE_MATCH].iter().any(|name| headers.get_all(name).iter().count() > 1) {
-        return Err(Refused::invalid("if-match and if-none-match each take a single value"));
-    }
+    let mut condition = Condition::OfChange;
     let takes_one = message.get_field_by_name("expect").is_some();
-    let (name, value) = match (text(IF_MATCH), text(IF_NONE_MATCH)) {
+    let (name, value) = match (text(IF_MATCH).as_deref(), text(IF_NONE_MATCH).as_deref()) {
         (None, Some(tag)) if method == Method::GET => return Ok(Condition::Known(tag.to_owned())),
         (None, Some("*")) if takes_one => ("absent", Value::Bool(true)),
         (Some(tag), None) if takes_one => {
-            let version = tag.trim_matches('"').parse();
-            ("version", Value::U64(version.map_err(|_| Refused::invalid("if-match takes one version, such as \"3\""))?))
+            let wanted = IfMatch::parse(tag)?;
+            let version = wanted.only_version();
+            if version.is_none() {
+                condition = Condition::OfChangeAmong(wanted);
+            }
+            ("version", Value::U64(version.unwrap_or_default()))
         }
         _ if !takes_one => {
             return Err(Refused::invalid("this request does not support if-match or if-none-match"));
@@ -49,7 +58,7 @@ pub(super) fn expect(method: &Method, headers: &HeaderMap, message: &mut Dynamic
     if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
         expectation.set_field_by_name(name, value);
     }
-    Ok(Condition::OfChange)
+    Ok(condition)
 }
 
 impl Condition {
@@ -58,7 +67,7 @@ impl Condition {
         let is_failed = matches!(status.code(), Code::FailedPrecondition | Code::AlreadyExists);
         let refused = Refused::from(status);
         match self {
-            Condition::OfChange if is_failed && refused.code == StatusCode::CONFLICT => {
+            Condition::OfChange | Condition::OfChangeAmong(_) if is_failed && refused.code == StatusCode::CONFLICT => {
                 Refused { code: StatusCode::PRECONDITION_FAILED, ..refused }
             }
             _ => refused,
@@ -69,7 +78,8 @@ impl Condition {
     pub(super) fn answer(&self, message: &DynamicMessage, mut answer: Response) -> Response {
         let Some(version) = version(message) else { return answer };
         let tag = format!("\"{version}\"");
-        if matches!(self, Condition::Known(known) if known.split(',').any(|known| known.trim().trim_start_matches("W/") == tag)) {
+        let is_named = |known: &str| known == "*" || known.split(',').any(|known| known.trim().trim_start_matches("W/") == tag);
+        if matches!(self, Condition::Known(known) if is_named(known)) {
             answer = Response::new(Body::empty());
             *answer.status_mut() = StatusCode::NOT_MODIFIED;
         }

@@ -1,0 +1,88 @@
+//! `If-Match` with `*`, a list of entity tags, or weak tags (RFC 9110, 13.1.1).
+//!
+//! A change can only expect one version. So the node picks the version that it knows, if the header allows it, and the leader compares as usual.
+
+use super::call::Call;
+use crate::http::body::Refused;
+use crate::inside::Asker;
+use node_core::status::REASON;
+use node_services::request::TRIES;
+use prost_reflect::{DynamicMessage, Value};
+use tonic::Status;
+
+/// A version that no secret has. A change that expects it is refused, after the permission check and with a record.
+const NO_VERSION: u64 = u64::MAX;
+
+/// The versions that a change may replace.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum IfMatch {
+    /// Any, if the secret exists.
+    Any,
+    /// One of these. Weak tags and tags that are not versions match nothing, and are left out.
+    OneOf(Vec<u64>),
+}
+
+impl IfMatch {
+    /// # Errors
+    /// When an item is neither an entity tag nor a number.
+    pub(super) fn parse(header: &str) -> Result<IfMatch, Refused> {
+        if header == "*" {
+            return Ok(IfMatch::Any);
+        }
+        let tags: Vec<&str> = header.split(',').map(str::trim).filter(|tag| !tag.is_empty()).collect();
+        let version = |tag: &&str| tag.trim_matches('"').parse::<u64>().ok();
+        let is_quoted = |tag: &str| tag.len() >= 2 && tag.starts_with('"') && tag.ends_with('"');
+        if tags.is_empty() || !tags.iter().all(|tag| version(tag).is_some() || is_quoted(tag.trim_start_matches("W/"))) {
+            return Err(Refused::invalid(r#"If-Match must be * or a list of versions in quotes, such as "3""#));
+        }
+        Ok(IfMatch::OneOf(tags.iter().filter_map(version).collect()))
+    }
+
+    /// The version, if exactly one matches.
+    pub(super) fn only_version(&self) -> Option<u64> {
+        match self {
+            IfMatch::OneOf(versions) if versions.len() == 1 => versions.first().copied(),
+            _ => None,
+        }
+    }
+
+    /// Sends the change. It is sent again if the secret was at another matching version than this node knew.
+    ///
+    /// # Errors
+    /// The refusal of the change.
+    pub(super) async fn send(
+        &self,
+        call: &'static Call,
+        asker: Asker,
+        mut message: DynamicMessage,
+    ) -> Result<DynamicMessage, Status> {
+        let text = |name: &str| Some(message.get_field_by_name(name)?.as_str()?.to_owned());
+        let (environment, path) =
+            (text("environment").unwrap_or_default(), text("path").or_else(|| text("to")).unwrap_or_default());
+        let matching = || asker.live_version(&environment, &path).filter(|version| self.allows(*version));
+        for _ in 0..TRIES {
+            let version = matching();
+            if let Some(expectation) = message.get_field_by_name_mut("expect").and_then(Value::as_message_mut) {
+                expectation.set_field_by_name("version", Value::U64(version.unwrap_or(NO_VERSION)));
+            }
+            match call.ask(asker.clone(), message.clone()).await {
+                Err(status) if status.metadata().get(REASON).is_some_and(|reason| reason == "conflict") => {
+                    // This node has applied the record of the refusal, so it is up to date now.
+                    if matching().is_none() {
+                        let why = format!("{path} does not exist, or its version does not match If-Match");
+                        return Err(Status::with_metadata(status.code(), why, status.metadata().clone()));
+                    }
+                }
+                outcome => return outcome,
+            }
+        }
+        Err(Status::aborted(format!("{path} is being changed by other requests; try again")))
+    }
+
+    fn allows(&self, version: u64) -> bool {
+        match self {
+            IfMatch::Any => true,
+            IfMatch::OneOf(versions) => versions.contains(&version),
+        }
+    }
+}
