@@ -16,7 +16,8 @@ pub(super) fn items(text: &str) -> Result<Vec<Value>, String> {
     if text.contains('\0') {
         return Err("the text contains a null character".to_owned());
     }
-    let text = text.replace("\r\n", "\n");
+    // HCL 1 takes a lone carriage return for a blank. A comment would then hide the rules that an editor shows on the next lines.
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut reader = Reader { rest: &text };
     reader.document().map_err(|why| {
         let line = text[..text.len() - reader.rest.len()].matches('\n').count() + 1;
