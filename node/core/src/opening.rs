@@ -176,7 +176,7 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
     let Standing { state, chain } = standing.unwrap_or_else(|| Standing::before_everything(State::empty(local.owner.cluster)));
     let head = journal.head();
     if head.next_seq == 0 || head.next_seq <= state.revision().0 {
-        if state.revision().0 > 0 {
+        if state.revision().0 > 0 && !crate::repair::records::awaits_timeline(&state) {
             // A crash between taking over a leader's snapshot and starting the journal behind it.
             tracing::warn!(
                 journal = head.next_seq,

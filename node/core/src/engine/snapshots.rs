@@ -355,8 +355,14 @@ impl Snapshots {
         if raft::snapshot_index(&header.position)? < purged {
             return Ok(None);
         }
+        // A restore leaves no databases behind.
+        let had_databases = self.stores.directory().exists();
         let rebuild = || {
-            tracing::warn!("the state database is missing, damaged or older than the newest snapshot: rebuilding it");
+            if had_databases {
+                tracing::warn!("the state database is missing, damaged or older than the newest snapshot: rebuilding it");
+            } else {
+                tracing::info!("building the databases from the newest snapshot");
+            }
             self.restore(path, materializer, values).map(Some)
         };
         // One says enough: then the snapshot is read once.

@@ -7,6 +7,7 @@ use super::values::ValueRepair;
 use crate::archive::Archive;
 use crate::engine::Engine;
 use crate::fault;
+use node_domain::State;
 use node_domain::recovery::Timeline;
 use node_domain::repair::RepairPart;
 use proto::peer::v1::SpanResponse;
@@ -95,7 +96,7 @@ impl RecordRepair {
     /// Puts records back until the journal starts at the first there is. `false` where it has never held anything.
     async fn fill(&self) -> Result<bool, String> {
         let started = self.journal.first_seq();
-        if started == 0 || self.journal.spans().is_empty() {
+        if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
             return Ok(false);
         }
         let (mut kept, mut fetched) = (0, 0);
@@ -242,6 +243,13 @@ fn first_kept(engine: &Engine) -> u64 {
 pub fn without_archived(engine: &Engine, span: SpanResponse) -> SpanResponse {
     let kept = |seq: u64| if seq == 0 { 0 } else { seq.max(first_kept(engine)) };
     SpanResponse { first_seq: kept(span.first_seq), aside_seq: kept(span.aside_seq), ..span }
+}
+
+/// Whether this is the state that a restore or a recovery wrote, before a quorum has committed its first record. That record says where the
+/// journal begins, so until then nothing is known to be missing.
+pub(crate) fn awaits_timeline(state: &State) -> bool {
+    const FOUNDING_EPOCH: u32 = 1;
+    state.epoch() != state.recovery().timelines().last().map_or(FOUNDING_EPOCH, |timeline| timeline.epoch)
 }
 
 /// Whether a journal that starts with record `first` may lack nothing: the cluster begins there, or a timeline that a restore began. Nobody
