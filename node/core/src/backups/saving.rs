@@ -2,9 +2,11 @@
 
 use super::making::{Backups, Made};
 use super::{After, BackupError, Place};
+use crate::concern::Concern;
 use crate::engine::Engine;
 use node_domain::Command;
 use node_domain::command::Upkeep;
+use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Revision;
 use node_domain::recovery::{RecoveryUpkeep, SavedSnapshot};
 use std::sync::Arc;
@@ -49,7 +51,11 @@ impl Saving {
     pub async fn save(&self, incremental: bool) -> Result<(SavedSnapshot, Entry), BackupError> {
         let _turn = self.turn.lock().await;
         let store = self.store().await?;
+        let recorded = self.engine.view().state.recovery().full().map(|full| full.snapshot.clone());
         let set = self.own(store.set().await?);
+        if let Some(recorded) = recorded.filter(|recorded| recorded.to == store.place()) {
+            self.report_if_missing(&recorded, &set).await;
+        }
         let newest = set.newest().and_then(after);
         let after = newest.clone().filter(|_| incremental);
         let mut made = self.backups.clone().make(after.clone()).await?;
@@ -61,6 +67,23 @@ impl Saving {
         }
         let saved = self.keep(&store, &made).await?;
         Ok((saved, made.entry.clone()))
+    }
+
+    /// Raises an alert if the newest full snapshot is gone. After the next one is saved, nothing would show that any was lost.
+    async fn report_if_missing(&self, recorded: &SavedSnapshot, set: &BackupSet) {
+        let SavedSnapshot { file, to, .. } = recorded;
+        if set.entries.iter().any(|entry| entry.file == *file) {
+            return;
+        }
+        let node = self.engine.node_id;
+        let text = format!(
+            "node {node} cannot find the earlier snapshot {file} in {to} and starts a new backup set there. Check that the volume is mounted"
+        );
+        tracing::warn!("{text}");
+        let (subject, manual) = ("snapshots that are gone".to_owned(), "alerts.md#snapshots-are-gone");
+        Concern { kind: AlertKind::Snapshot, severity: Severity::Critical, subject, text, manual }
+            .raise(&self.engine, "backup")
+            .await;
     }
 
     /// Puts what was made where it should lie, and tells the journal.
