@@ -68,6 +68,7 @@ impl AlertsService {
 
     async fn put_sink(&self, call: Call<v1::PutSinkRequest>) -> Reply<v1::AlertSink> {
         let (caller, message) = self.0.receive_change(call, Operation::SinkPut);
+        self.0.await_system_key(&caller).await?;
         let parse = || {
             let name = SinkName::parse(&message.name)?;
             let (target, kind, place) = Target::parse(message.to.as_ref())?;

@@ -366,6 +366,17 @@ impl ServiceContext {
         }
     }
 
+    /// Waits for the system key, which comes with the founding of the cluster: a node may take calls before it has applied that.
+    ///
+    /// # Errors
+    /// `Unavailable` if the node still does not know its cluster.
+    pub(crate) async fn await_system_key(&self, caller: &Caller) -> Result<(), Refused> {
+        if self.view().state.is_founded() || self.catch_up(caller).await.state.is_founded() {
+            return Ok(());
+        }
+        Err(Refused::unavailable("this node has not joined its cluster yet; try again in a moment"))
+    }
+
     /// Whether the caller may have work done before the leader has decided: it may not ask too much, and its token must be one that
     /// this node knows, or the leader.
     pub async fn check_known(&self, caller: &Caller) -> Result<(), Rejection> {

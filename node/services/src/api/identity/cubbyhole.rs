@@ -34,6 +34,7 @@ impl ServiceContext {
     pub async fn keep(&self, caller: &Caller, path: SecretPath, value: &[u8]) -> Result<(), Refused> {
         // Without a token there is nothing to seal it for: the refusal of that is recorded all the same.
         let token = caller.ask.credential.as_ref().map(Accessor::of).unwrap_or(Accessor([0; 12]));
+        self.await_system_key(caller).await?;
         let payload = self.sealing.seal_system(&place_of(token, &path), value);
         let payload = payload.map_err(|error| Refused::fault("encrypt a cubbyhole value", &error))?.into();
         self.ask_cubbyhole(caller, Operation::CubbyholeWrite, CubbyholeWish::Write { path, payload }).await.map(drop)

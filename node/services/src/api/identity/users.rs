@@ -186,6 +186,7 @@ impl UsersService {
 
     async fn enrol_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::EnrolTotpResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::UserTotpEnrol);
+        self.0.await_system_key(&caller).await?;
         let drawn = IdentityName::parse(&message.name).map_err(Rejection::from).and_then(|name| {
             let drawn = codes::draw(&self.0.sealing, &name);
             Ok((name, drawn.map_err(|cause| Rejection::NodeFault(format!("cannot generate a second factor: {cause}")))?))

@@ -31,6 +31,7 @@ impl ServiceContext {
         contents: Contents,
         (ttl_ms, of): (u64, Option<(EnvironmentName, SecretId, u64)>),
     ) -> Reply<v1::WrapToken> {
+        self.await_system_key(caller).await?;
         let text = new_text(WRAP_PREFIX, self.sealing.entropy());
         let hash = self.sealing.token_hash(&text);
         let is_given = matches!(contents, Contents::Given(_));
