@@ -2,7 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::Command,
+    process::{Command, Output},
 };
 
 use crate::exit::{Exit, Failure};
@@ -23,8 +23,13 @@ pub(crate) fn program(named: Option<PathBuf>) -> Result<PathBuf, Failure> {
 /// When it cannot be run, or with its own words where it failed.
 pub(crate) fn run(command: &mut Command, exit: Exit) -> Result<Vec<u8>, Failure> {
     let program = Path::new(command.get_program()).to_owned();
-    let what = command.get_args().next().unwrap_or_default().to_string_lossy().into_owned();
     let output = command.output().map_err(|error| Failure::io(format!("cannot run {}", program.display()), &error))?;
+    outcome(command, output, exit)
+}
+
+/// As [`run`], for a program that has ended.
+pub(crate) fn outcome(command: &Command, output: Output, exit: Exit) -> Result<Vec<u8>, Failure> {
+    let (program, what) = (Path::new(command.get_program()), command.get_args().next().unwrap_or_default().to_string_lossy());
     if output.status.success() {
         return Ok(output.stdout);
     }

@@ -1,10 +1,14 @@
 //! `holdfast drill`: brings the cluster back from its snapshots, on this machine and beside it, and sees whether all is there.
 
 mod checks;
+mod interruption;
 mod report;
 mod scratch;
 
-use std::{path::PathBuf, time::Instant};
+use std::{
+    path::PathBuf,
+    time::{Duration, Instant},
+};
 
 use clap::Args;
 use proto_client::v1;
@@ -14,8 +18,12 @@ use crate::{
     exit::{Doing, Exit, Failure},
     settings::Session,
 };
+use interruption::Interruption;
 use report::{Report, Step};
 use scratch::Scratch;
+
+/// Ctrl-C also ends the scratch nodes, and their end may be noticed first. After a failure, the signal may take this long to arrive.
+const SIGNAL_DELAY: Duration = Duration::from_millis(100);
 
 /// Restores into a scratch cluster of three processes and checks it.
 #[derive(Args)]
@@ -53,20 +61,24 @@ pub(crate) struct Drill {
 impl Drill {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let canaries = self.canaries.as_deref().map(checks::read_canaries).transpose()?.unwrap_or_default();
+        let mut interruption = Interruption::catch()?;
         let mut scratch = Scratch::prepare(self.server.clone(), &self.seal)?;
         let started = Instant::now();
         let mut report = Report::new(&self.from);
         let outcome = tokio::select! {
             // Asked first: whoever interrupts must not leave servers behind.
             biased;
-            _ = tokio::signal::ctrl_c() => Err(Failure::new(Exit::Partial, "the drill was interrupted", "it received a signal to stop")),
+            interrupted = interruption.wait() => return Err(interrupted),
             outcome = self.through(session, &mut scratch, &canaries, &mut report, started) => outcome,
         };
         scratch.stop();
+        report.total_ms = started.elapsed().as_millis() as u64;
+        if let Ok(interrupted) = tokio::time::timeout(SIGNAL_DELAY, interruption.wait()).await {
+            return Err(interrupted);
+        }
         if let Err(failure) = &outcome {
             report.fail("the drill", &failure.to_string());
         }
-        report.total_ms = started.elapsed().as_millis() as u64;
         let path = self.report.clone().unwrap_or_else(|| PathBuf::from(format!("drill-{}.json", report.made_ms)));
         let signed = report.sign(&scratch.signer()?);
         std::fs::write(&path, &signed).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
@@ -90,7 +102,7 @@ impl Drill {
         started: Instant,
     ) -> Result<(), Failure> {
         let bar = session.out.progress(5, "restoring");
-        let restored = scratch.restore(&self.from, self.at_revision)?;
+        let restored = scratch.restore(&self.from, self.at_revision).await?;
         report.restored(&restored, Step::took(started));
         bar.inc(1);
         bar.set_message("starting three nodes");

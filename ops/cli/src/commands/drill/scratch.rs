@@ -1,8 +1,9 @@
 //! A cluster for an hour: three processes of the server on this machine, in a directory that goes with them.
 
 use std::{
+    fs::File,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, Output, Stdio},
     time::{Duration, Instant},
 };
 
@@ -89,8 +90,27 @@ impl Scratch {
         server::run(self.command().args(arguments), Exit::Integrity)
     }
 
+    /// As `run`, for a long step. If the future is dropped, [`stop`](Scratch::stop) ends the process.
+    async fn run_in_background(&mut self, arguments: &[String]) -> Result<Vec<u8>, Failure> {
+        let failed = |error: std::io::Error| Failure::io("cannot run the server in the scratch directory", &error);
+        let [out, log] = ["stdout", "stderr"].map(|name| self.directory.path().join(name));
+        let mut command = self.command();
+        command.args(arguments).stdout(File::create(&out).map_err(failed)?).stderr(File::create(&log).map_err(failed)?);
+        let at = self.children.len();
+        self.children.push(command.spawn().map_err(failed)?);
+        let status = loop {
+            match self.children[at].try_wait().map_err(failed)? {
+                Some(status) => break status,
+                None => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        };
+        self.children.truncate(at);
+        let output = Output { status, stdout: std::fs::read(out).map_err(failed)?, stderr: std::fs::read(log).map_err(failed)? };
+        server::outcome(&command, output, Exit::Integrity)
+    }
+
     /// Restores the first node.
-    pub(super) fn restore(&self, from: &str, at_revision: Option<u64>) -> Result<Restored, Failure> {
+    pub(super) async fn restore(&mut self, from: &str, at_revision: Option<u64>) -> Result<Restored, Failure> {
         let config = self.home(0).join("holdfast.toml").display().to_string();
         let token = self.kit().join("root-token").display().to_string();
         // It would tell people that their cluster was restored.
@@ -99,7 +119,7 @@ impl Scratch {
         let mut arguments: Vec<String> = fixed.iter().map(|&argument| argument.to_owned()).collect();
         arguments.push(self.kit().display().to_string());
         arguments.extend(at_revision.into_iter().flat_map(|revision| ["--at-revision".to_owned(), revision.to_string()]));
-        let said = self.run(&arguments)?;
+        let said = self.run_in_background(&arguments).await?;
         serde_json::from_slice(&said)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the output of the restore", error.to_string()))
     }
@@ -107,7 +127,7 @@ impl Scratch {
     /// Starts all nodes and waits until they agree; a client of each.
     pub(super) async fn start(&mut self) -> Result<Vec<Client>, Failure> {
         for number in 0..NODES {
-            let log = std::fs::File::create(self.kit().join(format!("node{number}.log")));
+            let log = File::create(self.kit().join(format!("node{number}.log")));
             let log = log.map_err(|error| Failure::io("cannot write a log", &error))?;
             let child = self
                 .command()

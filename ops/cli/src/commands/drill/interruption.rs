@@ -1,0 +1,33 @@
+//! Signals that stop a drill. They are caught, because the scratch cluster has the seal key and the restored data, and must be removed.
+
+use futures::future::select_all;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::exit::{Exit, Failure};
+
+/// Catches the signals from its creation on.
+pub(super) struct Interruption(Vec<Signal>);
+
+impl Interruption {
+    pub(super) fn catch() -> Result<Interruption, Failure> {
+        let hangup = (!ignores_hangup()).then(SignalKind::hangup);
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::quit()].into_iter().chain(hangup);
+        let signals = kinds.map(signal).collect::<Result<_, _>>();
+        signals.map(Interruption).map_err(|error| Failure::io("cannot catch signals", &error))
+    }
+
+    /// Waits for a signal, and returns how the drill ends.
+    pub(super) async fn wait(&mut self) -> Failure {
+        select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
+        Failure::new(Exit::Partial, "the drill was interrupted", "a signal stopped it before the snapshots were checked")
+            .next("run it again. The scratch cluster was removed, and no report was written or sent")
+    }
+}
+
+/// Whether the program runs under `nohup`, which a handler would undo.
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    // SIGHUP is the lowest bit. Where the system does not say, the signal is left alone.
+    mask.is_none_or(|mask| mask & 1 == 1)
+}
