@@ -112,7 +112,7 @@ async fn a_node_comes_by_a_ticket_that_opens_once() {
     std::fs::create_dir(&taken).unwrap();
     std::fs::write(taken.join("file"), "x").unwrap();
     let (code, said) = desk.join(&ticket, &taken);
-    assert!(code == Some(1) && said.contains("not empty") && said.contains("was not used"), "{code:?} {said}");
+    assert!(code == Some(2) && said.contains("not empty") && said.contains("was not used"), "{code:?} {said}");
 
     let (kit, new) = (desk.cluster.home(3), desk.path("new/node4"));
     std::fs::create_dir(desk.path("new")).unwrap();

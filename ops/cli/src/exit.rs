@@ -18,6 +18,7 @@ pub(crate) enum Exit {
     Unavailable = 7,
     Integrity = 8,
     Partial = 9,
+    OverLimit = 10,
     /// `run` alone: as shells say it.
     CannotStart = 126,
     /// `run` alone: as shells say it.
@@ -38,6 +39,7 @@ What the exit code of every command means:
   7  sealed, no leader, unreachable, or too slow; a change may still have been made
   8  integrity failure: the journal or a bundle is damaged
   9  partial: some items were done and some failed
+  10  over a limit: too many requests, or too much data or too many items
 
 `holdfast run` exits with the code of the program that it started, or with
 
@@ -51,9 +53,23 @@ impl Exit {
             Code::PermissionDenied => Exit::Denied,
             Code::Unauthenticated => Exit::NotAuthenticated,
             Code::Aborted | Code::AlreadyExists | Code::FailedPrecondition => Exit::Conflict,
-            Code::Unavailable | Code::DeadlineExceeded => Exit::Unavailable,
+            // The node is of an earlier release.
+            Code::Unimplemented => Exit::Conflict,
+            Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => Exit::Unavailable,
+            Code::ResourceExhausted => Exit::OverLimit,
             Code::InvalidArgument | Code::OutOfRange => Exit::Usage,
             Code::DataLoss => Exit::Integrity,
+            Code::Ok | Code::Unknown | Code::Internal => Exit::Unexpected,
+        }
+    }
+
+    /// A path that cannot be used is the user's to correct. A disk that fails or is full is not.
+    pub(crate) fn of_io(error: &io::Error) -> Exit {
+        use io::ErrorKind as Kind;
+        match error.kind() {
+            Kind::NotFound | Kind::PermissionDenied | Kind::AlreadyExists | Kind::DirectoryNotEmpty => Exit::Usage,
+            Kind::IsADirectory | Kind::NotADirectory | Kind::ReadOnlyFilesystem => Exit::Usage,
+            Kind::InvalidFilename | Kind::InvalidData => Exit::Usage,
             _ => Exit::Unexpected,
         }
     }
@@ -69,6 +85,7 @@ impl Exit {
             Exit::Unavailable => "`holdfast cluster health` shows which nodes answer and what is wrong; use --addr to try others",
             Exit::Usage => "`holdfast --help` lists the commands",
             Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
+            Exit::OverLimit => "after a rate limit, wait and try again; otherwise reduce the request or delete unused items",
             Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
                 "look for the request id in the journal: `holdfast audit query --request ID`"
             }
@@ -105,9 +122,8 @@ impl Failure {
 
     /// A file or a stream of this machine.
     pub(crate) fn io(what: impl Into<String>, error: &io::Error) -> Failure {
-        let exit = if error.kind() == io::ErrorKind::NotFound { Exit::Usage } else { Exit::Unexpected };
         let (why, next) = io_words(error);
-        Failure::new(exit, what, why).next(next)
+        Failure::new(Exit::of_io(error), what, why).next(next)
     }
 
     /// The reason alone, for a row of a table.
@@ -228,13 +244,17 @@ mod tests {
             (Code::Unavailable, 7),
             (Code::DeadlineExceeded, 7),
             (Code::InvalidArgument, 2),
+            (Code::OutOfRange, 2),
+            (Code::Unimplemented, 6),
+            (Code::Cancelled, 7),
+            (Code::ResourceExhausted, 10),
             (Code::Internal, 1),
             (Code::DataLoss, 8),
         ];
         for (code, number) in table {
             assert_eq!(Exit::of(code) as u8, number, "{code:?}");
         }
-        for number in 0..=9 {
+        for number in 0..=10 {
             assert!(TABLE.contains(&format!("\n  {number}  ")), "{number} is not in the table");
         }
         for exit in [Exit::CannotStart, Exit::NoProgram] {

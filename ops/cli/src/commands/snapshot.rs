@@ -141,10 +141,10 @@ async fn set_of(store: &Store) -> Result<BackupSet, Failure> {
 }
 
 fn refused(error: StoreError) -> Failure {
-    let exit = match error {
+    let exit = match &error {
         StoreError::Place { .. } | StoreError::Unmounted(_) | StoreError::BuiltWithoutS3 => Exit::Usage,
         StoreError::Store { .. } => Exit::Unavailable,
-        StoreError::Disk { .. } => Exit::Unexpected,
+        StoreError::Disk { cause, .. } => Exit::of_io(cause),
     };
     Failure::new(exit, "cannot use the snapshot location", error.to_string())
 }
