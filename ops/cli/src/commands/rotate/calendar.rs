@@ -7,12 +7,27 @@ use crate::output::time;
 /// Longer lines go on in the next one.
 const LINE_BYTES_MAX: usize = 75;
 
+/// A calendar needs at least one component (RFC 5545, 3.6). This one shows nothing.
+const UTC: [&str; 8] = [
+    "BEGIN:VTIMEZONE",
+    "TZID:UTC",
+    "BEGIN:STANDARD",
+    "DTSTART:19700101T000000",
+    "TZOFFSETFROM:+0000",
+    "TZOFFSETTO:+0000",
+    "END:STANDARD",
+    "END:VTIMEZONE",
+];
+
 /// A file with an event for each secret that is due at some time. Made again, it moves the events that it has made before.
 pub(super) fn file(rotations: &[v1::Rotation], now_ms: u64) -> String {
     let made = time::of_calendars(now_ms).unwrap_or_default();
     let begin = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Holdfast//rotate status//EN"].map(str::to_owned);
-    let events = rotations.iter().filter_map(|rotation| event(rotation, &made)).flatten();
-    let lines = begin.into_iter().chain(events).chain(["END:VCALENDAR".to_owned()]);
+    let mut components: Vec<String> = rotations.iter().filter_map(|rotation| event(rotation, &made)).flatten().collect();
+    if components.is_empty() {
+        components.extend(UTC.map(str::to_owned));
+    }
+    let lines = begin.into_iter().chain(components).chain(["END:VCALENDAR".to_owned()]);
     lines.map(|line| folded(&line)).collect()
 }
 
