@@ -99,12 +99,23 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             help::shortened(command()).try_get_matches_from(&arguments).err().unwrap_or(error)
         }
+        // clap shows the help only if there is no argument at all, and takes an environment variable for one.
+        ErrorKind::MissingSubcommand => help_of(&arguments).unwrap_or(error),
         _ => foreign::explained(error, &command()),
     })?;
     let invocation = Invocation::of(&tree, &matches);
     invocation.check(&arguments, command)?;
     let noun = matches.subcommand_name().unwrap_or_default().to_owned();
     Ok((Cli { has_environment_flag: invocation.has_global("env"), ..Cli::from_arg_matches(&matches)? }, noun))
+}
+
+/// The help of the command that lacks a subcommand, as clap shows it when no argument is given.
+fn help_of(arguments: &[OsString]) -> Option<clap::Error> {
+    let matches = command().ignore_errors(true).try_get_matches_from(arguments).ok()?;
+    let named = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand()).map(|(name, _)| name);
+    let bare = help::shortened(command()).mut_args(|argument| argument.env(None::<&'static str>));
+    let shown = bare.try_get_matches_from(std::iter::once("holdfast").chain(named)).err();
+    shown.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
 }
 
 /// Says what is wrong with the arguments, or shows the help that was asked for.
