@@ -106,7 +106,7 @@ impl Export {
             };
             session.out.warn(&format!("the variables {} can change how programs run: {where_they_are}", several(&orders)));
         }
-        session.out.note(&format!("exported {} of {environment}", secrets(done)));
+        session.out.note(&format!("exported {} of {environment}", secrets(named.len())));
         partial("exported", done, paths.len(), failed)
     }
 
