@@ -276,7 +276,7 @@ fn folder(prefix: &str) -> String {
 async fn located(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
     match with_environment(client, text).await? {
         Some(found) => Ok(found),
-        None => Ok((session.environment()?, text.to_owned())),
+        None => Ok((session.environment()?, relative(text).to_owned())),
     }
 }
 
@@ -288,8 +288,14 @@ async fn within(client: &Client, environment: &str, text: &str) -> Result<String
             Err(Failure::usage(what, format!("it names the environment {place}"), "name a path without its environment"))
         }
         Some((_, path)) => Ok(path),
-        None => Ok(text.to_owned()),
+        None => Ok(relative(text).to_owned()),
     }
+}
+
+/// A path without the leading slash that AWS Parameter Store and others use. `/` alone is kept: it usually is `"$APP/"` with an unset
+/// variable, and must not mean the whole environment.
+fn relative(path: &str) -> &str {
+    path.strip_prefix('/').filter(|rest| !rest.is_empty()).unwrap_or(path)
 }
 
 /// Environment and path of a text that names both.
@@ -298,7 +304,7 @@ async fn with_environment(client: &Client, text: &str) -> Result<Option<(String,
     let known = client.environments().list(v1::ListEnvironmentsRequest {}).await;
     let known = known.doing(|| format!("check whether {place} is an environment"))?;
     let is_known = known.environments.iter().any(|environment| environment.name == place);
-    Ok(is_known.then(|| (place.to_owned(), path.to_owned())))
+    Ok(is_known.then(|| (place.to_owned(), relative(path).to_owned())))
 }
 
 /// Environment and folder that `--prefix` names; without one, all of the environment that is set.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use self::survey::{Outlook, There};
 use crate::{
-    commands::{folder_of, secret::partial},
+    commands::{folder_of, relative, secret::partial},
     exit::{Doing, Exit, Failure},
     input,
     settings::Session,
@@ -164,7 +164,16 @@ impl Import {
         if contents.entries.is_empty() {
             session.out.warn(&format!("there are no names with values in {}", self.file));
         }
-        Ok(contents.entries)
+        let mut seen = std::collections::HashSet::new();
+        let mut entries = contents.entries;
+        for (name, _) in &mut entries {
+            *name = relative(name).to_owned();
+            if !seen.insert(name.clone()) {
+                let why = format!("{name} and /{name} are the same secret");
+                return Err(Failure::usage(format!("cannot import {}", self.file), why, "remove one of them"));
+            }
+        }
+        Ok(entries)
     }
 
     fn expect(&self) -> Option<v1::Expectation> {

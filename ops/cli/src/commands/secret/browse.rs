@@ -40,6 +40,7 @@ impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, named) = located(session, &client, &self.prefix).await?;
+        let named = if named == "/" { String::new() } else { named };
         let mut request = v1::ListRequest {
             environment,
             prefix: folder(&named),
