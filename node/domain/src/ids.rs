@@ -198,7 +198,11 @@ fn check_name(kind: &'static str, text: &str) -> Result<(), BadName> {
     let fits = (1..=limits::NAME_BYTES_MAX).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@:/".contains(&byte));
-    if fits { Ok(()) } else { Err(bad(kind, text, "use 1 to 63 letters, digits and -_.@:/, starting with a letter or digit")) }
+    if fits {
+        Ok(())
+    } else {
+        Err(bad(kind, text, "use 1 to 63 ASCII letters, digits and -_.@:/, starting with a letter or digit"))
+    }
 }
 
 fn check_policy(text: &str) -> Result<(), BadName> {
@@ -230,7 +234,11 @@ fn check_identity(text: &str) -> Result<(), BadName> {
     let fits = (1..=limits::IDENTITY_NAME_BYTES_MAX).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
-    if fits { Ok(()) } else { Err(bad("name", text, "use 1 to 40 letters, digits and -_.@, starting with a letter or digit")) }
+    if fits {
+        Ok(())
+    } else {
+        Err(bad("name", text, "use 1 to 40 ASCII letters, digits and -_.@, starting with a letter or digit"))
+    }
 }
 
 fn check_lease(text: &str) -> Result<(), BadName> {
@@ -280,7 +288,7 @@ pub(crate) fn check_segment(segment: &str) -> Result<(), &'static str> {
     if segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@:=,+~".contains(&byte)) {
         Ok(())
     } else {
-        Err("use letters, digits and -_.@:=,+~ in segments")
+        Err("use ASCII letters, digits and -_.@:=,+~ in segments")
     }
 }
 

@@ -71,6 +71,8 @@ impl std::error::Error for Flaw {}
 pub(crate) enum Remark {
     /// Text behind a value without quotes was taken for a comment.
     Comment,
+    /// A value without quotes begins with `#`, which other readers take for a comment.
+    NumberSign,
     /// A backslash joins a line of a value with the next.
     Joined,
     /// `${NAME}`, or the mark of a template, is kept as it is.

@@ -259,6 +259,10 @@ fn sentences(mut remarks: Remarks) -> Vec<String> {
         let place = format!("{} {}", if lines.len() == 1 { "line" } else { "lines" }, several(&lines));
         match group[0].0 {
             Remark::Comment => format!("what follows ` #` on {place} is a comment, not part of the value: use quotes to keep it"),
+            Remark::NumberSign => format!(
+                "the value on {place} starts with `#` and is stored as written, but other dotenv readers take it for a comment. \
+                 Quote it if it is a value, or put a space before `#` if it is a comment"
+            ),
             Remark::Joined => {
                 format!(
                     "{place} ends with a backslash, which joins it with the next line as in a shell; use single quotes to keep \

@@ -31,7 +31,7 @@ impl NameGlob {
         let fits = (1..=limits::CERTIFICATE_NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(legal);
         if !fits || text.bytes().all(|byte| b"*.".contains(&byte)) {
             return Err(Rejection::invalid(
-                "a name pattern must have 1 to 255 letters, digits and -_.@:/*, and not only * and dots",
+                "a name pattern must have 1 to 255 ASCII letters, digits and -_.@:/*, and not only * and dots",
             ));
         }
         Ok(NameGlob(folded(text)))

@@ -143,6 +143,9 @@ impl<'a> Reader<'a> {
                 (false, _) => self.remarks.push((Remark::Comment, self.line)),
             }
         }
+        if value.starts_with('#') {
+            self.remarks.push((Remark::NumberSign, self.line));
+        }
         if is_heredoc(value) {
             return Err(
                 self.flaw("the value is on the following lines: start it on this line, in quotes that span several lines")
@@ -280,7 +283,7 @@ fn is_heredoc(value: &str) -> bool {
 
 /// Why what stands left of `=` is no name.
 fn why_no_name(left: &str) -> String {
-    let known = "a name may contain only letters, digits and _ . / -";
+    let known = "a name may contain only ASCII letters, digits and _ . / -";
     match unseen(left) {
         Some(sign) => format!("there is an invisible character ({}) before `=`: retype the line", called(sign)),
         None if left.starts_with(['"', '\'']) => {

@@ -36,7 +36,7 @@ fn own_text(call: &Call, shortest: usize) -> Result<Option<Zeroizing<String>>, R
     let Some(text) = call.nonempty_text("id")?.map(Zeroizing::new) else { return Ok(None) };
     if !(shortest..=OWN_BYTES_MAX).contains(&text.len()) || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Refusal::bad(format!(
-            "a token ID must have {shortest} to {OWN_BYTES_MAX} printable characters, and no spaces"
+            "a token ID must have {shortest} to {OWN_BYTES_MAX} printable ASCII characters, and no spaces"
         )));
     }
     if text.starts_with(TOKEN_PREFIX) {

@@ -24,7 +24,7 @@ const LOOK: Duration = Duration::from_millis(100);
 pub(in crate::vault) fn check_path(path: &str, known: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
     let own = format!("{}.", to_holdfast(path).replace('/', "."));
     if IdentityName::parse(&own).is_err() {
-        return Err(Refusal::bad("the path of a database mount can have at most 39 letters, digits and -_.@/"));
+        return Err(Refusal::bad("the path of a database mount can have at most 39 ASCII letters, digits and -_.@/"));
     }
     let meets = |other: &&Mount| {
         let other = other.names_begin();

@@ -183,7 +183,7 @@ fn flaw_of_path(path: &str) -> Option<&'static str> {
     } else if segments.iter().any(|segment| ["", ".", "..", "+"].contains(segment)) {
         Some("no segment of a path may be empty, or . or .. or +")
     } else if !segments.iter().all(|segment| segment.chars().all(legal)) {
-        Some("a path may contain only letters, digits and -_.@:=,+~ between its slashes")
+        Some("a path may contain only ASCII letters, digits and -_.@:=,+~ between its slashes")
     } else {
         None
     }
