@@ -1,8 +1,10 @@
 //! Plain HTTP on the port for clients.
 
+mod conventions;
 mod curl;
 mod every_route;
 mod limits_and_audit;
+mod openssl;
 mod pki;
 mod prompt;
 mod ssh;

@@ -6,6 +6,7 @@ mod directories;
 mod fields;
 mod identities;
 mod login_limits;
+mod kubernetes;
 mod namespaces;
 mod refusals;
 mod rights;

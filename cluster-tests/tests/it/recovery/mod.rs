@@ -3,9 +3,11 @@
 mod damage;
 mod drill;
 mod in_place;
+mod interrupted;
 mod loss;
 mod new_cluster;
 mod point_in_time;
+mod reporting;
 mod s3;
 
 use cluster_tests::processes::{ProcessCluster, binary};

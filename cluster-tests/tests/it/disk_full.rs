@@ -1,0 +1,127 @@
+//! A full disk pauses a node. It resumes by itself when there is space.
+
+use crate::seal::{get, put};
+use cluster_tests::disks::LoopDisk;
+use cluster_tests::ports;
+use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::waiting::until;
+use proto::v1;
+use serde_json::Value;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Three nodes, of which the last has a small disk of its own.
+fn cluster_with_small_disk(directory: &Path) -> Option<(LoopDisk, ProcessCluster)> {
+    let disk = match LoopDisk::create(directory, "small", 96) {
+        Ok(disk) => disk,
+        Err(reason) => {
+            println!("NOT CHECKED: this test needs root and loop devices ({reason})");
+            return None;
+        }
+    };
+    let mut cluster = ProcessCluster::prepare(directory, 3);
+    cluster.move_data(2, &disk.path().join("data"));
+    Some((disk, cluster))
+}
+
+/// Fills the disk with a file, and returns its path.
+fn fill(disk: &LoopDisk) -> PathBuf {
+    let filler = disk.path().join("filler");
+    let filled = std::io::copy(&mut std::io::repeat(7), &mut File::create(&filler).unwrap());
+    assert_eq!(filled.unwrap_err().kind(), std::io::ErrorKind::StorageFull);
+    filler
+}
+
+async fn health(address: &str) -> Value {
+    let mut curl = tokio::process::Command::new("curl");
+    let output =
+        curl.args(["--silent", "--noproxy", "*", "--max-time", "10", &format!("http://{address}/health")]).output().await;
+    serde_json::from_slice(&output.unwrap().stdout).unwrap_or_default()
+}
+
+/// Starts the node with the small disk, and returns the address of its health port.
+fn start_with_health_port(cluster: &mut ProcessCluster) -> String {
+    let address = format!("127.0.0.1:{}", ports::free());
+    cluster.set_variable("HOLDFAST_LISTEN_HEALTH", Some(&address));
+    cluster.start(2);
+    address
+}
+
+async fn until_health(address: &str, is_wanted: impl Fn(&Value) -> bool) {
+    until("the node reports the expected health", async || is_wanted(&health(address).await)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_its_key_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path()) else { return };
+    (0..2).for_each(|node| cluster.start(node));
+    let address = start_with_health_port(&mut cluster);
+    cluster.ready().await;
+    let (client, own) = (cluster.client(None).await, cluster.client(Some(2)).await);
+    until("the node with the small disk leads", async || {
+        let _ = client.cluster().transfer_leader(v1::MemberRequest { node_id: 3, even_so: false }).await;
+        cluster.ready().await == 2
+    })
+    .await;
+    std::fs::remove_file(cluster.home(2).join("seal.key")).unwrap();
+
+    // First more than the log has allocated ahead, then so little that only the databases lack space.
+    for (count, bytes) in [(20_u8, 200 << 10), (1, 10)] {
+        let (filler, value) = (fill(&disk), |at: u8| vec![at; bytes]);
+        for at in 0..count {
+            put(&client, &format!("app/{at}"), &value(at)).await;
+        }
+        until_health(&address, |health| health["role"] == "paused").await;
+        let paused = health(&address).await;
+        assert_eq!((paused["live"].as_bool(), paused["ready"].as_bool()), (Some(true), Some(false)), "{paused}");
+        let brief = own.with_timeout(Duration::from_secs(2));
+        let refused = brief.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
+        assert_eq!(refused.code, tonic::Code::Unavailable, "{refused}");
+        assert!(brief.seal().seal(v1::SealRequest {}).await.is_err(), "it still has its keys");
+        put(&client, "meanwhile", &value(count)).await;
+
+        std::fs::remove_file(filler).unwrap();
+        until_health(&address, |health| health["ready"] == true).await;
+        for at in 0..count {
+            assert!(get(&own, &format!("app/{at}")).await == value(at), "app/{at}");
+        }
+        assert!(get(&own, "meanwhile").await == value(count));
+    }
+    assert_eq!(cluster.ended(), [0; 0]);
+    assert!(std::fs::read_to_string(cluster.log(2)).unwrap().contains("node 3 is paused: No space left on device"));
+    cluster.kill_all();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_paused() {
+    let directory = tempfile::tempdir().unwrap();
+    let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path()) else { return };
+    (0..2).for_each(|node| cluster.start(node));
+    let filler = fill(&disk);
+    cluster.set_variable("HOLDFAST_FAULT", Some("full disk: a database does not close"));
+    let address = start_with_health_port(&mut cluster);
+    until_health(&address, |health| health["role"] == "paused").await;
+    std::fs::remove_file(&filler).unwrap();
+    cluster.ready().await;
+
+    let client = cluster.client(None).await;
+    let pause = async |value: u8| {
+        fill(&disk);
+        for _ in 0..10 {
+            put(&client, "app/key", &vec![value; 400 << 10]).await;
+        }
+        until_health(&address, |health| health["role"] == "paused").await;
+    };
+    pause(1).await;
+    std::fs::remove_file(&filler).unwrap();
+    until_health(&address, |health| health["ready"] == true).await;
+    assert!(get(&cluster.client(Some(2)).await, "app/key").await == vec![1; 400 << 10]);
+    assert_eq!(cluster.ended(), [0; 0]);
+
+    pause(2).await;
+    cluster.signal(2, libc::SIGTERM);
+    assert_eq!(cluster.wait_ended(2, READY), Some(0));
+    cluster.kill_all();
+}

@@ -1,0 +1,29 @@
+//! A drill that is stopped by a signal leaves nothing behind, and does not blame the snapshots.
+
+use super::*;
+use cluster_tests::waiting::until;
+use std::os::unix::process::CommandExt;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_drill_removes_the_seal_key_and_reports_nothing() {
+    let desk = Desk::start(1).await;
+    desk.save(&[]);
+    let (set, seal, report) = (desk.set(), desk.cluster.home(0), desk.directory.path().join("drill.json"));
+    let scratch = tempfile::tempdir().unwrap();
+    let entries = || std::fs::read_dir(scratch.path()).unwrap().map(|entry| entry.unwrap().path());
+    // During the restore, and while the nodes start. A terminal sends its signals to the whole process group.
+    for (signal, to_group, sign) in [("-TERM", false, "stderr"), ("-INT", true, "stderr"), ("-TERM", false, "kit/node2.log")] {
+        let mut command = desk.command("holdfast", &["drill", "--report-to-cluster"]);
+        command.arg("--from").arg(&set).arg("--seal").arg(&seal).arg("--report").arg(&report);
+        let drill = command.env("TMPDIR", scratch.path()).process_group(0).stderr(Stdio::piped()).spawn().unwrap();
+        until("the drill is under way", async || entries().any(|directory| directory.join(sign).exists())).await;
+        let group = format!("-{}", drill.id());
+        let kill = |signal: &str, whom: &str| Command::new("kill").args([signal, "--", whom]).output().unwrap().status.success();
+        assert!(kill(signal, if to_group { group.as_str() } else { &group[1..] }));
+        let output = drill.wait_with_output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(9), "{signal} at {sign}: {said}");
+        assert_eq!(entries().collect::<Vec<_>>(), [] as [PathBuf; 0], "{signal} at {sign}");
+        assert!(!report.exists() && !kill("-0", &group), "{signal} at {sign}: a report or a process is left");
+    }
+}
