@@ -7,6 +7,8 @@ use crate::vault::auth::Mount;
 use crate::vault::call::Call;
 use node_domain::operation::DIRECTORIES_LEVEL;
 use node_services::authn::kubernetes::REVIEWER_SET;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use zeroize::Zeroizing;
 
 /// The token in a request; empty if there is none.
@@ -41,4 +43,16 @@ pub(super) fn warning(mount: Option<&Call>, role: &Call) -> Option<String> {
     let text = "the mount has no token_reviewer_jwt, so tokens with a custom audience cannot be reviewed: they log in only if the mount has \
                 the cluster's keys, and stay valid until they expire, even after their pod is deleted";
     (has_audience && !has_reviewer).then(|| text.to_owned())
+}
+
+/// Warns about a `kubernetes_ca_cert` that cannot be used. OpenBao accepts one, too.
+pub(super) fn check_ca(call: &Call) -> Result<(), Refusal> {
+    let Some(pem) = call.nonempty_text("kubernetes_ca_cert")? else { return Ok(()) };
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+    if certificates.unwrap_or_default().is_empty() {
+        call.warn(
+            "kubernetes_ca_cert is not a PEM certificate and has no effect; the nodes trust the system's CAs and outgoing.ca",
+        );
+    }
+    Ok(())
 }

@@ -368,6 +368,7 @@ async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answ
         browsers::keep_secret(vault, call, mount).await?;
     }
     if mount.kind == "kubernetes" {
+        kubernetes::check_ca(call)?;
         kubernetes::store_reviewer(vault, call, mount).await?;
     }
     vault.shelve(call, MOUNTS, mount.path, about, &Value::Object(said).to_string()).await?;
