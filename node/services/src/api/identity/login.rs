@@ -147,9 +147,10 @@ impl LoginService {
                 tracing::info!(issuer = %name, why, "a JWT login was rejected");
                 (refused(cause), None)
             }
-            Err(Flaw::LacksKeys) => {
-                (refused(FailedBy::Keys), Some(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again")))
-            }
+            Err(Flaw::LacksKeys) => (
+                refused(FailedBy::Keys),
+                Some(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again")),
+            ),
         })
     }
 
