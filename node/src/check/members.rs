@@ -47,10 +47,10 @@ pub(super) async fn look(config: &Config, ambient: &Ambient) -> Vec<Finding> {
 async fn reach(id: u64, address: &str) -> Finding {
     let reached = tokio::time::timeout(PATIENCE, connect_tcp(address)).await;
     match reached.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())) {
-        Ok(_) => Finding::good("member", format!("node {id} is reached at {address}")),
+        Ok(_) => Finding::good("member", format!("node {id} is reachable at {address}")),
         Err(error) => {
             let mend = "start it, or allow traffic to its listen.peer port; if all nodes have new addresses, run holdfastd moved";
-            Finding::warning("member", format!("node {id} is not reached at {address}: {error}"), mend)
+            Finding::warning("member", format!("node {id} is unreachable at {address}: {error}"), mend)
         }
     }
 }

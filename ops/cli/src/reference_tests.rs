@@ -17,7 +17,7 @@ the command asks. `holdfast completion` and `holdfast man` make completions and 
 
 The program of the server is `holdfastd`; see [a cluster](../operate/cluster.md) and `holdfastd --help`.
 
-This page is made from the command line by `cargo xtask bless`.
+This page is generated from the command line by `cargo xtask bless`.
 ";
 
 #[test]

@@ -96,13 +96,13 @@ pub struct Leaf<'a> {
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum LeafError {
     /// Other bytes, or another format.
-    #[error("not a journal leaf of format HFL2")]
+    #[error("not an audit record of format HFL2")]
     Magic,
     /// The bytes end inside a field.
-    #[error("leaf ends inside its {0}")]
+    #[error("the audit record is truncated in its {0}")]
     Short(&'static str),
     /// A field holds what it may not.
-    #[error("leaf has a bad {0}")]
+    #[error("the audit record has an invalid {0}")]
     Bad(&'static str),
 }
 

@@ -20,7 +20,7 @@ pub(super) async fn copy(session: &mut Session, login: &Login, own: &[Account], 
     if models.is_empty() {
         let (user, server) = (&login.user, &session.server);
         return Err(Fault::Refused(format!(
-            "there is no user {first} with a password at {server} whose rights {user} could have"
+            "there is no user {first} with a password at {server} whose privileges can be copied to {user}"
         )));
     }
     let mut remaining = Remaining::default();

@@ -81,7 +81,7 @@ impl Rescue {
 
     /// Whether the state here had come apart from the others': then nothing of it counts.
     pub fn came_apart(&self) -> Result<Option<CameApart>, BootError> {
-        let doing = "start from a state that had diverged";
+        let doing = "restart after this node's state diverged from the cluster's";
         let mark = CameApart::read(&*self.disk, &self.data).map_err(failed(doing))?;
         if let Some(mark) = &mark {
             mark.check_tries().map_err(failed(doing))?;

@@ -51,7 +51,7 @@ impl GuardState {
                 Ok(())
             }
             GuardEvent::AlertAcknowledged { alert } => {
-                let by = at.actor.cloned().ok_or("somebody without a name takes note of an alert")?;
+                let by = at.actor.cloned().ok_or("it acknowledges an alert but has no actor")?;
                 self.outbox.acknowledge(*alert, by, at, digest)
             }
             GuardEvent::AlertDelivered { alert, sink } => self.outbox.delivered(*alert, sink, at, digest),
@@ -79,7 +79,7 @@ impl GuardState {
     }
 
     fn fold_promotion(&mut self, event: &GuardEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
-        let by = || at.actor.cloned().ok_or("somebody without a name changes a promotion");
+        let by = || at.actor.cloned().ok_or("it changes a promotion but has no actor");
         match event {
             GuardEvent::PromotionPlanned { plan } => {
                 self.promotions.add(Promotion::clone(plan), at, digest);

@@ -176,7 +176,7 @@ impl RotationState {
             RotationEvent::EmergencyApproved { environment, emergency, is_enough: false } => {
                 let known = self.of(environment).emergencies.get(emergency).ok_or("its emergency does not exist")?;
                 let mut emergency = Emergency::clone(known);
-                emergency.approved_by.push(at.actor.cloned().ok_or("somebody without a name approves an emergency")?);
+                emergency.approved_by.push(at.actor.cloned().ok_or("it approves an emergency but has no actor")?);
                 self.swap(environment, digest, RotationPiece::Emergency(environment.clone(), Arc::new(emergency)));
                 Ok(())
             }

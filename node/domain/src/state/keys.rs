@@ -16,7 +16,7 @@ impl State {
             KeysEvent::Rewrapped { environment, items } => items.iter().try_for_each(|item| self.fold_rewrap(environment, item)),
             KeysEvent::EnvironmentKeyRetired { environment, version } => self.fold_retirement(environment, *version),
             KeysEvent::EnvironmentSealed { environment } => {
-                let by = at.actor.cloned().ok_or("an environment is sealed by somebody")?;
+                let by = at.actor.cloned().ok_or("it seals an environment but has no actor")?;
                 let seal = EnvironmentSeal { since: at.stamp, by };
                 self.digest.add(row::SEALED, &KeysPiece::Sealed(environment.clone(), seal.clone()));
                 let before = self.keys.sealed.insert(environment.clone(), seal);
@@ -100,7 +100,7 @@ impl State {
             })?;
         }
         for (number, key) in &wrapped.system {
-            let old = self.keys.system.insert(*number, key.clone()).ok_or("it wraps a system's key that is not there")?;
+            let old = self.keys.system.insert(*number, key.clone()).ok_or("it wraps a system key that does not exist")?;
             self.digest.subtract(row::SYSTEM, &KeysPiece::System(*number, old));
             self.digest.add(row::SYSTEM, &KeysPiece::System(*number, key.clone()));
         }

@@ -53,13 +53,13 @@ pub enum Piece {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadPieces {
     /// The first piece is not a head.
-    #[error("the state does not start with its head")]
+    #[error("the stored state has no header")]
     NoHead,
     /// A piece stands where it cannot.
-    #[error("a piece of the state stands out of place")]
+    #[error("the rows of the stored state are out of order")]
     OutOfPlace,
     /// The rows do not add up to the digest in the head.
-    #[error("the rows of the state do not add up to its digest")]
+    #[error("the stored state does not match its checksum")]
     Digest,
 }
 

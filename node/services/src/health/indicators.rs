@@ -152,7 +152,7 @@ impl Seen {
             return warn("clock", wrong_in_words(ahead_s)).with(ahead_s, "s ahead");
         }
         let ahead = Duration::from_micros(self.stamp.0.saturating_sub(self.now.0));
-        let words = format!("the log's time is {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
+        let words = format!("audit timestamps are {:.1} s ahead of the members' clocks", ahead.as_secs_f64());
         let indicator = if ahead > AHEAD_WARN { warn("clock", words) } else { pass("clock", words) };
         indicator.with(ahead.as_secs_f64(), "s ahead")
     }

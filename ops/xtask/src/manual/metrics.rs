@@ -14,12 +14,12 @@ const FEATURES: &str = "node/areas/src/";
 const HEAD: &str = "\
 # Metrics
 
-What a node counts, for Prometheus. `/metrics` is on two ports:
+Each node serves Prometheus metrics at `/metrics`, on two ports:
 
 | port | who may read it |
 |---|---|
-| `listen.client` | a token that may see the cluster (capability `cluster`, which also lets it change members); each look is a record in the journal while there is a leader. A sealed node knows no token: it answers 503 |
-| `listen.health`, where it is set | everybody who reaches it: keep it inside |
+| `listen.client` | a token with the `cluster` capability, which also allows membership changes. Each scrape is recorded in the audit log while there is a leader. A sealed node cannot check tokens and returns 503 |
+| `listen.health`, if set | anyone who can reach it, so keep it on an internal network |
 
 ```yaml
 scrape_configs:
@@ -30,10 +30,10 @@ scrape_configs:
     static_configs: [{ targets: [\"node1.example.com:7100\", \"node2.example.com:7100\"] }]
 ```
 
-Numbers are those of one node since it started. No label names a secret, a person or an address. Dashboards and alert rules that use them come
-with the package: [watch it](../operate/install.md#watch-it).
+Metrics cover one node since its start. No label names a secret, a person or an address. Dashboards and alert rules that use them come
+with the package: [monitoring](../operate/install.md#watch-it).
 
-| metric | kind | labels | what it says |
+| metric | kind | labels | meaning |
 |---|---|---|---|
 ";
 

@@ -12,18 +12,18 @@ const SOURCE: &str = "node/domain/src/operation.rs";
 const AREAS: &str = "node/domain/src/operation";
 
 const HEAD: &str = "\
-# Operations and rights
+# Operations and permissions
 
-Every operation that the journal can name, with the capability that a policy has to allow for it. [Policies](../use/policies.md) says what a capability
-covers and how rules are judged.
+Every operation in the journal (audit log), with the capability that it requires. [Policies](../use/policies.md) explains what a capability
+covers and how rules are evaluated.
 
 - A `secret.put` needs `create` instead of `update` when nothing exists at the path yet.
-- A copy, a move or a transaction needs the rights of all its parts.
-- `-` needs no capability: any valid token may do it, a login needs none, and some records are made by the cluster itself.
+- A copy, a move or a transaction needs the permissions of all its parts.
+- `-` needs no capability: any valid token may do it, a login needs none, and some records are written by the cluster itself.
 
-`holdfast audit query --operation secret.read` finds the records of one operation. The number is the one in the bytes of a record.
+`holdfast audit query --operation secret.read` finds the records of one operation. The number identifies the operation in exported records.
 
-This page is made from `node/domain/src/operation.rs` and the files beside it by `cargo xtask bless`.
+This page is generated from `node/domain/src/operation.rs` and the files beside it by `cargo xtask bless`.
 ";
 
 struct Operation {

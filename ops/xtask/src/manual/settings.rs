@@ -15,21 +15,21 @@ pub(crate) const GOLDEN: &str = "node/core/tests/golden/settings.txt";
 const HEAD: &str = "\
 # Settings
 
-Everything that `holdfast.toml` may hold. `holdfastd kit` writes the file of each node; most settings can be left out.
+All settings of `holdfast.toml`. `holdfastd kit` writes the file of each node; most settings can be left out.
 
 | source | example | |
 |---|---|---|
 | file | `level = \"debug\"` below `[log]` | paths are relative to the file; `~` is the home directory |
-| environment | `HOLDFAST_LOG_LEVEL=debug` | instead of the file's value, unless it is empty |
-| flag | `--set log.level=debug` | instead of both |
+| environment | `HOLDFAST_LOG_LEVEL=debug` | overrides the file, unless it is empty |
+| flag | `--set log.level=debug` | overrides both |
 
-`holdfastd server --config holdfast.toml --check` reads the settings, names what is wrong, and stops. An unknown name is an error.
+`holdfastd server --config holdfast.toml --check` validates the settings and exits. An unknown name is an error.
 
-A changed setting counts from the next start of the node. Only `log.level` counts after a reload (SIGHUP), too.
+A changed setting applies when the node restarts. Only `log.level` also applies on a reload (SIGHUP).
 
 Settings of the command line are [options of every command](commands.md#options-of-every-command).
 
-This page is made from the doc comments in `node/core/src/config` by `cargo xtask bless`.
+This page is generated from the doc comments in `node/core/src/config` by `cargo xtask bless`.
 ";
 
 /// Names of all settings, as `table.key`.

@@ -30,7 +30,10 @@ impl State {
         let (archive, ArchivedSegment { first, last, .. }) = (&self.areas().archive, *segment);
         let newest = archive.newest();
         if archive.count() >= limits::ARCHIVED_SEGMENTS_MAX {
-            return Err(Rejection::Limit(format!("the archive holds {} segments already", limits::ARCHIVED_SEGMENTS_MAX)));
+            return Err(Rejection::Limit(format!(
+                "the audit log archive has reached its limit of {} segments",
+                limits::ARCHIVED_SEGMENTS_MAX
+            )));
         }
         if last <= newest || last < first || last > self.revision() {
             let why = format!("records {} to {} are not next: the archive ends at record {}", first.0, last.0, newest.0);
