@@ -12,10 +12,10 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/comma
 const HEAD: &str = "\
 # Commands
 
-Every command of `holdfast`, as `--help` shows it. A value is never an argument: `-` reads standard input, `@FILE` a file, and without either
-the command asks. `holdfast completion` and `holdfast man` make completions and manual pages.
+Every command of `holdfast`, as `--help` shows it. Values are not passed as arguments, except by `secrets create --value`: `-` reads standard input,
+`@FILE` a file, and without either the command prompts. `holdfast completion` and `holdfast man` generate completions and man pages.
 
-The program of the server is `holdfastd`; see [a cluster](../operate/cluster.md) and `holdfastd --help`.
+The server is `holdfastd`; see [configure a cluster](../operate/cluster.md) and `holdfastd --help`.
 
 This page is generated from the command line by `cargo xtask bless`.
 ";
