@@ -9,6 +9,7 @@ use node_domain::Rejection;
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpWish, User, UserWish};
 use node_domain::ids::IdentityName;
 use node_domain::operation::Operation;
+use node_domain::policy::Capability;
 use proto::v1;
 use std::sync::Arc;
 
@@ -40,6 +41,10 @@ impl UsersService {
 
     async fn password_change(&self, caller: &Caller, message: &v1::SetPasswordRequest) -> Result<IdentityCommand, Rejection> {
         let name = IdentityName::parse(&message.name)?;
+        let is_own = caller.token(&self.0.view()).is_ok_and(|token| token.principal.as_str() == name.as_str());
+        if !is_own {
+            self.0.check_may(caller, Capability::Identities, (None, name.as_str())).await?;
+        }
         let (passwords, from) = (&self.0.authn.passwords, caller.ask.address);
         let password = passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
         let view = self.0.view();
@@ -114,9 +119,9 @@ impl UsersService {
             zeroize::Zeroize::zeroize(&mut message.password);
         });
         let parse = async || {
-            // Whoever is nobody has no passwords hashed.
-            self.0.check_known(&caller).await?;
             let name = IdentityName::parse(&message.name)?;
+            // Hashing is expensive, so the permission is checked first.
+            self.0.check_may(&caller, Capability::Identities, (None, name.as_str())).await?;
             let (grants, from) = (grants(message.grants.as_ref())?, caller.ask.address);
             let password = self.0.authn.passwords.hash(name.as_str(), &message.password, self.0.sealing.entropy(), from).await?;
             let wish = UserWish { name, password, grants, requires_totp: message.requires_totp };
