@@ -5,16 +5,16 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_services::connections::calls::{introduces, is_success};
+use node_services::connections::calls::introduces;
 use node_services::request::Oversized;
 use node_services::request::grpc::RECEIVE_BYTES_MAX;
 use std::collections::HashMap;
 use std::sync::LazyLock;
-use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::{Request, Response};
 use tonic::service::Routes;
+use tonic::{Code, Status};
 
 /// What precedes a message: whether it is compressed, and its length.
 const PREFIX_BYTES: usize = 5;
@@ -39,8 +39,11 @@ pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Respons
     };
     let oversized = request.extensions().get::<Oversized>().cloned();
     let Ok(answer) = routes.call(request).await;
+    // A handler that needs no record answers the reduced message, which is not what was asked.
+    let comes_first =
+        |status: Status| matches!(status.code(), Code::Unauthenticated | Code::Unavailable | Code::ResourceExhausted);
     match oversized {
-        Some(oversized) if is_success(&answer) => refusal(oversized).into_http(),
+        Some(oversized) if !Status::from_header_map(answer.headers()).is_some_and(comes_first) => refusal(oversized).into_http(),
         _ => answer,
     }
 }

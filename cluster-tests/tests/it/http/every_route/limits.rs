@@ -215,10 +215,13 @@ impl Meter<'_> {
             ];
             shapes.map(|(shape, json)| (shape, format!(r#"{{"data":{json}}}"#)))
         });
+        let mut mounts = std::collections::BTreeSet::new();
         for route in vault_routes().iter().filter(|route| ["POST", "PATCH"].contains(&route.verb.as_str())) {
             let starts = |starts: &[&str]| starts.iter().any(|start| route.path[4..].starts_with(start));
             let class = if starts(&["transit/", "sys/tools/hash"]) { 2 } else { usize::from(starts(&["secret/", "plain/"])) };
-            for (shape, body) in &bodies[class] {
+            // The string takes longest to send, so only the first route of each mount gets it.
+            let is_first = mounts.insert(route.path.split('/').nth(2).unwrap().to_owned());
+            for (shape, body) in &bodies[class][usize::from(!is_first)..] {
                 let label = format!("Vault {} {} ({shape})", route.verb, route.path);
                 self.check(
                     label,
@@ -233,7 +236,8 @@ impl Meter<'_> {
 }
 
 fn is_too_large(answer: &Answer) -> bool {
-    answer.status == 413 || ([400, 422].contains(&answer.status) && answer.text.contains("too large"))
+    answer.status == 413
+        || ([400, 422].contains(&answer.status) && ["too large", "1000 items"].iter().any(|why| answer.text.contains(why)))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,9 +2,11 @@
 
 use super::form::{self, BOXES, BYTES, FIELDS, Form, VALUE};
 use super::parts::{compact, elements, has_half_character, members};
+use crate::limits;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
 use std::collections::HashMap;
 
@@ -99,6 +101,8 @@ fn value(field: &FieldDescriptor, text: &str) -> Read<Value> {
     let (kind, form) = (field.kind(), form::form(field));
     match &kind {
         Kind::Message(entry) if field.is_map() => {
+            let most = JsonLimits { members: limits::items_max(field), ..limits::BATCH };
+            most.check(text.as_bytes()).map_err(|excess| limits::refusal(&most, excess).to_string())?;
             let of = entry.map_entry_value_field().kind();
             let read = |(key, text): (String, &str)| Ok((MapKey::String(key), scalar(&of, form, text)?));
             object(text)?.into_iter().map(read).collect::<Read<HashMap<_, _>>>().map(Value::Map)
