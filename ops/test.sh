@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos)
+phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos sdk)
 # These need micromamba, and download several hundred MB.
 optional=(mysql kubernetes)
 
@@ -24,7 +24,7 @@ export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__
 # Tests that have a phase of their own, as filters of cargo-nextest.
 with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))'
 with_mysql='test(mysql8)'
-with_kubernetes='test(kube_apiserver)'
+with_kubernetes='test(kubernetes::a_real_api_server)'
 # These assert how long something takes, or that the leader stays the same.
 timed='binary_id(cluster-tests::it) & (
     test(asking::) | test(guard::whoever_asks_too_much) | test(http::a_stranger_with_half_a_request) | test(http::prompt::)
@@ -47,6 +47,7 @@ phase_newcomer() { ops/newcomer.sh; }
 phase_compat() { ops/compat.sh 1 500; }
 phase_rotation() { ops/drill-rotation.sh short; }
 phase_chaos() { ops/chaos-smoke.sh 10s; }
+phase_sdk() { ops/checks/python-sdk.sh; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
 
