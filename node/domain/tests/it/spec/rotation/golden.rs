@@ -26,6 +26,7 @@ fn name(event: &RotationEvent) -> String {
         RotationEvent::EmergencyApproved { .. } => "EmergencyApproved",
         RotationEvent::EmergencyRejected { .. } => "EmergencyRejected",
         RotationEvent::AllApprovalsSet { .. } => "AllApprovalsSet",
+        RotationEvent::GeneratorSet { .. } => "GeneratorSet",
         RotationEvent::RunStepped { step, .. } => return format!("RunStepped/{}", name_of_step(step)),
     };
     name.to_owned()
