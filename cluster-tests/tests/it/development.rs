@@ -4,14 +4,21 @@ use chaos_rig::Server;
 use cluster_tests::processes::{READY, binary};
 use cluster_tests::waiting::until;
 use rustix::process::Signal;
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
 
-/// A base port for which the six ports of a development cluster are free.
+/// A base port whose six ports are all given to this test, so that no other test gets one of them.
 fn base_port() -> u16 {
-    let is_free = |port: u16| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut bases = std::iter::repeat_with(cluster_tests::ports::free);
-    bases.find(|base| [1, 2, 3, 101, 102, 103].iter().all(|offset| base.checked_add(*offset).is_some_and(is_free))).unwrap()
+    let mut given = BTreeSet::new();
+    loop {
+        let port = cluster_tests::ports::free();
+        given.insert(port);
+        let base = port - 103;
+        if [1, 2, 3, 101, 102].iter().all(|offset| given.contains(&(base + offset))) {
+            return base;
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -26,7 +26,7 @@ async fn each_class_of_refusal_has_its_exit_code() {
         (&["get", "A", "--token-file", &weak], 4),
         (&["get", "A", "--token-file", &token], 5),
         (&["import", &file], 6),
-        (&["import", &path("many.env"), "--atomic"], 10),
+        (&["import", &path("many.env"), "--atomic"], 2),
     ];
     for (arguments, expected) in cases {
         let output = desk.command(arguments).env("HOLDFAST_ENV", "development").output().unwrap();

@@ -18,7 +18,7 @@ async fn forms_from_other_tools_work_or_are_explained() {
 
     // A leading slash, as AWS Parameter Store has it.
     succeeds(&["import", &file("store.json", r#"{"/db/password": "x"}"#), "--prefix", "/shop"]);
-    assert_eq!(succeeds(&["get", "development:/shop/db/password", "-o", "raw"]), "x");
+    assert_eq!(desk.says(&["get", "development:/shop/db/password", "-o", "raw"]), "x");
     succeeds(&["secret", "copy", "/shop/db/password", "/shop/db/copy"]);
     assert!(succeeds(&["ls", "/shop", "-r"]).contains("shop/db/copy"));
     assert!(succeeds(&["ls", "/"]).contains("shop"));
