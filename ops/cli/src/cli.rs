@@ -113,7 +113,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
 fn help_of(arguments: &[OsString]) -> Option<clap::Error> {
     let matches = command().ignore_errors(true).try_get_matches_from(arguments).ok()?;
     let named = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand()).map(|(name, _)| name);
-    let bare = help::shortened(command()).mut_args(|argument| argument.env(None::<&'static str>));
+    let bare = help::shortened(command().mut_args(|argument| argument.env(None::<&'static str>)));
     let shown = bare.try_get_matches_from(std::iter::once("holdfast").chain(named)).err();
     shown.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
 }
