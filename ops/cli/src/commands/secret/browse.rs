@@ -96,7 +96,7 @@ pub(crate) struct Search {
     /// Only secrets with this owner.
     #[arg(long, default_value = "", hide_default_value = true)]
     owner: String,
-    /// Apply only to secrets of this type.
+    /// Only secrets of this type.
     #[arg(long = "type", value_name = "TYPE", default_value = "", hide_default_value = true)]
     kind: String,
     /// Maximum number of records to show.
