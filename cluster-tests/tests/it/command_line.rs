@@ -161,7 +161,7 @@ async fn every_kind_of_damage_to_an_exported_journal_is_found_and_named() {
     };
     damaged("flipped", with(|records| records[41][90] ^= 1), "record 42 ");
     damaged("dropped", with(|records| drop(records.remove(41))), "record 42 is missing");
-    damaged("reordered", with(|records| records.swap(41, 42)), "record 43 stands where 42 should");
+    damaged("reordered", with(|records| records.swap(41, 42)), "found record 43 where record 42 should be");
     damaged("inserted", with(|records| records.insert(41, records[3].clone())), "inserted: it claims to be record 4");
     let truncated = desk.file("truncated");
     std::fs::write(&truncated, &good[..good.len() - tail.len() - 10]).unwrap();

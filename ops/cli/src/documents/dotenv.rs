@@ -411,7 +411,7 @@ mod tests {
             ("A= #hunter2", 1, "A has no value"),
             ("A=“hunter2”", 1, "typographic"),
             ("A=1\n[hunter2]\nB=1", 2, "a section"),
-            ("; hunter2\nB=1", 1, "begins with #"),
+            ("; hunter2\nB=1", 1, "comments begin with #"),
             ("A = <<-EOT\nhunter2=1\nEOT\n", 1, "the following lines"),
             ("export A=hunter2 B=2", 1, "a line of its own"),
             ("export A=hunter2; export B=2", 1, "a line of its own"),

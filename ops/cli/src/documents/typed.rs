@@ -100,7 +100,7 @@ impl<'de> Deserializer<'de> for Typed {
         let Node { line, column, kind } = self.0;
         match kind {
             Kind::Plain(text) | Kind::Text(text) => visitor.visit_string(text).map_err(|flaw: Flaw| flaw.or_at(line, column)),
-            kind => Err(Typed(Node { line, column, kind }).wants("a text")),
+            kind => Err(Typed(Node { line, column, kind }).wants("a string")),
         }
     }
 
@@ -214,11 +214,11 @@ mod tests {
         let cases = [
             ("name: a\nopne: true\n", "line 2, column 1: opne is unknown here: did you mean open?"),
             ("name: a\ncolour: red\n", "line 2, column 1: colour is unknown here: expected name, open, hours, keys"),
-            ("name: a\nopen: yes\n", "line 2, column 7: true or false belongs here"),
-            ("name: a\nkeys: b\n", "line 2, column 7: a list, such as [a, b], belongs here"),
-            ("name: [a]\n", "line 1, column 7: a text belongs here"),
+            ("name: a\nopen: yes\n", "line 2, column 7: expected true or false here"),
+            ("name: a\nkeys: b\n", "line 2, column 7: expected a list such as [a, b] here"),
+            ("name: [a]\n", "line 1, column 7: expected a string here"),
             ("\nopen: true\n", "line 2, column 1: name is missing here"),
-            ("- a\n", "line 1, column 1: a mapping of names to values belongs here"),
+            ("- a\n", "line 1, column 1: expected a mapping of names to values here"),
         ];
         for (text, said) in cases {
             assert_eq!(read::<ServiceContext>(text).unwrap_err().to_string(), said, "{text:?}");

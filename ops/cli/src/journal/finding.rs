@@ -160,7 +160,7 @@ mod tests {
         let missing = Finding::at(1_234, Damage::Missing { first: 17, last: 17 });
         assert_eq!(missing.sentence(Unit::Byte), "record 17 is missing (byte 1234)");
         let swapped = Finding::at(3, Damage::OutOfPlace { seq: 18, instead_of: 17 });
-        assert_eq!(swapped.sentence(Unit::Position), "record 18 stands where 17 should (position 3)");
+        assert_eq!(swapped.sentence(Unit::Position), "found record 18 where record 17 should be (position 3)");
         assert_eq!(swapped.document(Unit::Position)["damage"], "reordered");
     }
 }

@@ -166,10 +166,10 @@ fn the_data_of_a_kubernetes_secret_are_the_secrets() {
 #[test]
 fn bad_documents_name_the_line_and_no_value() {
     for (form, text, named) in [
-        (Form::Json, "{\n\"a\": \"hunter2\",\n\"a\": \"hunter2\" }", "line 3, column 1: a stands on line 2"),
+        (Form::Json, "{\n\"a\": \"hunter2\",\n\"a\": \"hunter2\" }", "line 3, column 1: a is already defined on line 2"),
         (Form::Json, "{\n\"a\": hunter2 }", "line 2"),
         (Form::Json, "[\"hunter2\"]", "line 1"),
-        (Form::Yaml, "a: hunter2\na: hunter2\n", "line 2, column 1: a stands on line 1"),
+        (Form::Yaml, "a: hunter2\na: hunter2\n", "line 2, column 1: a is already defined on line 1"),
         (Form::Yaml, "- hunter2\n", "line 1"),
         (Form::Dotenv, "a\n", "line 1"),
         (Form::Json, "```json\n{}\n```\n", "```"),

@@ -200,7 +200,7 @@ mod tests {
             ("when: {mfa: true}\n", "line 5, column 1: when is unknown here"),
             ("deny: true\n", "line 5, column 1: deny is unknown here"),
             ("rules: []\n", "line 5, column 1: rules is already defined on line 1"),
-            ("  when:\n    hours:\n", "line 6, column 10: a text belongs here"),
+            ("  when:\n    hours:\n", "line 6, column 10: expected a string here"),
             ("  when: {hours: ''}\n", "line 5, column 9: the condition is empty"),
             ("  when: {addresses: []}\n", "line 5, column 9: the condition is empty"),
             ("  deny: true\n  when: {mfa: false}\n", "line 6, column 9: the condition is empty"),

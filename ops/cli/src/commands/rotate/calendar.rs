@@ -89,6 +89,6 @@ mod tests {
         let path = "ü".repeat(200);
         let file = file(&[due(&path, 1)], 1);
         assert!(file.lines().all(|line| line.len() <= LINE_BYTES_MAX));
-        assert!(file.replace("\r\n ", "").contains(&format!("SUMMARY:{path} in production changes\r\n")));
+        assert!(file.replace("\r\n ", "").contains(&format!("SUMMARY:{path} in production is rotated\r\n")));
     }
 }
