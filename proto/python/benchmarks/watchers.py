@@ -1,6 +1,7 @@
 """Measures how long a change takes to reach many watchers of a three-node cluster whose leader is killed halfway.
 
-Each watcher is a client with its own connections. Times run from just before the write is sent, so they include the election.
+Each watcher has its own connections. Only some are SDK clients (--sdk), because a thousand of them in one process would measure
+that process instead of the cluster. Times run from just before the write is sent, so they include the election.
 Exits 1 if a change is missed, repeated or out of order, or if the 99th percentile is a second or more.
 """
 
@@ -8,30 +9,51 @@ import argparse
 import asyncio
 import gc
 import resource
+import ssl
 import sys
 import tempfile
 import time
+from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from pathlib import Path
+
+from socket_watcher import SocketWatcher
 
 import holdfast
 from servers import Cluster
 
 
+class SdkWatcher:
+    def __init__(self, cluster: Cluster) -> None:
+        self._client = holdfast.AsyncClient(profile=cluster.profile, environment="development", cache_ttl=0, timeout=30)
+
+    async def versions(self, prefix: str, after: int) -> AsyncGenerator[int, None]:
+        async with aclosing(self._client.watch(prefix, after=after)) as changes:
+            async for change in changes:
+                yield change.versions[0]
+
+    async def read(self, path: str) -> tuple[int, str]:
+        secret = await self._client.get(path)
+        return secret.version, secret.reveal()
+
+    async def close(self) -> None:
+        await self._client.close()
+
+
 @dataclass
 class Watcher:
-    client: holdfast.AsyncClient
+    client: SdkWatcher | SocketWatcher
     versions: list[int] = field(default_factory=list[int])
     arrivals: list[float] = field(default_factory=list[float])
 
     async def run(self, after: int, reads: bool) -> None:
-        async with aclosing(self.client.watch("app", after=after)) as changes:
-            async for change in changes:
+        async with aclosing(self.client.versions("app", after)) as versions:
+            async for version in versions:
                 if reads:
-                    secret = await self.client.get(change.path)
-                    assert secret.version >= change.versions[0] and secret.reveal() == f"value {secret.version}"
-                self.versions += change.versions
+                    newest, value = await self.client.read("app/key")
+                    assert newest >= version and value == f"value {newest}"
+                self.versions.append(version)
                 self.arrivals.append(time.monotonic())
 
 
@@ -42,9 +64,11 @@ async def catch_up(watchers: list[Watcher], count: int) -> None:
             await asyncio.sleep(0.05)
 
 
-async def measure(cluster: Cluster, count: int, changes: int, interval: float, reads: bool) -> bool:
-    def connect() -> holdfast.AsyncClient:
-        return holdfast.AsyncClient(profile=cluster.profile, environment="development", cache_ttl=0, timeout=30)
+async def measure(cluster: Cluster, count: int, sdk: int, changes: int, interval: float, reads: bool) -> bool:
+    context = ssl.create_default_context(cafile=cluster.ca_file)
+
+    def connect(number: int) -> SdkWatcher | SocketWatcher:
+        return SdkWatcher(cluster) if number < sdk else SocketWatcher(cluster.addresses, context, cluster.root_token)
 
     writer = holdfast.Client(profile=cluster.profile, environment="development", timeout=30)
     sent: list[float] = []
@@ -56,7 +80,7 @@ async def measure(cluster: Cluster, count: int, changes: int, interval: float, r
     # The first version is not measured: it shows that all watchers are connected.
     start = writer.put("start", "x").index
     write(1)
-    watchers = [Watcher(connect()) for _ in range(count)]
+    watchers = [Watcher(connect(number)) for number in range(count)]
     tasks: list[asyncio.Task[None]] = []
     for first in range(0, count, 50):
         tasks += [asyncio.create_task(watcher.run(start, reads)) for watcher in watchers[first : first + 50]]
@@ -78,7 +102,7 @@ async def measure(cluster: Cluster, count: int, changes: int, interval: float, r
     writer.close()
 
     complete = [watcher for watcher in watchers if watcher.versions == list(range(1, changes + 2))]
-    print(f"{len(complete)} of {count} watchers got all {changes} changes once and in order")
+    print(f"{len(complete)} of {count} watchers ({min(sdk, count)} SDK clients) got all {changes} changes once and in order")
     if errors:
         print(f"{len(errors)} watchers failed; the first with {errors[0]!r}")
     if not complete:
@@ -99,6 +123,7 @@ def report(label: str, delays: list[float]) -> float:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--watchers", type=int, default=1000)
+    parser.add_argument("--sdk", type=int, default=30, help="how many of them are SDK clients")
     parser.add_argument("--changes", type=int, default=20)
     parser.add_argument("--interval", type=float, default=1.5, help="seconds between changes")
     parser.add_argument("--events-only", action="store_true", help="do not read the value after each event")
@@ -107,7 +132,8 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
     settings = [f"limits.streams_per_principal={options.watchers}"]
     with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory), 3, settings) as cluster:
-        is_met = asyncio.run(measure(cluster, options.watchers, options.changes, options.interval, not options.events_only))
+        reads = not options.events_only
+        is_met = asyncio.run(measure(cluster, options.watchers, options.sdk, options.changes, options.interval, reads))
     return 0 if is_met else 1
 
 
