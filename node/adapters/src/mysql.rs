@@ -70,7 +70,7 @@ impl Mysql {
             (None, Some(_)) => Remaining { accounts: own, default_roles: Vec::new() },
         };
         if !remaining.accounts.is_empty() {
-            session.change_password(wire, &remaining.accounts, login).await?;
+            session.change_password(self, &remaining.accounts, login).await?;
         }
         for (account, role) in remaining.default_roles {
             session.work_as(wire, login, &account, &role).await?;
@@ -89,7 +89,7 @@ impl Mysql {
         if existing.is_empty() {
             session.create_account(&made, login).await?;
         } else {
-            session.change_password(&self.wire, &existing, login).await?;
+            session.change_password(self, &existing, login).await?;
             session.change(&format!("ALTER USER {}{}", made.name(), made.options_from(None)), "set an expiry").await?;
         }
         let (name, role) = (made.name(), quoting::name(&wanted.role));

@@ -2,12 +2,12 @@
 
 use mysql_async::Error;
 
+use super::Mysql;
 use super::accounts::Account;
 use super::passwords::{Way, Written, identified, native_hash};
 use super::quoting::text;
 use super::session::{NOT_ALLOWED, Session, parsec_refusal};
 use crate::generate::PasswordPolicy;
-use crate::wire::Wire;
 use crate::{Fault, Login};
 
 /// `ER_PASSWD_LENGTH`: the hash belongs to another plugin.
@@ -46,7 +46,7 @@ impl Session {
     }
 
     /// Gives the accounts one password, discards their secondary passwords and unlocks them.
-    pub(super) async fn change_password(&mut self, wire: &Wire, accounts: &[Account], login: &Login) -> Result<(), Fault> {
+    pub(super) async fn change_password(&mut self, server: &Mysql, accounts: &[Account], login: &Login) -> Result<(), Fault> {
         self.check_plugins(accounts, login)?;
         let is_mariadb = self.is_mariadb;
         let discards: Vec<String> = accounts.iter().map(|account| format!("{} DISCARD OLD PASSWORD", account.name())).collect();
@@ -65,6 +65,9 @@ impl Session {
             Err(Failure(_, Some(REUSED))) => {}
             done => return done.map_err(|failure| failure.0),
         }
+        // After a failed change of its own account, MySQL treats the session as if its password had expired.
+        *self = server.enter().await?;
+        let wire = &server.wire;
         // Generated passwords are never in the history. So this is a repeated call, or a failed rotation that is being undone.
         if Session::open(wire, login, "").await.is_ok() {
             self.change(&format!("{}ALTER USER {discards}", self.in_time()), "discard secondary passwords").await?;
