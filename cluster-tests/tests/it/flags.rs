@@ -78,7 +78,7 @@ async fn a_result_that_differs_from_the_command_line_is_stated() {
         let (code, output) = run(&line);
         assert!(code == Some(0) && output.contains(warning), "{line}: {output}");
     }
-    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&run(line).1).unwrap();
+    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&desk.says(&line.split(' ').collect::<Vec<_>>())).unwrap();
     let secret = json("machine secret-id ci -o json");
     std::fs::write(file("id"), secret["secret_id"].as_str().unwrap()).unwrap();
     let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));

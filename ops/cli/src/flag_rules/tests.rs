@@ -11,7 +11,7 @@ use super::*;
 use crate::cli;
 
 /// Pairs of values, of which each flag accepts at least one.
-const SAMPLES: [[&str; 2]; 10] = [
+const SAMPLES: [[&str; 2]; 11] = [
     ["a=1", "b=2"],
     ["2", "3"],
     ["1h", "2h"],
@@ -20,6 +20,10 @@ const SAMPLES: [[&str; 2]; 10] = [
     ["00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"],
     ["20", "21"],
     ["sat", "sun"],
+    [
+        "1:0000000000000000000000000000000000000000000000000000000000000000",
+        "2:0000000000000000000000000000000000000000000000000000000000000000",
+    ],
     ["HUP", "TERM"],
     [
         "0000000000000000000000000000000000000000000000000000000000000001",
@@ -98,7 +102,10 @@ impl Leaf {
             let words: Vec<&str> = shown.split([' ', '<', '>', '[', ']', '|']).collect();
             let flag = self.command.get_arguments().filter(|one| words.contains(&format!("--{}", name_of(one)).as_str())).last();
             let is_shown = |one: &&Arg| one.get_value_names().unwrap().iter().any(|name| words.contains(&name.as_str()));
-            flag.or_else(|| self.command.get_positionals().find(is_shown)).unwrap_or_else(|| panic!("{}: {shown}", self.path))
+            let is_within = |one: &&Arg| one.get_value_names().unwrap().iter().any(|name| shown.contains(name.as_str()));
+            let positional =
+                self.command.get_positionals().find(is_shown).or_else(|| self.command.get_positionals().find(is_within));
+            flag.or(positional).unwrap_or_else(|| panic!("{}: {shown}", self.path))
         };
         names.iter().map(named).collect()
     }
@@ -107,6 +114,7 @@ impl Leaf {
     fn parse_completed(&self, mut words: Vec<String>, without: &[&str]) -> Result<ArgMatches, clap::Error> {
         while let Some(next) = self.missing(&words).into_iter().find(|next| !without.contains(&name_of(next))) {
             assert!(words.len() < 30, "{}: {words:?}", self.path);
+            words.extend(next.is_last_set().then(|| "--".to_owned()));
             words.push(written(next, 0));
         }
         self.parse(&words)
@@ -167,17 +175,21 @@ fn a_global_flag_is_not_overridden_after_the_command() {
 
 #[test]
 fn no_other_flag_switches_off_a_requirement() {
+    let mut accepted = Vec::new();
     for leaf in leaves() {
         let always = leaf.missing(&[]);
         for flag in leaf.flags() {
             for required in leaf.missing(&[written(flag, 0)]).into_iter().filter(|required| !always.contains(required)) {
                 for other in leaf.command.get_arguments().filter(|other| !other.is_global_set() && *other != required) {
                     let parsed = leaf.parse_completed(vec![written(flag, 0), written(other, 0)], &[name_of(required)]);
-                    assert!(parsed.is_err(), "{}: {flag} with {other} lacks {required}: add it to DEPENDENCIES", leaf.path);
+                    if parsed.is_ok() {
+                        accepted.push(format!("{}: {flag} with {other} lacks {required}", leaf.path));
+                    }
                 }
             }
         }
     }
+    assert!(accepted.is_empty(), "Add these to DEPENDENCIES: {accepted:#?}");
 }
 
 #[test]
