@@ -122,7 +122,8 @@ async fn a_login_by_parsec_is_refused_and_takes_nothing_down() {
     ];
     let switch = [b"\xfeparsec\0".as_slice(), &[7; 32]].concat();
     let salt = [b"\x01P\0".as_slice(), &[9; 18]].concat();
-    let serving = async {
+    // It owns the listener, so the login of the administrator that follows is refused at once.
+    let serving = async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         for (sequence, packet) in [(0, greeting.concat()), (2, switch), (4, salt)] {
             stream
