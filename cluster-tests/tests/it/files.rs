@@ -180,7 +180,7 @@ async fn an_import_writes_only_what_is_new_and_a_dry_run_says_what() {
     assert!(desk.does(&["secret", "get", "app/B", "--reveal", "-o", "table"]).contains("(empty)"));
 
     // Names: the dry run knows what the server takes.
-    for name in ["My Key", "a/../b", "a//b", "/a", "a/", "+", "é", "a*", "a@b:c=d,e+f~g", "v1.2_x-y"] {
+    for name in ["My Key", "a/../b", "a//b", "//a", "a/", "+", "é", "a*", "a@b:c=d,e+f~g", "v1.2_x-y"] {
         let document = desk.written("names.json", json!({ name: "1" }).to_string());
         let (foreseen, said) = desk.given("", &["import", &document, "--prefix", "names", "--dry-run"]);
         assert_eq!(
