@@ -15,6 +15,6 @@ pub(crate) use file::{Destination, write_private};
 pub(crate) use leases::{Leases, renewal_due_ms};
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
-pub(crate) use selection::{Selected, Selection};
+pub(crate) use selection::Selection;
 pub(crate) use snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot};
 pub(crate) use watch::{Backoff, Watcher};
