@@ -45,13 +45,14 @@ phase_doctests() { cargo test --workspace --doc --quiet; }
 phase_released() { ops/released/check.sh; }
 phase_newcomer() { ops/newcomer.sh; }
 phase_compat() { ops/compat.sh 1 500; }
-phase_rotation() { ops/drill-rotation.sh short; }
+phase_rotation() { ops/drill-rotation.sh short | tee "$target/rotation.log"; not_checked_in "$target/rotation.log"; }
 phase_chaos() { ops/chaos-smoke.sh 10s; }
 phase_sdk() { ops/checks/python-sdk.sh; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
 
 not_checked() { echo "NOT CHECKED: $1" >> "$unchecked"; }
+not_checked_in() { grep -o 'NOT CHECKED: [^<]*' "$1" >> "$unchecked" || true; }
 
 # partly WHAT COMMAND...: the command exits with 3 when all is well, but it could not check WHAT.
 partly() {
@@ -65,7 +66,7 @@ nextest() {
     local code=0
     "$target/python-tools/bin/cargo-nextest" nextest run --workspace --config-file .cargo/nextest.toml --filterset "$@" || code=$?
     mv target/nextest/default/junit.xml "$target/nextest-$phase.xml"
-    grep -o 'NOT CHECKED: [^<]*' "$target/nextest-$phase.xml" >> "$unchecked" || true
+    not_checked_in "$target/nextest-$phase.xml"
     return "$code"
 }
 
@@ -111,7 +112,7 @@ fi
 ops/checks/install.sh &
 installer=$!
 if printf '%s\n' "$@" | grep -qvxE 'scripts|packages|alerts'; then run build; fi
-wait "$installer"
+wait "$installer" || { echo "error: ops/checks/install.sh could not install the tools of the tests" >&2; exit 1; }
 if [ ${#failed[@]} = 0 ]; then
     for name in "$@"; do [ "$name" = build ] || run "$name"; done
 fi
