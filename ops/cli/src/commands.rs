@@ -45,6 +45,7 @@ use proto_text::nearest;
 use crate::{
     exit::{self, Doing, Failure},
     output,
+    secret_path::relative,
     settings::Session,
 };
 
@@ -290,12 +291,6 @@ async fn within(client: &Client, environment: &str, text: &str) -> Result<String
         Some((_, path)) => Ok(path),
         None => Ok(relative(text).to_owned()),
     }
-}
-
-/// A path without the leading slash that AWS Parameter Store and others use. `/` alone is kept: it usually is `"$APP/"` with an unset
-/// variable, and must not mean the whole environment.
-fn relative(path: &str) -> &str {
-    path.strip_prefix('/').filter(|rest| !rest.is_empty()).unwrap_or(path)
 }
 
 /// Environment and path of a text that names both.

@@ -26,6 +26,7 @@ mod node_files;
 mod numbers;
 mod output;
 mod process;
+mod secret_path;
 mod server;
 mod settings;
 mod templates;

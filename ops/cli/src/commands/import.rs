@@ -12,9 +12,10 @@ use serde_json::{Value, json};
 
 use self::survey::{Outlook, There};
 use crate::{
-    commands::{folder_of, relative, secret::partial},
+    commands::{folder_of, secret::partial},
     exit::{Doing, Exit, Failure},
     input,
+    secret_path::relative,
     settings::Session,
     transfer::{Form, several},
     value::Plain,

@@ -15,6 +15,7 @@ use super::{
 use crate::{
     exit::{self, Doing, Exit, Failure},
     output::time,
+    secret_path::relative,
     settings::Session,
     value::Plain,
 };
@@ -73,10 +74,10 @@ impl Reader {
                 Origin::Cache(_) => self.settings.environment()? == name,
             };
             if is_environment {
-                return Ok((name.to_owned(), path.to_owned()));
+                return Ok((name.to_owned(), relative(path).to_owned()));
             }
         }
-        Ok((self.settings.environment()?, text.to_owned()))
+        Ok((self.settings.environment()?, relative(text).to_owned()))
     }
 
     /// The folder that `text` names, and the paths of the secrets below it.

@@ -1,0 +1,7 @@
+//! Paths of secrets as people type them.
+
+/// A path without the leading slash that AWS Parameter Store and others use. `/` alone is kept: it usually is `"$APP/"` with an unset
+/// variable, and must not mean the whole environment.
+pub(crate) fn relative(path: &str) -> &str {
+    path.strip_prefix('/').filter(|rest| !rest.is_empty()).unwrap_or(path)
+}
