@@ -26,7 +26,7 @@ pub(super) fn all(value: &[u8]) -> Vec<Vec<u8>> {
 /// Each line alone, because loggers put a prefix before it; and all lines with other line ends, or none.
 fn lines(value: &[u8]) -> Vec<Vec<u8>> {
     let lines: Vec<&[u8]> = value.split(|byte| matches!(byte, b'\n' | b'\r')).collect();
-    let whole = [lines.concat(), replace(value, b'\n', b"\r\n"), replace(value, b'\n', b" ")];
+    let whole = [lines.concat(), replace(value, b'\n', b"\r\n")];
     lines.iter().map(|line| line.trim_ascii().to_vec()).chain(whole).collect()
 }
 
