@@ -10,7 +10,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos sdk)
+phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos sdk delivery)
 # These need micromamba, and download several hundred MB.
 optional=(mysql kubernetes)
 
@@ -48,6 +48,7 @@ phase_compat() { ops/compat.sh 1 500; }
 phase_rotation() { ops/drill-rotation.sh short | tee "$target/rotation.log"; not_checked_in "$target/rotation.log"; }
 phase_chaos() { ops/chaos-smoke.sh 10s; }
 phase_sdk() { ops/checks/python-sdk.sh; }
+phase_delivery() { python3 -B -m unittest discover -s ops/cli/e2e; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
 

@@ -20,7 +20,7 @@ if [ ${#python[@]} -gt 0 ]; then
 fi
 
 # A project's pyproject.toml says how it is type-checked. All other sources are checked together, in strict mode.
-outside=(':!:*/tests/*' ':!:*/test_*.py' ':!:*/conftest.py')
+outside=(':!:*/tests/*' ':!:*/e2e/*' ':!:*/test_*.py' ':!:*/conftest.py')
 for manifest in $(checked '*/pyproject.toml'); do
     pyright --pythonpath "$tools/bin/python" --project "$manifest" || status=1
     outside+=(":!:$(dirname "$manifest")/*")
