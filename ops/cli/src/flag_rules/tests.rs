@@ -11,10 +11,11 @@ use super::*;
 use crate::cli;
 
 /// Pairs of values, of which each flag accepts at least one.
-const SAMPLES: [[&str; 2]; 11] = [
+const SAMPLES: [[&str; 2]; 12] = [
     ["a=1", "b=2"],
     ["2", "3"],
     ["1h", "2h"],
+    ["1d", "2d"],
     ["development:a:read", "development:b:read"],
     ["2026-01-01", "2026-01-02"],
     ["00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"],
