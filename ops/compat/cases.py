@@ -279,7 +279,7 @@ ELSEWHERE = [
     Step("POST", "auth/kubernetes/role/web", {"bound_service_account_names": "web,shop", "bound_service_account_namespaces": ["shop"], "token_policies": ["app"]}),
     Step("POST", "auth/kubernetes/config", {}),
     Step("POST", "auth/kubernetes/config", {"kubernetes_host": "https://127.0.0.1:1", "disable_local_ca_jwt": True}),
-    Step("POST", "auth/kubernetes/config", {"kubernetes_host": "https://127.0.0.1:1", "pem_keys": [KEY]}),
+    Step("POST", "auth/kubernetes/config", {"kubernetes_host": "https://127.0.0.1:1", "kubernetes_ca_cert": "x", "pem_keys": [KEY]}),
     Step("GET", "auth/kubernetes/config"),
     Step("GET", "auth/kubernetes/role/web"),
     Step("LIST", "auth/kubernetes/role"),
