@@ -235,7 +235,7 @@ impl State {
             return Ok(Permit { principal: asking.token.principal.clone(), subject });
         }
         let besides = environment.and_then(|environment| self.besides(capability, environment, subject.as_ref()));
-        let besides = besides.map(|besides| format!("; it also requires {} on {:?}", besides.any_of[0].word(), besides.subject));
+        let besides = besides.map(|besides| format!("; it takes {} on {:?}, too", besides.any_of[0].word(), besides.subject));
         Err(Rejection::Denied {
             principal: asking.token.principal.to_string(),
             capability: capability.word().into(),

@@ -24,17 +24,17 @@ fn whoever_may_write_secrets_alone_writes_no_role_and_no_policy_for_clients_of_v
     world
         .when("dev", put_in(VAULT, "roles-elsewhere/jwt/ci-web"))
         .then_denies(
-            "dev may not write roles-elsewhere/jwt/ci-web in vault: no rule allows it; it also requires identities on \"ci-web\"",
+            "dev may not write roles-elsewhere/jwt/ci-web in vault: no rule allows it; it takes identities on \"ci-web\", too",
         )
         .when("dev", put_in(VAULT, "policies/app"))
-        .then_denies("dev may not write policies/app in vault: no rule allows it; it also requires policies on \"app\"")
+        .then_denies("dev may not write policies/app in vault: no rule allows it; it takes policies on \"app\", too")
         .when("dev", put_in(VAULT, "kv/app/db"))
         .then_is_done()
         .when("ana", put_in(VAULT, "roles-elsewhere/jwt/ci-web"))
         .then_is_done()
         .when("ana", put_in(VAULT, "roles-elsewhere/jwt/admin"))
         .then_denies(
-            "ana may not write roles-elsewhere/jwt/admin in vault: no rule allows it; it also requires identities on \"admin\"",
+            "ana may not write roles-elsewhere/jwt/admin in vault: no rule allows it; it takes identities on \"admin\", too",
         );
 }
 
@@ -361,7 +361,7 @@ fn whoever_may_write_secrets_alone_signs_no_identity_token() {
     for deed in [Deed::Sign, Deed::Backup, Deed::ExportSigningKey] {
         let asked = world.when("dev", uses_key("identity/default/RS256", deed));
         let words = asked.rejection().to_string();
-        assert!(words.ends_with("; it also requires identities on \"entity/oidc/keys/default/RS256\""), "{words}");
+        assert!(words.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{words}");
         // There is no such key: he may ask for it.
         let asked = asked.when("ana", uses_key("identity/default/RS256", deed));
         assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
