@@ -35,7 +35,7 @@ fn offset_us() -> i64 {
         let wanted = std::env::var("HOLDFAST_CLOCK_OFFSET_MS").ok().and_then(|text| text.parse::<i64>().ok());
         let offset_ms = wanted.unwrap_or(0);
         if offset_ms != 0 {
-            tracing::warn!(offset_ms, "this node's clock is deliberately skewed for a test");
+            tracing::warn!(offset_ms, "the clock of this node is off on purpose, for a test");
         }
         offset_ms.saturating_mul(1000)
     })
