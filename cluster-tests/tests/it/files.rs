@@ -90,7 +90,7 @@ async fn files_are_imported_as_they_were_typed_however_they_were_saved() {
         assert_eq!(desk.secrets(name), expected, "{name}");
     }
     for (name, contents, named) in [
-        ("null.json", "{\"A\": null}", "A: null is no value"),
+        ("null.json", "{\"A\": null}", "A: null is not a value"),
         ("ampersand.yaml", "PASSWORD: &hunter2\n", "needs quotes"),
         ("twice.yaml", "KEY: a\nB: b\nKEY: c\n", "line 3, column 1: KEY is already defined on line 1"),
         ("tab.yaml", "db:\n\tuser: ana\n", "a tab"),

@@ -18,7 +18,7 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
 pub fn unknown(name: &str, known: &[&str]) -> String {
     match nearest(name, known.iter().copied()) {
         Some(meant) => format!("{name} is unknown here: did you mean {meant}?"),
-        None => format!("{name} is unknown here: expected {}", known.join(", ")),
+        None => format!("{name} is unknown here: use one of {}", known.join(", ")),
     }
 }
 

@@ -266,7 +266,7 @@ key_file = "seal.key"
         assert!(load(GOOD, &[], &["listen.peer=127.0.0.1:7101"]).unwrap_err().contains("another port"));
         assert!(load(GOOD, &[], &["tls.client_crl=a.crl"]).unwrap_err().contains("tls.client_ca"));
         let format = load(GOOD, &[("HOLDFAST_LOG_FORMAT", "xml")], &[]).unwrap_err();
-        assert!(format.contains("log.format: xml is unknown here: expected text, json"), "{format}");
+        assert!(format.contains("log.format: xml is unknown here: use one of text, json"), "{format}");
         let proxy = load(GOOD, &[], &["outgoing.proxy=ana:hunter2@proxy"]).unwrap_err();
         assert!(proxy.contains("outgoing.proxy") && !proxy.contains("hunter2"), "{proxy}");
     }

@@ -88,7 +88,7 @@ mod tests {
             ("id = 1\nzone = \"http://CORP\\hunter2\"\n", "line 2", "use single quotes to keep it"),
             ("id = 1\nid = 1\nzone = 'a'\n", "line 2", "twice"),
             ("id = 1\nzones = 'a'\n", "line 2", "zones is unknown here: did you mean zone?"),
-            ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: expected id, zone"),
+            ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: use one of id, zone"),
             ("id = 1\nzone = ana:hunter2@proxy\n", "line 2", ""),
         ] {
             let said = flaw(text, &toml::from_str::<Settings>(text).unwrap_err());

@@ -287,7 +287,7 @@ mod tests {
         assert_eq!(broken(rule("lower,upper,digit"), b"abcD", false).unwrap(), "the value must contain a digit");
         assert_eq!(broken(rule("lower,upper,digit"), b"abcD1", false), None);
         assert_eq!(broken(rule("symbol"), b"abc 1", false).unwrap(), "the value must contain a symbol");
-        assert_eq!(broken(rule("upper"), b"abc", false).unwrap(), "it wants an upper-case letter");
+        assert_eq!(broken(rule("upper"), b"abc", false).unwrap(), "the value must contain an upper-case letter");
     }
 
     #[test]

@@ -71,7 +71,9 @@ fn conflict(path: &str, found: &str, expected: &str) -> String {
     match (version(found), version(expected)) {
         (Some(found), None) if expected == ABSENT => format!("{path} already exists (version {found})"),
         (None, Some(expected)) if found == ABSENT => format!("{path} does not exist, but version {expected} was expected"),
-        _ if is_numbered(found.strip_prefix('v').unwrap_or(expected)) => format!("{path} is at {found}, not {expected}"),
+        _ if is_numbered(found.trim_start_matches('v')) || is_numbered(expected) => {
+            format!("{path} is at {found}, not {expected}")
+        }
         _ => format!("{path} is {found}, but must be {expected}"),
     }
 }

@@ -213,7 +213,7 @@ mod tests {
     fn what_does_not_fit_is_named_with_its_place() {
         let cases = [
             ("name: a\nopne: true\n", "line 2, column 1: opne is unknown here: did you mean open?"),
-            ("name: a\ncolour: red\n", "line 2, column 1: colour is unknown here: expected name, open, hours, keys"),
+            ("name: a\ncolour: red\n", "line 2, column 1: colour is unknown here: use one of name, open, hours, keys"),
             ("name: a\nopen: yes\n", "line 2, column 7: expected true or false here"),
             ("name: a\nkeys: b\n", "line 2, column 7: expected a list such as [a, b] here"),
             ("name: [a]\n", "line 1, column 7: expected a string here"),

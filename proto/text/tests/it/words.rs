@@ -52,7 +52,7 @@ fn no_word_of_the_library_is_repeated() {
     for (said, here, ours) in [
         ("duplicate key", "a", "twice"),
         ("unexpected leading zero, expected nothing", "01", "begin with 0"),
-        ("invalid float, expected nothing", "info", "strings must be in quotes"),
+        ("invalid float, expected nothing", "info", "put strings in quotes"),
         ("string values must be quoted, expected literal string", "“a”", "typographic"),
         ("missing escaped value, expected `b`", "P", "backslash"),
     ] {

@@ -30,7 +30,7 @@ impl Desk<'_> {
         if counting.len() >= needed as usize {
             return Ok(());
         }
-        let mut found = format!("waiting with {} of {needed} approvals", counting.len());
+        let mut found = format!("{} of {needed} approvals", counting.len());
         if !lapsed.is_empty() {
             let who: Vec<_> = lapsed.into_iter().map(PrincipalName::as_str).collect();
             found += &format!(" ({} approved it but no longer has permission to)", who.join(", "));

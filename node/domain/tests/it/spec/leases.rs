@@ -228,7 +228,7 @@ fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_t
     assert_eq!(newest(&world).beginning.expires, begun.plus_ms(3 * MINUTE_MS));
     let name = newest(&world).name;
     let asked = world.and(later_ms(3 * MINUTE_MS)).when("root", renew(0));
-    asked.then_refuses(&format!("lease {name} is at its end, not active"));
+    asked.then_refuses(&format!("lease {name} is at being revoked, not active"));
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn a_user_that_nobody_says_was_made_is_removed_when_it_is_clear_whether_it_was()
     assert_eq!(newest(&again).next_try, made_by, "whoever asks twice does not hurry it");
     let name = newest(&world).name;
     let asked = world.and(later_ms(limits::LEASE_MAKING_MS)).when("nobody", made());
-    let world = asked.then_refuses(&format!("lease {name} is at its end, not still being created"));
+    let world = asked.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
 }

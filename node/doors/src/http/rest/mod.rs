@@ -295,7 +295,7 @@ mod tests {
             (&read["tags"], &read["custom"], &read["limit"]),
             (&json!(["a", "b"]), &json!({ "team": "payments" }), &json!(10))
         );
-        assert!(reading::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: a whole number"));
+        assert!(reading::parameter(&mut message, "limit", "many").unwrap_err().starts_with("limit: expected a whole number"));
     }
 
     #[test]
@@ -327,7 +327,7 @@ mod tests {
         let refusals = [
             (Request::delete(format!("{secret}?environment=production")), "", "environment: it is already given in the URL path"),
             (Request::get(format!("{secret}?version=1&version=2")), "", "version: it is already given in the URL path"),
-            (Request::delete("/api/v1/tokens/self?accessor=b"), "", "accessor: the URL path already identifies the"),
+            (Request::delete("/api/v1/tokens/self?accessor=b"), "", "accessor: it is already given in the URL path"),
             (Request::post("/api/v1/tokens/self/renew"), r#"{"accessor": "b"}"#, "accessor: the URL path already identifies the"),
             (Request::delete(secret), r#"{"versions": [7]}"#, "this request takes no body"),
             (Request::put("/api/v1/policies/b").header("if-none-match", "*"), "{}", "this request does not support if-match"),

@@ -83,7 +83,7 @@ fn nobody_takes_off_what_a_group_of_his_directory_denies_him() {
     let world = world.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "no-a"));
     let world = world.when("nobody", logs_in_at("ldap.people", "ana", &["ldap.groups.ops"])).then_is_done();
     let held = "you cannot change a policy that you hold, unless you hold the policy root";
-    let refused = format!("jwt/ldap.people/ana may not take away policy no-a in the system: {held}");
+    let refused = format!("jwt/ldap.people/ana may not remove policy no-a in the system: {held}");
     let without = puts_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
     let gone = asks(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
     let asked = world.when("ana", without).then_denies(&refused).when("ana", gone).then_denies(&refused);

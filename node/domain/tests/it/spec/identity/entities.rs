@@ -279,7 +279,7 @@ fn nobody_takes_off_what_his_group_denies_him() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let ops = |members: &[EntityId]| puts(2, group("ops", &["keepers", "no-a"], members, &[]));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(ops(&[ANA])));
-    let refused = "ana may not take away policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
+    let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let aside = puts(4, login("aside", &[]));
     let world = world.when("ana", drops(Operation::GroupDelete, 2)).then_denies(refused).world;
@@ -300,7 +300,7 @@ fn whoever_is_denied_something_takes_out_others_who_lose_no_denial() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(create_user("boss", gives(&["readers"]))));
     let world = world.and(done(puts(6, About::Entity(boss)))).and(done(puts(7, alias))).and(done(ops(&[ANA, BOSS])));
-    let refused = "ana may not take away policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
+    let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let world = world.when("ana", ops(&[ANA])).then_denies(refused).world;
     // Another group denies him the same.
@@ -317,7 +317,7 @@ fn entries_that_others_changed_meanwhile_are_not_written_over() {
     let stale = |_: &World| vec![Change::Put(Arc::new(Entry::new(ANA, entity(&[]))))];
     let world = world.when("root", change(Operation::EntityPut, "entity/ana", stale)).then_refuses("ana is at v1, not v0").world;
     let drops = change(Operation::EntityDelete, "entity/ana", |_| vec![Change::Drop(ANA)]);
-    let world = world.when("root", drops).then_refuses("ana is at changed, not what was seen").world;
+    let world = world.when("root", drops).then_refuses("ana is at changed, not unchanged since it was read").world;
     let twice = puts(5, entity(&[]));
     let world = world.when("root", twice).then_refuses("the name ana exists already").world;
     let inside = puts(2, group("ops", &[], &[], &[OPS]));

@@ -105,7 +105,7 @@ fn a_role_gets_the_keys_that_its_mount_names_from_whoever_may_write_it() {
 fn an_alias_gets_nobody_who_comes_by_other_keys_than_those_of_its_mount() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1")));
     let world = world.when("eve", eves("2")).then_is_done();
-    let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not what was seen").world;
+    let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not unchanged since it was read").world;
     // Nor does a login take the name of somebody who has yet to come, or change its own into one.
     let hers = |name: &'static str| meet_at(JWT.as_str(), "jwt/eve/ana", name);
     let told = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");

@@ -121,7 +121,7 @@ fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
     let world = world.when("root", puts(1, entity(&["of-night"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &["token/ci"]);
     let world = world.when("root", puts(4, alias)).when("root", job()).then_is_done();
-    let refused = "job may not take away policy of-night in the system: you cannot change a policy that you hold, unless you hold the \
+    let refused = "job may not remove policy of-night in the system: you cannot change a policy that you hold, unless you hold the \
          policy root";
     let world = world.when("job", puts(1, entity(&[]))).then_denies(refused).when("root", puts(1, disabled())).then_is_done();
     world.when("root", job()).then_refuses("entity from given entity alias is disabled");

@@ -231,7 +231,7 @@ mod tests {
             (json!({ "tls_min_version": "tls13" }), "greater than or equal"),
             (json!({ "certificate": "x" }), "failed to parse server tls cert"),
             (json!({ "url": "https://dc1.example.org" }), "ldaps://"),
-            (json!({ "url": "ldap://ana:hunter2@dc1.example.org" }), "no password"),
+            (json!({ "url": "ldap://ana:hunter2@dc1.example.org" }), "must not contain a user or password"),
             (json!({ "userfilter": "(uid={{.Password}})" }), "invalid userfilter"),
         ] {
             let refused = checked(body).await.unwrap_err();
