@@ -34,6 +34,9 @@ pub(crate) struct Tail {
     /// Start at this record, to resume an earlier run.
     #[arg(long, value_name = "RECORD", requires = "follow", conflicts_with = "last")]
     from_seq: Option<u64>,
+    /// Add the detail of each record to JSON output, such as the rules of a policy
+    #[arg(long)]
+    detail: bool,
 }
 
 /// Records that are asked for again after a break, for nodes of a release that does not go on at a given one.
@@ -45,7 +48,7 @@ impl Tail {
             let request = v1::QueryRequest { limit: self.last, ..Default::default() };
             let mut records = query(session, request).await?;
             records.reverse();
-            return show(session, &records);
+            return show(session, &records, self.detail);
         }
         let request = v1::TailRequest { last: self.last, from_seq: self.from_seq.unwrap_or(0) };
         let client = session.client().await?;
@@ -57,7 +60,7 @@ impl Tail {
                     return Ok(());
                 }
                 next = record.seq + 1;
-                session.out.show_item(&document(&record), &row(&record).map(|cell| harmless(&cell)).join("  "))
+                session.out.show_item(&document(&record, self.detail), &row(&record).map(|cell| harmless(&cell)).join("  "))
             };
             let broke = until_broken(&mut records, "continue following the journal", show_new).await?;
             session.out.note(&format!("continuing at record {next} on another node: {broke}"));
@@ -115,6 +118,9 @@ pub(crate) struct Query {
     /// Show the oldest records first.
     #[arg(long)]
     oldest_first: bool,
+    /// Add the detail of each record to JSON output, such as the rules of a policy
+    #[arg(long)]
+    detail: bool,
 }
 
 /// The commands for secrets by the names that the journal has for them.
@@ -175,7 +181,7 @@ impl Query {
         if records.is_empty() {
             session.out.note("no record matches all filters, including the environment");
         }
-        show(session, &records)
+        show(session, &records, self.detail)
     }
 }
 
@@ -219,8 +225,8 @@ async fn query(session: &Session, request: v1::QueryRequest) -> Result<Vec<v1::A
     records.into_iter().collect::<Result<_, _>>().doing(|| "read all records".to_owned())
 }
 
-fn show(session: &Session, records: &[v1::AuditRecord]) -> Result<(), Failure> {
-    let documents: Vec<_> = records.iter().map(document).collect();
+fn show(session: &Session, records: &[v1::AuditRecord], with_detail: bool) -> Result<(), Failure> {
+    let documents: Vec<_> = records.iter().map(|record| document(record, with_detail)).collect();
     session.out.show(&json!({ "records": documents }), |out| {
         let titles = [
             "RECORD",
@@ -274,12 +280,12 @@ fn summary(detail: &str) -> String {
     let inside = detail.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(detail);
     let text = inside.replace("\":", "=").replace('"', "");
     match text.char_indices().nth(CHARACTERS_MAX) {
-        Some((end, _)) => format!("{}… (all of it: -o json)", &text[..end]),
+        Some((end, _)) => format!("{}… (all of it: --detail -o json)", &text[..end]),
         None => text,
     }
 }
 
-fn document(record: &v1::AuditRecord) -> Value {
+fn document(record: &v1::AuditRecord, with_detail: bool) -> Value {
     let request = unhex::<16>(&hex(&record.request_id)).map(|bytes| uuid::Uuid::from_bytes(bytes).to_string());
     let mut document = json!({
         "seq": record.seq,
@@ -297,7 +303,8 @@ fn document(record: &v1::AuditRecord) -> Value {
         "accessor": record.accessor,
         "policies": record.policies,
     });
-    if let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
+    // Only on request: auditors compare this output with what earlier releases printed for the same records.
+    if with_detail && let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
         document["detail"] = detail;
     }
     if let Some(at_ms) = offline_at_ms(&record.request_id) {
