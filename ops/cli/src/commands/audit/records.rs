@@ -350,7 +350,7 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(row(&record)[6], "db/password@v2");
-        let document = document(&record);
+        let document = document(&record, false);
         assert_eq!(document["time"], "1970-01-01T00:00:01.000Z");
         assert_eq!(document["request_id"], "01010101-0101-0101-0101-010101010101");
     }
