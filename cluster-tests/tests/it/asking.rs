@@ -79,14 +79,23 @@ async fn what_is_refused_stands_short_in_the_journal_and_disturbs_nobody() {
 async fn a_request_that_repeats_itself_without_end_is_refused_before_any_work() {
     let world = world_of(1, &[]).await;
     let eve = world.reader().await;
-    let (from, to, items) = ("development".into(), "staging".into(), Vec::new());
-    let plan = v1::PlanPromotionRequest { from, to, items, prefixes: vec![String::new(); 3000] };
-    let search = v1::SearchRequest { environment: "development".into(), tags: vec!["x".into(); 100_000], ..Default::default() };
+    let plan = |count| {
+        let (from, to, items) = ("development".into(), "staging".into(), Vec::new());
+        v1::PlanPromotionRequest { from, to, items, prefixes: vec![String::new(); count] }
+    };
+    let search =
+        |count| v1::SearchRequest { environment: "development".into(), tags: vec!["x".into(); count], ..Default::default() };
     let begun = Instant::now();
-    let refused = eve.promotions().plan(plan).await.unwrap_err();
+    let refused = eve.promotions().plan(plan(1000)).await.unwrap_err();
     assert!(refused.message.contains("at most 64 prefixes"), "{refused}");
-    let refused = eve.secrets().search(search).await.unwrap_err();
+    let refused = eve.secrets().search(search(1000)).await.unwrap_err();
     assert!(refused.message.contains("at most 64 tags"), "{refused}");
+    // Longer lists are refused before the message is parsed.
+    for refused in
+        [eve.promotions().plan(plan(3000)).await.unwrap_err(), eve.secrets().search(search(100_000)).await.unwrap_err()]
+    {
+        assert!(refused.message.replace(',', "").contains("1024"), "{refused}");
+    }
     assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
 }
 

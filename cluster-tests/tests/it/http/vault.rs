@@ -184,9 +184,11 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
     root.gets("DELETE", "sys/mounts/led", Value::Null, &[]).await;
     root.gets("GET", "later/note", Value::Null, &[]).await;
     // Inside Holdfast, a role that takes no secret id has a fixed one, which everybody can know. A request that asks for secret ids again
-    // ends it, even when the rest of the request is refused.
+    // revokes it. A refused request changes nothing.
     let bound = json!({ "bind_secret_id": true, "token_bound_cidrs": "nowhere" });
     root.is_refused("POST", "auth/approle/role/open", bound).await;
+    assert_eq!(root.gets("GET", "auth/approle/role/open", Value::Null, &[]).await["data"]["bind_secret_id"], false);
+    root.gets("POST", "auth/approle/role/open", json!({ "bind_secret_id": true }), &[]).await;
     let known = json!({ "role_id": role_id, "secret_id": "bind_secret_id=false" });
     assert_eq!(stranger.is_refused("POST", "auth/approle/login", known).await, 400);
     // A request that is refused does not take the only limit from a role without a secret id.
