@@ -14,6 +14,7 @@ mod disk_full;
 pub mod fuzzing;
 pub mod logging;
 pub mod memory;
+pub mod restore_summary;
 pub mod run;
 mod serve;
 pub mod service_manager;

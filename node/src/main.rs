@@ -8,7 +8,8 @@ use node::dev::DevCluster;
 use node::kit::{self, NodePlan};
 use node::logging::Outlet;
 use node::members::moved;
-use node::restore::{self, Holding, Point, RestoreReport, Wish};
+use node::restore::{self, Holding, Point, Wish};
+use node::restore_summary::describe;
 use node::run::{ServerError, serve};
 use node::service_manager::ServiceManager;
 use node::signals::{self, asked_to_stop};
@@ -436,38 +437,6 @@ fn run_restore(path: &Path, wish: &Wish, unseal_stdin: bool, json: bool) -> Resu
         say(&describe(&report, started.elapsed().as_secs_f64()));
     }
     Ok(())
-}
-
-fn describe(report: &RestoreReport, seconds: f64) -> String {
-    let word = if report.dry_run { "would be restored" } else { "was restored" };
-    let environments: Vec<String> = report.environments.iter().map(|(name, secrets)| format!("{name} {secrets}")).collect();
-    let mut text = format!(
-        "cluster {} {word} at record {}, epoch {}: {} secrets ({}), {} values\nfrom {} ({} bytes)\nchain {}\nstate {}\n{} \
-         tokens revoked; members: {:?}",
-        report.cluster,
-        report.revision,
-        report.epoch,
-        report.secrets,
-        environments.join(", "),
-        report.values,
-        report.files.join(", "),
-        report.bytes,
-        report.chain,
-        report.state_digest,
-        report.tokens_ended,
-        report.members,
-    );
-    if report.values_gone > 0 {
-        text.push_str(&format!(
-            "\n{} of the values were destroyed while the snapshot was written, and remain destroyed",
-            report.values_gone
-        ));
-    }
-    if let Some(file) = &report.token_file {
-        text.push_str(&format!("\nthe new root token is in {file}: start this node, then the others"));
-    }
-    text.push_str(&format!("\n{seconds:.1} s"));
-    text
 }
 
 /// Shares or a passphrase, one a line.

@@ -56,13 +56,9 @@ pub async fn serve(
     stop: impl Future<Output = ()>,
     say: impl Fn(&str),
 ) -> Result<(), ServerError> {
-    // A sealed node serves metrics too.
-    node_services::counted::install(&node_areas::metrics());
     let mut stop = std::pin::pin!(stop);
-    let listener = network::listen(&config.listen.client)
-        .map_err(|error| failed(&format!("setting listen.client: listen on {}", config.listen.client), error))?;
-    let (sender, mut opened) = mpsc::channel::<Unsealed>(1);
-    let desk = Arc::new(SealDesk::new(&config, &ambient, Some(sender)).map_err(|cause| failed("the seal", cause))?);
+    let listener = listen_for_clients(&config)?;
+    let (desk, mut opened) = open_seal(&config, &ambient)?;
     let health = HealthPort::open(&config, &desk).await?;
     warn_of_memory();
     let mut by_itself = true;
@@ -125,6 +121,18 @@ pub async fn serve(
     }
 }
 
+fn listen_for_clients(config: &Config) -> Result<std::net::TcpListener, BootError> {
+    let address = &config.listen.client;
+    network::listen(address).map_err(|error| failed(&format!("setting listen.client: listen on {address}"), error))
+}
+
+/// The seal's service, and the channel on which it hands over the keys.
+fn open_seal(config: &Config, ambient: &Ambient) -> Result<(Arc<SealDesk>, mpsc::Receiver<Unsealed>), BootError> {
+    let (sender, opened) = mpsc::channel(1);
+    let desk = SealDesk::new(config, ambient, Some(sender)).map_err(|cause| failed("the seal", cause))?;
+    Ok((Arc::new(desk), opened))
+}
+
 /// Starts the node. While its disk is full, it waits.
 async fn boot(
     (config, ambient): (&Config, &Ambient),
@@ -184,6 +192,8 @@ struct HealthPort {
 
 impl HealthPort {
     async fn open(config: &Config, desk: &Arc<SealDesk>) -> Result<HealthPort, BootError> {
+        // A sealed node serves metrics too.
+        node_services::counted::install(&node_areas::metrics());
         let (board, stop) = (Board::new(desk.clone(), &config.node.zone), CancellationToken::new());
         if let Some(place) = &config.listen.health {
             let bound = network::listen(place).and_then(tokio::net::TcpListener::from_std);
