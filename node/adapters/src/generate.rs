@@ -234,7 +234,7 @@ mod tests {
         assert!(Password { classes: Vec::new(), ..Password::default() }.make(&entropy).is_err());
         assert_eq!(
             Password { length: 3, ..Password::default() }.make(&entropy).unwrap_err(),
-            "a length of 3 characters: use 8 to 4096"
+            "cannot generate a password of 3 characters: use a length of 8 to 4096"
         );
         assert!(Token { length: 1 << 20, ..Token::default() }.make(&entropy).is_err());
     }

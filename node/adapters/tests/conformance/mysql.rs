@@ -120,7 +120,7 @@ async fn wherever_mariadb_breaks_off_one_password_works() {
     let other = Tls::Verified { ca_pem: Some(Authority::new().pem()) };
     let mistrusting = connect(Place { tls: other, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
     let why = refused(mistrusting.test(&login("app", "any-password")).await);
-    assert!(why.contains("authority"), "{why}");
+    assert!(why.contains("untrusted CA"), "{why}");
     crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
     server.wait();
     whole.set(&login("app", "after the crash"), None).await.unwrap();

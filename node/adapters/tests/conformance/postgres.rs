@@ -389,7 +389,7 @@ async fn postgresql_says_why_a_login_does_not_come_about() {
     let other = Tls::Verified { ca_pem: Some(Authority::new().pem()) };
     let other_name = format!("127.0.0.2:{}", Way::at("127.0.0.2", server.server.port).await.port);
     for (place, words) in [
-        (Place { tls: other, ..whole.clone() }, "authority"),
+        (Place { tls: other, ..whole.clone() }, "untrusted CA"),
         (Place { address: other_name, ..whole.clone() }, "connect by a name that the certificate lists"),
         (Place { tls: Tls::Off, ..whole.clone() }, "pg_hba.conf"),
         (Place { database: "open".to_owned(), ..whole.clone() }, "GRANT CONNECT ON DATABASE \"open\" TO \"app\""),

@@ -88,7 +88,7 @@ async fn places_that_cannot_be_used_are_refused_with_the_reason() {
     ] {
         let outside = connect(place(kind, address), login("holdfast", "of-the-administrator"), webhooks());
         let why = refused(outside.check(&["app"]).await);
-        assert!(why.contains("address"), "{why}");
+        assert!(why.contains(if kind == Kind::Webhook { "URL" } else { "address" }), "{why}");
     }
 }
 
