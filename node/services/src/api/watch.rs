@@ -76,29 +76,42 @@ impl Watch {
     /// Ends when the watcher goes, or with the refusal that it is told.
     async fn run(&self, after: u64) -> Result<(), Refused> {
         let mut cursor = after;
-        let mut revision = self.door.conduit.published().watch();
+        let context = self.door.clone();
+        let mut feed = self.door.streams.feed.subscribe(self.door.conduit.published().watch(), move |from| {
+            let context = context.clone();
+            async move { context.read_journal(from, READ_RECORDS).await }
+        });
         let mut next_progress = std::pin::pin!(tokio::time::sleep(PROGRESS));
+        let mut is_progress_due = false;
         loop {
-            let applied = *revision.borrow_and_update();
-            while cursor < applied {
-                let records = self.door.read_journal(cursor + 1, READ_RECORDS).await?;
-                let Some(last) = records.last() else { break };
-                cursor = last.seq;
+            let mut is_behind = true;
+            while is_behind {
+                let recent = feed.borrow_and_update().since(cursor);
+                is_behind = recent.is_none();
+                let (records, next) = if let Some(recent) = recent {
+                    recent
+                } else {
+                    let records = self.door.read_journal(cursor + 1, READ_RECORDS).await?;
+                    let Some(last) = records.last().map(|last| last.seq) else { break };
+                    (records, last)
+                };
+                cursor = next;
                 for event in self.shown(&records)? {
                     if self.sender.send(Ok(event)).await.is_err() {
                         return Ok(());
                     }
                 }
             }
+            if std::mem::take(&mut is_progress_due) && self.sender.send(Ok(progress(cursor))).await.is_err() {
+                return Ok(());
+            }
             tokio::select! {
-                changed = revision.changed() => if changed.is_err() { return Ok(()) },
+                changed = feed.changed() => if changed.is_err() { return Ok(()) },
                 () = self.sender.closed() => return Ok(()),
                 () = self.door.gate.clone().closed() => return Err(self.door.gate.elsewhere()),
                 () = &mut next_progress => {
                     self.sight(&self.door.view())?;
-                    if self.sender.send(Ok(progress(cursor))).await.is_err() {
-                        return Ok(());
-                    }
+                    is_progress_due = true;
                     next_progress.set(tokio::time::sleep(PROGRESS));
                 }
             }

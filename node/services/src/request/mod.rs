@@ -4,6 +4,7 @@
 
 mod call;
 mod caller;
+mod change_feed;
 mod context;
 pub mod grpc;
 pub mod json_limits;

@@ -1,8 +1,9 @@
 //! How many streams one principal holds open on this node: watches, tails of the journal, reads over a stream.
 //!
-//! A stream costs memory and, for a watch, a look at every record, for as long as it lives: rates of requests do not bound it.
+//! A stream costs memory and, for a watch, a look at every change, for as long as it lives: rates of requests do not bound it.
 
 use crate::request::Caller;
+use crate::request::change_feed::ChangeFeed;
 use crate::request::throttle::Whose;
 use node_core::config::LimitsConfig;
 use node_core::engine::View;
@@ -14,6 +15,8 @@ use std::sync::Arc;
 /// The open streams of one node, by whose they are.
 #[derive(Clone)]
 pub struct Streams {
+    /// What all watches follow.
+    pub(crate) feed: ChangeFeed,
     most: u32,
     open: Arc<Mutex<HashMap<Whose, u32>>>,
 }
@@ -26,7 +29,7 @@ pub struct OpenStream {
 
 impl Streams {
     pub fn new(limits: &LimitsConfig) -> Streams {
-        Streams { most: limits.streams_per_principal, open: Arc::default() }
+        Streams { feed: ChangeFeed::default(), most: limits.streams_per_principal, open: Arc::default() }
     }
 
     /// Counts one more stream of the caller, or refuses it.
