@@ -69,6 +69,8 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.CreateTokenResponse",
     "holdfast.v1.WebhookSink",
     "holdfast.v1.SmtpSink",
+    "holdfast.v1.SlackSink",
+    "holdfast.v1.PagerDutySink",
     // Shares, passphrases, keys.
     "holdfast.v1.InitRequest",
     "holdfast.v1.InitResponse",

@@ -44,7 +44,15 @@ impl Receiver {
         Receiver::start(serve_http).await
     }
 
-    /// Takes every mail.
+    /// Answers each request with the status and body that `rules` returns for it. Only requests that it accepts arrive.
+    ///
+    /// # Panics
+    /// When there is no free port.
+    pub async fn enforcing(rules: fn(&Post) -> (u16, String)) -> Receiver {
+        Receiver::start(move |stream, arrived, _| serve_enforcing(stream, arrived, rules)).await
+    }
+
+    /// Takes every mail that is well-formed.
     ///
     /// # Panics
     /// When there is no free port.
@@ -52,7 +60,9 @@ impl Receiver {
         Receiver::start(serve_smtp).await
     }
 
-    async fn start<F>(serve: fn(TcpStream, mpsc::UnboundedSender<Post>, watch::Receiver<Option<u16>>) -> F) -> Receiver
+    async fn start<F>(
+        serve: impl Fn(TcpStream, mpsc::UnboundedSender<Post>, watch::Receiver<Option<u16>>) -> F + Send + 'static,
+    ) -> Receiver
     where
         F: Future<Output = std::io::Result<()>> + Send + 'static,
     {
@@ -103,26 +113,59 @@ async fn serve_http(
     mut answers: watch::Receiver<Option<u16>>,
 ) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
-    loop {
-        let mut line = String::new();
-        if stream.read_line(&mut line).await? == 0 {
-            return Ok(());
-        }
-        let mut headers = Vec::new();
-        loop {
-            let mut line = String::new();
-            stream.read_line(&mut line).await?;
-            let Some((name, value)) = line.trim_end().split_once(':') else { break };
-            headers.push((name.to_ascii_lowercase(), value.trim().to_owned()));
-        }
-        let mut post = Post { headers, body: String::new() };
-        let mut body = vec![0; post.header("content-length").parse().unwrap_or(0)];
-        stream.read_exact(&mut body).await?;
-        post.body = String::from_utf8_lossy(&body).into_owned();
+    while let Some(post) = read_request(&mut stream).await? {
         let _ = arrived.send(post);
         let status = answers.wait_for(Option::is_some).await.map_or(200, |status| status.unwrap_or(200));
         stream.write_all(format!("HTTP/1.1 {status} x\r\nlocation: /elsewhere\r\ncontent-length: 0\r\n\r\n").as_bytes()).await?;
     }
+    Ok(())
+}
+
+async fn serve_enforcing(
+    stream: TcpStream,
+    arrived: mpsc::UnboundedSender<Post>,
+    rules: fn(&Post) -> (u16, String),
+) -> std::io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    while let Some(post) = read_request(&mut stream).await? {
+        let (status, body) = rules(&post);
+        if status < 300 {
+            let _ = arrived.send(post);
+        }
+        stream.write_all(format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
+    }
+    Ok(())
+}
+
+/// The next request on a connection, with `:method` and `:path` among its headers.
+async fn read_request(stream: &mut BufReader<TcpStream>) -> std::io::Result<Option<Post>> {
+    let mut line = String::new();
+    if stream.read_line(&mut line).await? == 0 {
+        return Ok(None);
+    }
+    let pseudo = [":method", ":path"].into_iter().zip(line.split(' '));
+    let mut headers: Vec<_> = pseudo.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    loop {
+        let mut line = String::new();
+        stream.read_line(&mut line).await?;
+        let Some((name, value)) = line.trim_end().split_once(':') else { break };
+        headers.push((name.to_ascii_lowercase(), value.trim().to_owned()));
+    }
+    let mut post = Post { headers, body: String::new() };
+    let mut body = vec![0; post.header("content-length").parse().unwrap_or(0)];
+    stream.read_exact(&mut body).await?;
+    post.body = String::from_utf8_lossy(&body).into_owned();
+    Ok(Some(post))
+}
+
+/// Whether a mail follows RFC 5322: ASCII, lines of at most 998 bytes that end in CRLF, and each required header exactly once.
+#[must_use]
+pub fn is_well_formed_mail(mail: &str) -> bool {
+    let Some((head, _)) = mail.split_once("\r\n\r\n") else { return false };
+    let is_once = |name: &str| head.lines().filter(|line| line.starts_with(name)).count() == 1;
+    mail.is_ascii()
+        && mail.split("\r\n").all(|line| line.len() <= 998 && !line.contains(['\r', '\n']))
+        && ["From:", "To:", "Date:", "Subject:", "Message-ID:"].into_iter().all(is_once)
 }
 
 async fn serve_smtp(
@@ -155,6 +198,10 @@ async fn serve_smtp(
                     if stream.read_line(&mut body).await? == 0 {
                         return Ok(());
                     }
+                }
+                if !is_well_formed_mail(&body) {
+                    stream.write_all(b"554 5.6.0 malformed message\r\n").await?;
+                    continue;
                 }
                 // Long lines were broken on the way: put them together again.
                 let _ = arrived.send(Post { headers: std::mem::take(&mut headers), body: body.replace("=\r\n", "") });

@@ -55,6 +55,11 @@ macro_rules! redacted {
 }
 
 redacted! {
+    SlackSink;
+    PagerDutySink;
+}
+
+redacted! {
     InitRequest;
     InitResponse;
     AdoptRequest;

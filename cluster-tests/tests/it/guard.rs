@@ -57,7 +57,7 @@ impl World {
     async fn webhook(&self, receiver: &Receiver) {
         let url = format!("http://{}/hooks/planted-path", receiver.address);
         let to = v1::put_sink_request::To::Webhook(v1::WebhookSink { url, secret: "key".into() });
-        let request = v1::PutSinkRequest { name: "hook".into(), least: "warning".into(), to: Some(to) };
+        let request = v1::PutSinkRequest { name: "hook".into(), least: "warning".into(), to: Some(to), kinds: Vec::new() };
         let sink = self.root.alerts().put_sink(request).await.unwrap();
         assert_eq!(sink.place, format!("http://{}", receiver.address), "the path of a webhook is not shown");
     }
@@ -185,7 +185,7 @@ async fn an_alert_arrives_as_a_mail_for_everybody_whose_mailbox_exists() {
         ..Default::default()
     };
     let to = Some(v1::put_sink_request::To::Smtp(smtp));
-    let request = v1::PutSinkRequest { name: "mail".into(), least: "note".into(), to };
+    let request = v1::PutSinkRequest { name: "mail".into(), least: "note".into(), to, kinds: Vec::new() };
     world.root.alerts().put_sink(request).await.unwrap();
     world.test_alert("planted-mail").await;
     for recipient in ["<ops@example.com>", "<ana@example.com>"] {

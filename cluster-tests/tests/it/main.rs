@@ -30,6 +30,7 @@ mod maintenance;
 mod members;
 mod memory;
 mod moved_databases;
+mod notifications;
 mod older_disk;
 mod outside;
 mod planted;

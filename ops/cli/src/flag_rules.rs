@@ -32,7 +32,13 @@ const fn needs(
 
 const DEPENDENCIES: &[Dependency] = &[
     needs("alert sink put", &["from", "to", "tls", "user"], &["smtp"], "without --smtp"),
-    needs("alert sink put", &["secret-stdin"], &["webhook", "user"], "without --webhook, or --smtp and --user"),
+    needs(
+        "alert sink put",
+        &["secret-stdin"],
+        &["webhook", "user", "slack", "pagerduty"],
+        "without --webhook, --slack, --pagerduty, or --smtp and --user",
+    ),
+    needs("alert sink put", &["events-url"], &["pagerduty"], "without --pagerduty"),
     needs("login", &["password-file", "code"], &["user"], "without a user name"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
     needs("login", &["jwt-file"], &["issuer"], "without --issuer"),

@@ -116,6 +116,8 @@ pub struct Outbox {
     /// The newest alert of each kind and subject; follows from `alerts`.
     newest: OrdMap<(AlertKind, String), u64>,
     sinks: OrdMap<SinkName, Arc<Sink>>,
+    /// The kinds that a sink is limited to. A sink without an entry receives all kinds.
+    routes: OrdMap<SinkName, Vec<AlertKind>>,
     counts: AlertCounts,
 }
 
@@ -124,6 +126,7 @@ mod row {
     pub(super) const ALERT: u8 = 64;
     pub(super) const SINK: u8 = 65;
     pub(super) const COUNTS: u8 = 66;
+    pub(super) const ROUTE: u8 = 73;
 }
 
 impl Outbox {
@@ -153,6 +156,19 @@ impl Outbox {
     #[must_use]
     pub fn sink(&self, name: &SinkName) -> Option<&Arc<Sink>> {
         self.sinks.get(name)
+    }
+
+    /// The kinds that a sink is limited to. Empty if it receives all kinds.
+    #[must_use]
+    pub fn kinds_of(&self, name: &SinkName) -> &[AlertKind] {
+        self.routes.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The sinks that receive alerts of this kind and severity, by name. Test alerts ignore routing, so that every sink can be tested.
+    pub fn sinks_for(&self, kind: AlertKind, severity: Severity) -> impl Iterator<Item = &Arc<Sink>> {
+        let is_routed =
+            move |sink: &Sink| kind == AlertKind::Test || self.routes.get(&sink.name).is_none_or(|kinds| kinds.contains(&kind));
+        self.sinks.values().filter(move |sink| sink.least <= severity && is_routed(sink))
     }
 
     /// What was counted.
@@ -190,7 +206,7 @@ impl Outbox {
         if self.alerts.len() >= limits::ALERTS_MAX {
             self.drop_one(digest);
         }
-        let wanting = self.sinks.values().filter(|sink| sink.least <= severity);
+        let owed = self.sinks_for(kind, severity).map(|sink| sink.name.clone()).collect();
         self.insert(
             Alert {
                 id: at.seq.0,
@@ -201,7 +217,7 @@ impl Outbox {
                 first: at.stamp,
                 last: at.stamp,
                 count: 1,
-                owed: wanting.map(|sink| sink.name.clone()).collect(),
+                owed,
                 attempts: 0,
                 acknowledged: None,
             },
@@ -236,16 +252,16 @@ impl Outbox {
             digest.subtract(row::COUNTS, &self.counts);
         }
         self.counts.dropped += 1;
-        // Without a sink nothing was delivered to anybody.
-        let told = gone.is_delivered() && !self.sinks.is_empty();
+        // Without a sink for its kind nothing was delivered to anybody.
+        let told = gone.is_delivered() && self.is_wanted(gone.kind, Severity::Critical);
         self.counts.lost += u64::from(!told && gone.acknowledged.is_none());
         digest.add(row::COUNTS, &self.counts);
     }
 
-    /// Whether there is a sink for alerts of this severity.
+    /// Whether there is a sink for alerts of this kind and severity.
     #[must_use]
-    pub fn is_wanted(&self, severity: Severity) -> bool {
-        self.sinks.values().any(|sink| sink.least <= severity)
+    pub fn is_wanted(&self, kind: AlertKind, severity: Severity) -> bool {
+        self.sinks_for(kind, severity).next().is_some()
     }
 
     /// Changes an alert; `false` where it is gone.
@@ -310,15 +326,39 @@ impl Outbox {
 
     /// A sink is there from now on, or another one under its name. What was owed to the old one is owed to the new one.
     pub(super) fn put_sink(&mut self, sink: Sink, digest: &mut Digest) {
+        self.remove_route(&sink.name, digest);
         digest.add(row::SINK, &sink);
         if let Some(old) = self.sinks.insert(sink.name.clone(), Arc::new(sink)) {
             digest.subtract(row::SINK, &*old);
         }
     }
 
+    pub(super) fn route_sink(&mut self, name: &SinkName, kinds: &[AlertKind], digest: &mut Digest) -> Result<(), &'static str> {
+        self.sinks.get(name).ok_or("its sink does not exist")?;
+        self.remove_route(name, digest);
+        digest.add(row::ROUTE, &(name, kinds));
+        self.routes.insert(name.clone(), kinds.to_vec());
+        Ok(())
+    }
+
+    fn remove_route(&mut self, name: &SinkName, digest: &mut Digest) {
+        if let Some(kinds) = self.routes.remove(name) {
+            digest.subtract(row::ROUTE, &(name, &kinds));
+        }
+    }
+
+    pub(super) fn routes(&self) -> impl Iterator<Item = (&SinkName, &Vec<AlertKind>)> {
+        self.routes.iter()
+    }
+
+    pub(super) fn take_route(&mut self, name: SinkName, kinds: Vec<AlertKind>) {
+        self.routes.insert(name, kinds);
+    }
+
     pub(super) fn delete_sink(&mut self, name: &SinkName, digest: &mut Digest) -> Result<(), &'static str> {
         let old = self.sinks.remove(name).ok_or("its sink does not exist")?;
         digest.subtract(row::SINK, &*old);
+        self.remove_route(name, digest);
         let owing: Vec<u64> = self.alerts.values().filter(|alert| alert.owed.contains(name)).map(|alert| alert.id).collect();
         for id in owing {
             self.change(id, digest, |alert| alert.owed.retain(|owed| owed != name));
@@ -343,6 +383,7 @@ impl Outbox {
     pub(super) fn add_rows(&self, digest: &mut Digest) {
         self.alerts.values().for_each(|alert| digest.add(row::ALERT, &**alert));
         self.sinks.values().for_each(|sink| digest.add(row::SINK, &**sink));
+        self.routes().for_each(|route| digest.add(row::ROUTE, &route));
         if self.counts != AlertCounts::default() {
             digest.add(row::COUNTS, &self.counts);
         }

@@ -61,6 +61,11 @@ pub enum GuardCommand {
     CheckRules {
         environment: Option<EnvironmentName>,
     },
+    /// Like `PutSink`, for a sink that receives only alerts of these kinds.
+    PutRoutedSink {
+        sink: SinkWish,
+        kinds: Vec<AlertKind>,
+    },
 }
 
 /// What the cluster asks of itself: the leader's managers, without a token.
@@ -106,7 +111,9 @@ impl GuardCommand {
             GuardCommand::Acknowledge { alert } => system(Operation::AlertAcknowledge, format!("alert-{alert}")),
             GuardCommand::TestAlert { .. } => system(Operation::AlertTest, String::new()),
             GuardCommand::ListSinks => system(Operation::SinkList, String::new()),
-            GuardCommand::PutSink(wish) => system(Operation::SinkPut, wish.name.to_string()),
+            GuardCommand::PutSink(sink) | GuardCommand::PutRoutedSink { sink, .. } => {
+                system(Operation::SinkPut, sink.name.to_string())
+            }
             GuardCommand::DeleteSink { name } => system(Operation::SinkDelete, name.to_string()),
             GuardCommand::SetEnvironment { environment, .. } => {
                 (Operation::EnvironmentSet, environment.to_string(), String::new())

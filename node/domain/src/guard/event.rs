@@ -82,6 +82,11 @@ pub enum GuardEvent {
         to: EnvironmentName,
         makers: Vec<PrincipalName>,
     },
+    /// Follows `SinkPut`: the sink receives only alerts of these kinds.
+    SinkRouted {
+        name: SinkName,
+        kinds: Vec<AlertKind>,
+    },
 }
 
 impl GuardEvent {
@@ -93,7 +98,7 @@ impl GuardEvent {
             GuardEvent::AlertRaised { .. } => Operation::AlertRaise,
             GuardEvent::AlertAcknowledged { .. } => Operation::AlertAcknowledge,
             GuardEvent::AlertDelivered { .. } | GuardEvent::AlertAttempted { .. } => Operation::AlertDeliver,
-            GuardEvent::SinkPut { .. } => Operation::SinkPut,
+            GuardEvent::SinkPut { .. } | GuardEvent::SinkRouted { .. } => Operation::SinkPut,
             GuardEvent::SinkDeleted { .. } => Operation::SinkDelete,
             GuardEvent::AddressSeen { .. } => Operation::AddressSeen,
             GuardEvent::EnvironmentSet { .. } => Operation::EnvironmentSet,
@@ -118,7 +123,7 @@ impl GuardEvent {
     pub fn is_aside(&self) -> bool {
         match self {
             GuardEvent::AlertRaised { kind, .. } => *kind != AlertKind::Test,
-            GuardEvent::AddressSeen { .. } | GuardEvent::PromotionMakersNoted { .. } => true,
+            GuardEvent::AddressSeen { .. } | GuardEvent::PromotionMakersNoted { .. } | GuardEvent::SinkRouted { .. } => true,
             _ => false,
         }
     }
@@ -130,6 +135,7 @@ impl GuardEvent {
             GuardEvent::SinkPut { sink, .. } => sink.sealed.len() + sink.place.len(),
             GuardEvent::AlertRaised { subject, text, .. } => subject.len() + text.len(),
             GuardEvent::AlertAttempted { error, .. } => error.len(),
+            GuardEvent::SinkRouted { kinds, .. } => kinds.len(),
             GuardEvent::PromotionPlanned { plan } => plan.size_hint(),
             GuardEvent::PromotionRejected { reason, .. } => reason.len(),
             GuardEvent::PromotionApplied { versions, .. } => versions.len() * 9,
@@ -161,7 +167,7 @@ impl GuardEvent {
                 What { version: *alert, ..What::system(sink.as_str()) }
             }
             GuardEvent::SinkPut { sink, .. } => What::system(sink.name.as_str()),
-            GuardEvent::SinkDeleted { name } => What::system(name.as_str()),
+            GuardEvent::SinkDeleted { name } | GuardEvent::SinkRouted { name, .. } => What::system(name.as_str()),
             GuardEvent::AddressSeen { principal, .. } => What::system(principal.as_str()),
             GuardEvent::EnvironmentSet { environment, .. } => What { environment: environment.as_str(), ..What::system("") },
             GuardEvent::PromotionPlanned { plan } => promotion(&plan.to, plan.id),

@@ -17,6 +17,10 @@ words! {
         Smtp "smtp",
         /// A line in the log of the node that leads.
         Log "log",
+        /// A message to a Slack incoming webhook.
+        Slack "slack",
+        /// An event for PagerDuty's Events API v2.
+        PagerDuty "pagerduty",
     }
 }
 

@@ -1,10 +1,10 @@
 //! What all records so far amount to, as far as guard goes.
 
 use super::{
-    Alert, AlertCounts, EnvironmentSettings, GuardEvent, Known, KnownAddresses, Outbox, Promotion, PromotionState, Promotions,
-    Settings, Sink, ValueRule, ValueRules,
+    Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, Known, KnownAddresses, Outbox, Promotion, PromotionState,
+    Promotions, Settings, Sink, ValueRule, ValueRules,
 };
-use crate::ids::{EnvironmentName, PrincipalName, Revision};
+use crate::ids::{EnvironmentName, PrincipalName, Revision, SinkName};
 use crate::record::{At, Digest};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -40,6 +40,8 @@ pub enum GuardPiece {
     RulesChanged(Revision),
     /// Who made the token that a plan was asked for with.
     PromotionMakers(u64, Arc<Vec<PrincipalName>>),
+    /// The only kinds of alerts that a sink receives.
+    SinkRoute(SinkName, Vec<AlertKind>),
 }
 
 impl GuardState {
@@ -61,6 +63,7 @@ impl GuardState {
                 Ok(())
             }
             GuardEvent::SinkDeleted { name } => self.outbox.delete_sink(name, digest),
+            GuardEvent::SinkRouted { name, kinds } => self.outbox.route_sink(name, kinds, digest),
             GuardEvent::AddressSeen { principal, address } => {
                 self.known.add(principal, *address, at.stamp, digest);
                 Ok(())
@@ -121,6 +124,7 @@ impl GuardState {
             .chain(self.rules.rules().map(|rule| GuardPiece::Rule(rule.clone())))
             .chain(self.rules.changed_piece().map(GuardPiece::RulesChanged))
             .chain(self.promotions.all_makers().map(|(id, makers)| GuardPiece::PromotionMakers(id, makers.clone())))
+            .chain(self.outbox.routes().map(|(name, kinds)| GuardPiece::SinkRoute(name.clone(), kinds.clone())))
     }
 
     /// Takes in one piece of a snapshot.
@@ -135,6 +139,7 @@ impl GuardState {
             GuardPiece::Rule(rule) => self.rules.take(rule),
             GuardPiece::RulesChanged(revision) => self.rules.take_changed(revision),
             GuardPiece::PromotionMakers(id, makers) => self.promotions.take_makers(id, makers),
+            GuardPiece::SinkRoute(name, kinds) => self.outbox.take_route(name, kinds),
         }
     }
 

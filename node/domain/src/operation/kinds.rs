@@ -26,6 +26,8 @@ pub const EMERGENCIES_LEVEL: u32 = 5;
 pub const KEEPING_LEVEL: u32 = 6;
 /// From this feature level on, a generated value can be rotated without a schedule.
 pub const GENERATORS_LEVEL: u32 = 7;
+/// The feature level of Slack and PagerDuty sinks, and of routing alerts by kind.
+pub const SINK_ROUTING_LEVEL: u32 = 7;
 /// From this feature level on, people log in by a directory (LDAP), and few may read the passwords by which nodes look for them there.
 pub const DIRECTORIES_LEVEL: u32 = 6;
 /// From this feature level on, the journal does not record role ids.

@@ -4,11 +4,12 @@ use crate::api::convert;
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::tasks::alerts::Target;
 use node_core::status::Refused;
-use node_domain::guard::{Alert, GuardCommand, Outbox, Severity, Sink, SinkWish};
+use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkWish};
 use node_domain::ids::SinkName;
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, SINK_ROUTING_LEVEL};
 use node_domain::{Command, Rejection, limits};
 use proto::v1;
+use proto::v1::put_sink_request::To;
 use std::sync::Arc;
 
 /// The service, behind the door.
@@ -69,12 +70,20 @@ impl AlertsService {
     async fn put_sink(&self, call: Call<v1::PutSinkRequest>) -> Reply<v1::AlertSink> {
         let (caller, message) = self.0.receive_change(call, Operation::SinkPut);
         self.0.await_system_key(&caller).await?;
+        if !message.kinds.is_empty() || matches!(message.to, Some(To::Slack(_) | To::Pagerduty(_))) {
+            self.0.risen(SINK_ROUTING_LEVEL).await;
+        }
         let parse = || {
             let name = SinkName::parse(&message.name)?;
             let (target, kind, place) = Target::parse(message.to.as_ref())?;
             let sealed = target.seal(&self.0.sealing, &name).map_err(|error| Rejection::NodeFault(error.to_string()))?.into();
             let wish = SinkWish { name, kind, place, sealed, least: severity(&message.least)? };
-            Ok::<_, Rejection>(guard(GuardCommand::PutSink(wish)))
+            let kinds = message.kinds.iter().map(|word| AlertKind::parse(word)).collect::<Result<Vec<_>, _>>()?;
+            // Checked here too, because a leader of an older release could not decode the command.
+            self.0.view().state.check_sink_level(kind, &kinds)?;
+            let command =
+                if kinds.is_empty() { GuardCommand::PutSink(wish) } else { GuardCommand::PutRoutedSink { sink: wish, kinds } };
+            Ok::<_, Rejection>(guard(command))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
         let outbox = &done.view.state.guard().outbox;
@@ -118,7 +127,7 @@ fn show(alert: &Alert, outbox: &Outbox) -> v1::Alert {
         attempts: alert.attempts,
         acknowledged_by: by,
         acknowledged_at_ms: at,
-        no_sink: alert.is_delivered() && !outbox.is_wanted(alert.severity),
+        no_sink: alert.is_delivered() && !outbox.is_wanted(alert.kind, alert.severity),
     }
 }
 
@@ -137,6 +146,7 @@ fn show_sink(outbox: &Outbox, sink: &Sink) -> v1::AlertSink {
         resumes_at_ms: if sink.failures == 0 { 0 } else { sink.resumes.as_ms() },
         waiting: waiting.count() as u64,
         oldest_at_ms: oldest,
+        kinds: outbox.kinds_of(&sink.name).iter().map(|kind| kind.word().to_owned()).collect(),
     }
 }
 

@@ -14,10 +14,10 @@ pub(super) use ruling::Incoming;
 
 use super::{Answer, Context, Decided, Desk};
 use crate::event::Event;
-use crate::guard::{AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardUpkeep, Severity, Sink, SinkWish};
+use crate::guard::{AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardUpkeep, Severity, Sink, SinkKind, SinkWish};
 use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{Operation, SINK_ROUTING_LEVEL};
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -29,7 +29,8 @@ impl Desk<'_> {
             GuardCommand::Acknowledge { alert } => self.acknowledge(alert),
             GuardCommand::TestAlert { severity, text } => self.test_alert(severity, text),
             GuardCommand::ListSinks => self.observe_system(Capability::Alerts, Operation::SinkList, String::new()),
-            GuardCommand::PutSink(wish) => self.put_sink(wish),
+            GuardCommand::PutSink(wish) => self.put_sink(wish, Vec::new()),
+            GuardCommand::PutRoutedSink { sink, kinds } => self.put_sink(sink, kinds),
             GuardCommand::DeleteSink { name } => self.delete_sink(name),
             GuardCommand::SetEnvironment { environment, change } => self.set_environment(environment, change),
             GuardCommand::PlanPromotion { from, to, items } => self.plan_promotion(from, to, items),
@@ -67,15 +68,20 @@ impl Desk<'_> {
         Ok((raised.into_iter().collect(), Answer::Done))
     }
 
-    fn put_sink(&self, wish: SinkWish) -> Decided {
+    fn put_sink(&self, wish: SinkWish, mut kinds: Vec<AlertKind>) -> Decided {
         self.permit_system(Capability::Alerts, wish.name.as_str())?;
         wish.check()?;
+        self.state.check_sink_level(wish.kind, &kinds)?;
         let outbox = &self.state.guard.outbox;
         if outbox.sink(&wish.name).is_none() && outbox.sinks_count() >= limits::SINKS_MAX {
             return Err(Rejection::Limit(format!("the limit of {} alert sinks is reached: delete one", limits::SINKS_MAX)));
         }
         let digest = *blake3::hash(&wish.sealed).as_bytes();
-        Ok((vec![Event::Guard(GuardEvent::SinkPut { sink: Box::new(Sink::new(wish)), digest })], Answer::Done))
+        kinds.sort_unstable();
+        kinds.dedup();
+        let routed = (!kinds.is_empty()).then(|| GuardEvent::SinkRouted { name: wish.name.clone(), kinds });
+        let put = GuardEvent::SinkPut { sink: Box::new(Sink::new(wish)), digest };
+        Ok((std::iter::once(put).chain(routed).map(Event::Guard).collect(), Answer::Done))
     }
 
     pub(in crate::decide) fn set_environment(&self, environment: EnvironmentName, change: EnvironmentChange) -> Decided {
@@ -96,6 +102,20 @@ impl Desk<'_> {
         self.permit_system(Capability::Alerts, name.as_str())?;
         self.state.guard.outbox.sink(&name).ok_or_else(|| Rejection::not_found("sink", &name))?;
         Ok((vec![Event::Guard(GuardEvent::SinkDeleted { name })], Answer::Done))
+    }
+}
+
+impl State {
+    /// Checks that every member can read a sink of this kind that is limited to `kinds`.
+    ///
+    /// # Errors
+    /// During a rolling upgrade, if the sink is newer than the cluster's feature level.
+    pub fn check_sink_level(&self, kind: SinkKind, kinds: &[AlertKind]) -> Result<(), Rejection> {
+        match kind {
+            SinkKind::Slack | SinkKind::PagerDuty => self.check_feature(SINK_ROUTING_LEVEL, &format!("a {} sink", kind.word())),
+            _ if !kinds.is_empty() => self.check_feature(SINK_ROUTING_LEVEL, "routing alerts by kind"),
+            SinkKind::Webhook | SinkKind::Smtp | SinkKind::Log => Ok(()),
+        }
     }
 }
 

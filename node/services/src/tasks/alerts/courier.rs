@@ -1,6 +1,7 @@
 //! Hands one alert to one sink, within bounds of time and size.
 
 use super::target::{Smtp, SmtpTls, Target};
+use super::{pagerduty, slack};
 use crate::outgoing::{Outgoing, chain};
 use hmac::{Hmac, KeyInit, Mac};
 use jiff::Timestamp;
@@ -14,7 +15,7 @@ use node_core::network::machine_name;
 use node_domain::guard::Alert;
 use node_domain::ids::{ClusterId, Stamp};
 use parking_lot::Mutex;
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::Sha256;
 use std::collections::HashSet;
 use std::sync::OnceLock;
@@ -52,7 +53,7 @@ pub(super) struct Letter {
     /// For people.
     words: String,
     /// For programs.
-    body: String,
+    body: Value,
 }
 
 /// The section of the manual that an alert names at the end of its text. Where it names none, the section about all kinds of alerts.
@@ -97,7 +98,7 @@ impl Letter {
             age: Duration::from_millis(now.as_ms().saturating_sub(alert.first.as_ms())),
             line: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
             words,
-            body: body.to_string(),
+            body,
         }
     }
 }
@@ -123,6 +124,13 @@ impl Courier {
             match target {
                 Target::Webhook { url, secret } => self.post(url, secret, letter).await,
                 Target::Smtp(smtp) => mail(smtp, letter, &self.accepted).await,
+                Target::Slack { url } => {
+                    slack::outcome(self.post_json(url, &slack::message(&letter.line, &letter.words)).await?).await
+                }
+                Target::PagerDuty { url, routing_key } => {
+                    let event = pagerduty::event(routing_key, &letter.id, &letter.body);
+                    pagerduty::outcome(self.post_json(url, &event).await?.status())
+                }
                 Target::Log => {
                     tracing::warn!(alert = %letter.body, "{}", letter.line);
                     Ok(())
@@ -142,7 +150,14 @@ impl Courier {
         Ok(self.http.get_or_init(|| client))
     }
 
+    /// The URL can be a secret, so errors omit it.
+    async fn post_json(&self, url: &str, body: &Value) -> Result<reqwest::Response, String> {
+        let request = self.http()?.post(url).header("content-type", "application/json").body(body.to_string());
+        request.send().await.map_err(|error| chain(&error.without_url()))
+    }
+
     async fn post(&self, url: &str, secret: &str, letter: &Letter) -> Result<(), String> {
+        let body = letter.body.to_string();
         let mut request = self
             .http()?
             .post(url)
@@ -150,10 +165,10 @@ impl Courier {
             .header(DELIVERY_ID, &letter.id)
             .header(TIMESTAMP, letter.sent_ms);
         if !secret.is_empty() {
-            request = request.header(SIGNATURE, signature(secret, letter.sent_ms, &letter.body));
+            request = request.header(SIGNATURE, signature(secret, letter.sent_ms, &body));
         }
         // The address is secret: errors are told without it. The answer's body is not read.
-        let answer = request.body(letter.body.clone()).send().await.map_err(|error| chain(&error.without_url()))?;
+        let answer = request.body(body).send().await.map_err(|error| chain(&error.without_url()))?;
         let status = answer.status();
         if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
     }
@@ -299,7 +314,7 @@ mod tests {
             age: Duration::ZERO,
             line: "planted".into(),
             words: "in words".into(),
-            body: "{}".into(),
+            body: json!({}),
         };
         (Target::Smtp(smtp), letter)
     }

@@ -4,6 +4,8 @@
 //! again: at least once, never lost. What fails waits, longer each time, in the state, so that no leader forgets to wait.
 
 mod courier;
+mod pagerduty;
+mod slack;
 pub mod target;
 
 use crate::outgoing::Outgoing;
@@ -140,7 +142,7 @@ fn unwanted(state: &State, after: Option<u64>) -> Vec<&Arc<Alert>> {
         Some(after) => alert.id > after,
         None => alert.first.plus_ms(UNLOGGED_MS) > state.stamp(),
     };
-    let is_unwanted = |alert: &&Arc<Alert>| alert.severity > Severity::Note && !outbox.is_wanted(alert.severity);
+    let is_unwanted = |alert: &&Arc<Alert>| alert.severity > Severity::Note && !outbox.is_wanted(alert.kind, alert.severity);
     let mut found: Vec<_> = outbox.alerts().rev().take_while(is_new).filter(is_unwanted).collect();
     found.reverse();
     found

@@ -1,5 +1,6 @@
 //! Where a sink is, with what it takes to reach it. It rests sealed in the state; only the node that delivers opens it.
 
+use super::pagerduty;
 use node_core::engine::Sealing;
 use node_core::engine::sealing::SealingError;
 use node_domain::Rejection;
@@ -8,6 +9,7 @@ use node_domain::ids::SinkName;
 use proto::v1;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 use zeroize::Zeroizing;
 
 /// Most people that one mail goes to.
@@ -19,6 +21,8 @@ pub enum Target {
     Webhook { url: String, secret: Zeroizing<String> },
     Smtp(Smtp),
     Log,
+    Slack { url: Zeroizing<String> },
+    PagerDuty { url: String, routing_key: Zeroizing<String> },
 }
 
 /// A mail server, and whom to write to.
@@ -44,7 +48,9 @@ pub enum SmtpTls {
 impl Target {
     /// What was asked for, checked, with its kind and what everybody may know of where it is.
     pub fn parse(to: Option<&v1::put_sink_request::To>) -> Result<(Target, SinkKind, String), Rejection> {
-        match to.ok_or_else(|| Rejection::invalid("an alert sink must be a webhook, a mail server or the log"))? {
+        match to
+            .ok_or_else(|| Rejection::invalid("an alert sink must be a webhook, a mail server, Slack, PagerDuty or the log"))?
+        {
             v1::put_sink_request::To::Webhook(webhook) => {
                 let place = webhook_place(&webhook.url)?;
                 let target = Target::Webhook { url: webhook.url.clone(), secret: webhook.secret.clone().into() };
@@ -56,6 +62,17 @@ impl Target {
                 Ok((Target::Smtp(smtp), SinkKind::Smtp, place))
             }
             v1::put_sink_request::To::Log(_) => Ok((Target::Log, SinkKind::Log, "the log of the leader".to_owned())),
+            v1::put_sink_request::To::Slack(slack) => {
+                let url = slack.url.trim();
+                let place = encrypted_place("the Slack webhook URL", url)?;
+                Ok((Target::Slack { url: url.to_owned().into() }, SinkKind::Slack, place))
+            }
+            v1::put_sink_request::To::Pagerduty(asked) => {
+                let url = if asked.url.is_empty() { pagerduty::EVENTS_URL } else { asked.url.trim() };
+                let place = encrypted_place("the PagerDuty URL", url)?;
+                let routing_key = pagerduty::routing_key(&asked.routing_key)?;
+                Ok((Target::PagerDuty { url: url.to_owned(), routing_key }, SinkKind::PagerDuty, place))
+            }
         }
     }
 
@@ -87,6 +104,21 @@ fn webhook_place(text: &str) -> Result<String, Rejection> {
     let host = url.host_str().ok_or_else(|| wrong("must include a host"))?;
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     Ok(format!("{}://{host}{port}", url.scheme()))
+}
+
+/// Like [`webhook_place`], for a service whose requests contain a credential: plain HTTP is allowed only on the loopback interface.
+fn encrypted_place(what: &str, text: &str) -> Result<String, Rejection> {
+    let wrong = |why: &str| Rejection::invalid(format!("{what} {why}"));
+    let url = Url::parse(text).map_err(|_| wrong("is not a URL; it starts with https://"))?;
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let is_loopback = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    if url.scheme() != "https" && !(url.scheme() == "http" && is_loopback) {
+        return Err(wrong("must start with https://, because its requests contain a credential"));
+    }
+    if url.path() == "/" {
+        return Err(wrong("has no path; give the complete URL"));
+    }
+    webhook_place(text)
 }
 
 impl Smtp {
@@ -138,6 +170,16 @@ mod tests {
         assert_eq!(webhook_place("http://127.0.0.1:8080/a").unwrap(), "http://127.0.0.1:8080");
         for bad in ["", "ftp://a", "hooks.example.com", "file:///etc/passwd", "https://"] {
             assert!(webhook_place(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn slack_and_pagerduty_need_tls_except_on_loopback() {
+        let place = |url: &str| encrypted_place("the URL", url).map_err(|error| error.to_string());
+        assert_eq!(place("https://chat.example.com/services/planted").unwrap(), "https://chat.example.com");
+        assert_eq!(place("http://[::1]:8080/planted").unwrap(), "http://[::1]:8080");
+        for bad in ["", "planted", "http://chat.example.com/planted", "ftp://localhost/planted", "https://chat.example.com"] {
+            assert!(!place(bad).unwrap_err().contains("planted"), "{bad}");
         }
     }
 

@@ -16,9 +16,14 @@ Examples:
   printf %s \"$KEY\" | holdfast alert sink put chat --webhook https://hooks.example.com/T0/B1 --secret-stdin
   holdfast alert sink put mail --smtp mail.example.com:587 --from holdfast@example.com --to ops@example.com
   holdfast alert sink put log --log --least note
+  holdfast alert sink put security --slack --secret-stdin --kind break-glass,violation < webhook-url.txt
+  holdfast alert sink put on-call --pagerduty --secret-stdin --least critical < integration-key.txt
 
 A webhook gets a POST with x-holdfast-signature: v1=HMAC-SHA256(key, timestamp \".\" body), in hexadecimal;
 the timestamp is in x-holdfast-timestamp. Redirects are not followed. Alerts are delivered at least once.";
+
+/// The destinations other than `--webhook`.
+const OTHERS: [&str; 4] = ["smtp", "log", "slack", "pagerduty"];
 
 /// Manage alert sinks, the destinations of alerts.
 #[derive(Subcommand)]
@@ -40,9 +45,9 @@ pub(crate) struct Put {
     /// The name.
     name: String,
     /// Post alerts to this webhook URL.
-    #[arg(long, value_name = "URL", conflicts_with_all = ["smtp", "log"], required_unless_present_any = ["smtp", "log"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = OTHERS, required_unless_present_any = OTHERS)]
     webhook: Option<String>,
-    /// Read the webhook signing key or the SMTP password from standard input.
+    /// Read the webhook signing key, the SMTP password, the Slack URL or the PagerDuty key from standard input.
     #[arg(long)]
     secret_stdin: bool,
     /// Send alerts through this SMTP server.
@@ -63,6 +68,19 @@ pub(crate) struct Put {
     /// Write alerts to the leader's log.
     #[arg(long)]
     log: bool,
+    /// Post alerts to a Slack incoming webhook, whose URL is read from standard input.
+    #[arg(long, requires = "secret_stdin", conflicts_with_all = ["smtp", "log", "pagerduty"])]
+    slack: bool,
+    /// Trigger PagerDuty incidents (Events API v2). The integration key is read from standard input.
+    #[arg(long, requires = "secret_stdin", conflicts_with_all = ["smtp", "log"])]
+    pagerduty: bool,
+    /// PagerDuty's endpoint, if it is not the US one: https://events.eu.pagerduty.com/v2/enqueue.
+    #[arg(long, value_name = "URL")]
+    #[allow(rustdoc::bare_urls, reason = "this is help text")]
+    events_url: Option<String>,
+    /// Send only alerts of these kinds, such as break-glass or rotation [default: all kinds].
+    #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
+    kinds: Vec<String>,
     /// Minimum severity to send: note, warning or critical.
     #[arg(long, default_value = "warning")]
     least: String,
@@ -104,14 +122,27 @@ impl Put {
                     password: secret,
                 })
             }
+            (None, None) if self.slack => v1::put_sink_request::To::Slack(v1::SlackSink { url: secret }),
+            (None, None) if self.pagerduty => {
+                let url = self.events_url.unwrap_or_default();
+                v1::put_sink_request::To::Pagerduty(v1::PagerDutySink { routing_key: secret, url })
+            }
             (None, None) => v1::put_sink_request::To::Log(v1::LogSink {}),
         };
-        let request = v1::PutSinkRequest { name: self.name.clone(), least: self.least, to: Some(to) };
+        let kinds: Vec<String> = self.kinds.iter().map(|kind| kind.trim().to_owned()).collect();
+        let request = v1::PutSinkRequest { name: self.name.clone(), least: self.least, to: Some(to), kinds };
         let sink = session.client().await?.alerts().put_sink(request).await;
         let sink = sink.doing(|| format!("send alerts to {}", self.name))?;
-        session
-            .out
-            .done(&document(&sink), &format!("alerts of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place))
+        if sink.kinds.is_empty() && !self.kinds.is_empty() {
+            return Err(Failure::usage(
+                "cannot route alerts by kind",
+                format!("the server's release does not know --kind, so {} now receives all kinds", sink.name),
+                "upgrade every node, and run this command again",
+            ));
+        }
+        let which = if sink.kinds.is_empty() { "alerts".to_owned() } else { format!("{} alerts", sink.kinds.join(", ")) };
+        let sentence = format!("{which} of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place);
+        session.out.done(&document(&sink), &sentence)
     }
 }
 
@@ -132,9 +163,10 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
                 count => format!("{count} since {}", time::local(sink.oldest_at_ms)),
             };
             let delivered = sink.delivered.to_string();
-            [sink.name.clone(), sink.place.clone(), sink.least.clone(), delivered, waiting, sink.last_error.clone()]
+            let kinds = if sink.kinds.is_empty() { "all".to_owned() } else { sink.kinds.join(",") };
+            [sink.name.clone(), sink.place.clone(), sink.least.clone(), kinds, delivered, waiting, sink.last_error.clone()]
         };
-        table::rows(out, &["NAME", "PLACE", "LEAST", "DELIVERED", "WAITING", "LAST ERROR"], answer.sinks.iter().map(row))
+        table::rows(out, &["NAME", "PLACE", "LEAST", "KINDS", "DELIVERED", "WAITING", "LAST ERROR"], answer.sinks.iter().map(row))
     })
 }
 
@@ -144,6 +176,7 @@ fn document(sink: &v1::AlertSink) -> Value {
         "kind": sink.kind,
         "place": sink.place,
         "least": sink.least,
+        "kinds": sink.kinds,
         "delivered": sink.delivered,
         "failures": sink.failures,
         "last_error": sink.last_error,

@@ -236,3 +236,44 @@ fn every_word_reads_back() {
     }
     assert_eq!(Severity::parse("loud").unwrap_err().to_string(), "severity must be one of note, warning, critical");
 }
+
+fn routed(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
+    let (place, sealed) = ("https://hooks.example.com".to_owned(), wrapped_key("sink"));
+    let sink = SinkWish { name: sink_name(name), kind, place, sealed, least: Severity::Note };
+    guard(GuardCommand::PutRoutedSink { sink, kinds: kinds.to_vec() })
+}
+
+#[test]
+fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
+    let world = given([
+        crate::spec::members::all_understand(node_domain::operation::SINK_ROUTING_LEVEL),
+        done(sink("all", Severity::Note)),
+        done(routed("security", SinkKind::Slack, &[AlertKind::Violation])),
+        done(routed("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
+    ]);
+    assert_eq!(world.state.guard().outbox.kinds_of(&sink_name("tests")), [AlertKind::Seal, AlertKind::Test]);
+    let raise = GuardUpkeep::Raise { kind: AlertKind::Seal, severity: Severity::Note, subject: "a".into(), text: "b".into() };
+    let world = world.when("nobody", upkeep(raise.clone())).then_is_done();
+    assert_eq!(owed(&world), ["all", "tests"]);
+    let world = world.when("root", guard(GuardCommand::DeleteSink { name: sink_name("tests") })).then_is_done();
+    assert!(world.state.guard().outbox.kinds_of(&sink_name("tests")).is_empty());
+    let world = world.and(done(sink("security", Severity::Note))).and(later_ms(limits::ALERT_REPEAT_MS));
+    assert_eq!(owed(&world.when("nobody", upkeep(raise)).then_is_done()), ["all", "security"]);
+}
+
+#[test]
+fn a_test_alert_reaches_routed_sinks_too() {
+    let level = crate::spec::members::all_understand(node_domain::operation::SINK_ROUTING_LEVEL);
+    let world = given([level, done(routed("security", SinkKind::Slack, &[AlertKind::Violation]))]);
+    assert_eq!(owed(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
+}
+
+#[test]
+fn new_sinks_and_routing_wait_until_every_node_can_read_them() {
+    for request in
+        [routed("a", SinkKind::Slack, &[]), routed("a", SinkKind::PagerDuty, &[]), routed("a", SinkKind::Log, &[AlertKind::Seal])]
+    {
+        let rejection = given([]).when("root", request).rejection().to_string();
+        assert!(rejection.contains("feature level"), "{rejection}");
+    }
+}

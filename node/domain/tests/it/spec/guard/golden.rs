@@ -31,6 +31,7 @@ fn name(event: &GuardEvent) -> &'static str {
         GuardEvent::RulePut { .. } => "RulePut",
         GuardEvent::RuleDeleted { .. } => "RuleDeleted",
         GuardEvent::PromotionMakersNoted { .. } => "PromotionMakersNoted",
+        GuardEvent::SinkRouted { .. } => "SinkRouted",
     }
 }
 
@@ -112,6 +113,7 @@ fn events() -> Vec<GuardEvent> {
             to: environment("production"),
             makers: vec![principal("root"), principal("zoe")],
         },
+        GuardEvent::SinkRouted { name: sink_name("chat"), kinds: vec![AlertKind::Violation, AlertKind::Lease] },
     ]
 }
 
