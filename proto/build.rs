@@ -67,6 +67,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.Value.kind",
     "holdfast.v1.Fields",
     "holdfast.v1.CreateTokenResponse",
+    "holdfast.v1.ActivateBreakGlassResponse",
     "holdfast.v1.WebhookSink",
     "holdfast.v1.SmtpSink",
     "holdfast.v1.SlackSink",

@@ -86,6 +86,7 @@ redacted! {
     UnwrapRequest;
     WrapRequest shows about;
     CreateCredentialsResponse shows username, lease;
+    ActivateBreakGlassResponse shows request;
     UnwrapResponse shows about, created_by, contents;
 }
 

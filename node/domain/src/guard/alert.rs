@@ -49,6 +49,10 @@ words! {
         Rotation "rotation",
         /// The lease of a user of an outside system has ended, and the user is still there.
         Lease "lease",
+        /// Emergency access was requested, approved, activated or ended, or a profile for it was changed.
+        BreakGlass "break-glass",
+        /// The review of emergency access is due, overdue or signed off.
+        BreakGlassReview "break-glass-review",
     }
 }
 
