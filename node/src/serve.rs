@@ -3,7 +3,7 @@
 use node_areas::Features;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
-use node_core::config::{Config, VaultConfig};
+use node_core::config::{Config, UiConfig, VaultConfig};
 use node_doors::inside::Inside;
 use node_doors::vault::{self, Vault};
 use node_doors::{Doors, http};
@@ -19,6 +19,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use tonic::body::Body;
+use tonic::codegen::http::Request;
 use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic_health::ServingStatus;
@@ -83,6 +85,10 @@ pub(crate) async fn clients(
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
     let incoming = doorway.open(listener, tls);
     let services = Received::new(Doors::new(routes, plain), Some(door));
+    let services = tower::ServiceExt::map_request(services, move |mut request: Request<Body>| {
+        features.authenticate(request.headers_mut());
+        request
+    });
     let served = server().serve_with_incoming_shutdown(services, incoming, stop.cancelled_owned()).await;
     watching.abort();
     closing.abort();
@@ -93,11 +99,11 @@ pub(crate) async fn clients(
 pub(crate) async fn sealed(
     listener: TcpListener,
     tls: Arc<ClientTls>,
-    (routes, board, clock): (Routes, Board, Arc<dyn Clock>),
+    (routes, board, clock, ui): (Routes, Board, Arc<dyn Clock>, UiConfig),
     stop: CancellationToken,
 ) -> Result<(), String> {
     let inside = Inside::new(routes.clone(), None);
-    let plain = http::sealed(inside.clone(), board, vault::sealed(inside, clock));
+    let plain = http::sealed(inside.clone(), board, vault::sealed(inside, clock).merge(node_areas::web::sealed_routes(ui)));
     let (reporter, health) = tonic_health::server::health_reporter();
     for service in PROBED {
         reporter.set_service_status(service, ServingStatus::NotServing).await;

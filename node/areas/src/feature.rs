@@ -1,8 +1,10 @@
 //! What a feature gives to the node, and what it gets.
 
 use axum::Router;
+use axum::http::HeaderMap;
 use futures::future::BoxFuture;
 use node_core::clock::Clock;
+use node_core::config::UiConfig;
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
@@ -24,6 +26,8 @@ pub struct FeatureContext {
     pub replica: Replica,
     /// The node's clock, which tests and simulations replace.
     pub clock: Arc<dyn Clock>,
+    /// The settings of the web UI.
+    pub ui: UiConfig,
 }
 
 /// One feature of the server. It owns its runtime state, and implements only the methods that it needs.
@@ -50,6 +54,9 @@ pub(crate) trait Feature: Send + Sync + 'static {
     fn http_routes(&self) -> Router {
         Router::new()
     }
+
+    /// Turns a credential of its own, such as a cookie, into an `Authorization` header. This is called for every request.
+    fn authenticate(&self, _headers: &mut HeaderMap) {}
 
     /// Its background tasks. This is called once.
     fn tasks(&self) -> Vec<BackgroundTask> {

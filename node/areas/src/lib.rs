@@ -7,8 +7,10 @@
 
 mod feature;
 mod ssh;
+pub mod web;
 
 use axum::Router;
+use axum::http::HeaderMap;
 use feature::Feature;
 pub use feature::{BackgroundTask, FeatureContext};
 use node_domain::State;
@@ -18,7 +20,7 @@ use node_services::health::{Indicator, IndicatorSource};
 use node_services::request::grpc::Routes;
 
 /// Every feature.
-const FEATURES: &[Registration] = &[register::<ssh::Ssh>()];
+const FEATURES: &[Registration] = &[register::<ssh::Ssh>(), register::<web::Web>()];
 
 /// The metrics of all features.
 pub fn metrics() -> Vec<&'static Metric> {
@@ -42,6 +44,13 @@ impl Features {
     /// Their routes for plain HTTP.
     pub fn http_routes(&self) -> Router {
         self.0.iter().fold(Router::new(), |router, feature| router.merge(feature.http_routes()))
+    }
+
+    /// Lets them add the token for a credential of their own, before the request is authenticated.
+    pub fn authenticate(&self, headers: &mut HeaderMap) {
+        for feature in &self.0 {
+            feature.authenticate(headers);
+        }
     }
 
     /// Their background tasks, for the caller to run.

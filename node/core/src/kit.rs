@@ -13,7 +13,7 @@ pub use issuing::{add_names, renew, renew_for};
 use crate::bootstrap::{self, Bootstrap};
 use crate::config::{
     AdvertiseConfig, BackupConfig, Config, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig, LoginConfig,
-    NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig, TlsConfig,
+    NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig, TlsConfig, UiConfig,
     VaultConfig,
 };
 use crate::engine::Sealing;
@@ -357,6 +357,7 @@ fn settings(node: &NodePlan) -> Config {
         journal: JournalConfig::default(),
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
+        ui: UiConfig::default(),
         telemetry: TelemetryConfig::default(),
     }
 }

@@ -141,13 +141,15 @@ pub(super) fn start_managers(
 
 /// Creates the features of `node-areas`, and starts their background tasks.
 pub(super) fn start_features(
+    config: &Config,
     ambient: &Ambient,
     replica: &Replica,
     services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) -> Arc<Features> {
-    let context = FeatureContext { services: services.clone(), replica: replica.clone(), clock: ambient.clock.clone() };
+    let context =
+        FeatureContext { services: services.clone(), replica: replica.clone(), clock: ambient.clock.clone(), ui: config.ui };
     let features = Features::new(&context);
     for task in features.tasks() {
         until(stop, tasks, task);

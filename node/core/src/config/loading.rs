@@ -157,6 +157,7 @@ impl Config {
         }
         self.outgoing.check()?;
         self.telemetry.check()?;
+        self.ui.check()?;
         self.backup.check()?;
         self.login.check()
     }

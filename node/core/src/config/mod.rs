@@ -11,6 +11,7 @@ mod replication;
 mod scrub;
 mod telemetry;
 pub(crate) mod text;
+mod ui;
 mod vault;
 
 pub use backup::BackupConfig;
@@ -22,6 +23,7 @@ pub use outgoing::OutgoingConfig;
 pub use replication::ReplicationConfig;
 pub use scrub::ScrubConfig;
 pub use telemetry::TelemetryConfig;
+pub use ui::UiConfig;
 pub use vault::VaultConfig;
 
 use serde::{Deserialize, Serialize};
@@ -80,6 +82,9 @@ pub struct Config {
     /// Request tracing with OpenTelemetry.
     #[serde(default, skip_serializing_if = "TelemetryConfig::is_default")]
     pub telemetry: TelemetryConfig,
+    /// The web UI, served at `/ui/` on the client port.
+    #[serde(default, skip_serializing_if = "UiConfig::is_default")]
+    pub ui: UiConfig,
 }
 
 /// The identity of a node.

@@ -5,7 +5,7 @@
 use super::{
     AdvertiseConfig, BackupConfig, Config, ConfigError, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
     LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig,
-    TlsConfig, VaultConfig,
+    TlsConfig, UiConfig, VaultConfig,
 };
 use std::collections::BTreeMap;
 use storage_backup::{bare_value, is_of_a_service};
@@ -114,13 +114,16 @@ fn every_key() -> Table {
         journal: JournalConfig::default(),
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
+        ui: UiConfig::default(),
         telemetry: TelemetryConfig { otlp: Some(text()) },
     };
     let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
     // What is as it is by default stands in no file; here it is shown all the same.
-    for (name, section) in
-        [("journal", Table::try_from(JournalConfig::default())), ("vault", Table::try_from(VaultConfig::default()))]
-    {
+    for (name, section) in [
+        ("journal", Table::try_from(JournalConfig::default())),
+        ("vault", Table::try_from(VaultConfig::default())),
+        ("ui", Table::try_from(UiConfig::default())),
+    ] {
         keys.insert(name.to_owned(), Value::Table(section.expect("settings are plain tables, texts and numbers")));
     }
     keys
