@@ -1,9 +1,13 @@
 //! A cluster for developers: three nodes in three zones in this process, with real sockets, real TLS and real files.
 
+mod rest;
+mod sample;
+
 use crate::boot::Node;
 use node_core::ambient::{Ambient, BootError};
 use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
+use rest::RestClient;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,6 +17,25 @@ pub const NODES: u64 = 3;
 const READY: Duration = Duration::from_secs(120);
 /// Delay before the first node starts an election again while there is no leader. It doubles each time.
 const ELECT_AGAIN: Duration = Duration::from_millis(250);
+/// How long the login link for the web UI is valid.
+const LINK_TTL_MS: u64 = 60 * 60 * 1000;
+
+/// The flags of `holdfastd dev`.
+#[derive(clap::Args)]
+pub struct DevOptions {
+    /// Keep the data here across restarts
+    #[arg(long)]
+    pub data: Option<PathBuf>,
+    /// Base port: nodes listen for clients from PORT+1 and for each other from PORT+101
+    #[arg(long, default_value_t = 7100)]
+    pub port: u16,
+    /// What to log: error, warn, info, debug, trace
+    #[arg(long, default_value = "warn")]
+    pub log: String,
+    /// Fill a new cluster with example secrets, users, policies and approvals
+    #[arg(long)]
+    pub sample: bool,
+}
 
 /// Why a development cluster did not start.
 #[derive(Debug, thiserror::Error)]
@@ -34,12 +57,19 @@ pub enum DevError {
     /// The nodes started and no cluster came of it.
     #[error("the nodes found no leader within {READY:?}")]
     NoLeader,
+    /// A request of the example data failed.
+    #[error("cannot add the example data: {0}")]
+    Sample(String),
 }
 
 /// A running development cluster.
 pub struct DevCluster {
     directory: PathBuf,
     nodes: Vec<Node>,
+    /// Whether this start created it.
+    is_new: bool,
+    /// Whether the first node serves the web UI.
+    has_ui: bool,
 }
 
 impl DevCluster {
@@ -48,21 +78,23 @@ impl DevCluster {
     /// # Errors
     /// When the kit cannot be made, a port is taken, or no cluster comes of it.
     pub async fn start(directory: &Path, port: u16) -> Result<DevCluster, DevError> {
-        if !directory.join("client.toml").exists() {
+        let is_new = !directory.join("client.toml").exists();
+        if is_new {
             kit::create(directory, &NodePlan::local(NODES, port))?;
         }
         // A thread of low priority would starve on a busy machine, and only its owner connects here.
         node_core::strangers::threads::keep_normal_priority();
-        let mut nodes = Vec::new();
+        let (mut nodes, mut has_ui) = (Vec::new(), false);
         for id in 1..=NODES {
             let file = kit::node_directory(directory, id).join("holdfast.toml");
             let mut config = Config::load(&file, std::iter::empty(), &[])?;
             // A development cluster holds nothing that needs a strong password.
             config.login.weak_passwords = true;
             config.replication = with_long_timeouts(config.replication);
+            has_ui |= id == 1 && config.ui.enabled;
             nodes.push(Node::boot(config, Ambient::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
         }
-        let cluster = DevCluster { directory: directory.to_owned(), nodes };
+        let cluster = DevCluster { directory: directory.to_owned(), nodes, is_new, has_ui };
         cluster.ready().await?;
         Ok(cluster)
     }
@@ -107,6 +139,48 @@ impl DevCluster {
              holdfast audit verify --all-nodes\n\nThe first token, which may do everything, is in {directory}/root-token.\n",
             addresses.join("\n  ")
         )
+    }
+
+    /// Fills a new cluster with example data, and says what was done.
+    ///
+    /// # Errors
+    /// When one of its requests fails.
+    pub async fn add_sample(&self) -> Result<String, DevError> {
+        if !self.is_new {
+            return Ok("No example data was added: --sample only fills a new cluster, and this one existed before.\n".to_owned());
+        }
+        sample::load(&self.client().map_err(DevError::Sample)?).await.map_err(DevError::Sample)
+    }
+
+    /// How to open the web UI.
+    pub async fn web_greeting(&self) -> String {
+        if !self.has_ui {
+            return "The web UI is disabled (setting ui.enabled).\n".to_owned();
+        }
+        match self.login_link().await {
+            Ok(link) => format!(
+                "Open the web UI with this link, which logs in once, within an hour:\n\n  {link}\n\n\
+                 The browser warns of the certificate unless it trusts {}/ca.pem.\n",
+                self.directory.display()
+            ),
+            Err(cause) => {
+                format!("The web UI is at https://{}/ui/. There is no login link: {cause}\n", self.nodes[0].client_address())
+            }
+        }
+    }
+
+    /// The link carries a wrapping token in its fragment, which browsers do not send. The page unwraps it to get the root token.
+    async fn login_link(&self) -> Result<String, String> {
+        let client = self.client()?;
+        let body =
+            serde_json::json!({ "about": "web UI login link", "contents": client.root_token.as_str(), "ttl_ms": LINK_TTL_MS });
+        let (_, response) = client.send(&client.root_token, "POST /wrappings", Some(body.to_string())).await?;
+        let token = response["token"].as_str().ok_or_else(|| response["detail"].to_string())?;
+        Ok(format!("{}/ui/#/login?link={token}", client.origin))
+    }
+
+    fn client(&self) -> Result<RestClient, String> {
+        RestClient::new(&self.directory, format!("https://{}", self.nodes[0].client_address()))
     }
 
     /// Waits until a node ends by itself, and says which and why.

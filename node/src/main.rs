@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 use node::boot::Ambient;
 use node::check::Verdict;
 use node::config::{Config, LogConfig, LogFormat};
-use node::dev::DevCluster;
+use node::dev::{DevCluster, DevOptions};
 use node::kit::{self, NodePlan};
 use node::logging::Outlet;
 use node::members::moved;
@@ -38,6 +38,7 @@ struct Arguments {
 const EXAMPLES: &str = "Examples:
   holdfastd dev                                  a cluster of three on this machine, gone when it stops
   holdfastd dev --data ./dev                     the same, kept
+  holdfastd dev --sample                         the same, with example data to explore in the web UI
   holdfastd kit --out kit                        certificates, keys and settings of a new cluster of three on this machine
   holdfastd server --config kit/node1/holdfast.toml";
 
@@ -56,17 +57,7 @@ enum Subcommands {
         check: bool,
     },
     /// Run a development cluster: three nodes in three zones in this process
-    Dev {
-        /// Keep the data here across restarts
-        #[arg(long)]
-        data: Option<PathBuf>,
-        /// Base port: nodes listen for clients from PORT+1 and for each other from PORT+101
-        #[arg(long, default_value_t = 7100)]
-        port: u16,
-        /// What to log: error, warn, info, debug, trace
-        #[arg(long, default_value = "warn")]
-        log: String,
-    },
+    Dev(DevOptions),
     /// Create a kit (bootstrap bundle): a directory with certificates, keys and settings for each node
     Kit {
         /// Directory to create
@@ -222,7 +213,7 @@ fn main() -> ExitCode {
             Err(usage("--node gives one node two addresses. Name each node once"))
         }
         Subcommands::Server { config, set, check } => server(&config, &set, check),
-        Subcommands::Dev { data, port, log } => dev(data.as_deref(), port, log),
+        Subcommands::Dev(options) => dev(options),
         Subcommands::Kit { out, renew: true, ids, names, .. } => renew_kit(&out, &ids, &names),
         Subcommands::Kit { out, nodes, port, add, around, seal, names, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
@@ -446,10 +437,11 @@ fn read_texts() -> Result<Vec<zeroize::Zeroizing<String>>, Failure> {
     Ok(lines.map_err(failed)?.into_iter().filter(|line| !line.is_empty()).collect())
 }
 
-fn dev(data: Option<&Path>, port: u16, log: String) -> Result<(), Failure> {
+fn dev(options: DevOptions) -> Result<(), Failure> {
+    let DevOptions { data, port, log, sample } = options;
     node::logging::start(&LogConfig { level: log, format: LogFormat::Text }).map_err(usage)?;
     let temporary = tempfile::tempdir().map_err(failed)?;
-    let directory = data.unwrap_or_else(|| temporary.path());
+    let directory = data.as_deref().unwrap_or_else(|| temporary.path());
     runtime()?.block_on(async {
         let mut stop = std::pin::pin!(asked_to_stop());
         let mut cluster = tokio::select! {
@@ -459,6 +451,10 @@ fn dev(data: Option<&Path>, port: u16, log: String) -> Result<(), Failure> {
             started = DevCluster::start(directory, port) => started.map_err(failed)?,
         };
         say(&cluster.greeting());
+        if sample {
+            say(&cluster.add_sample().await.map_err(failed)?);
+        }
+        say(&cluster.web_greeting().await);
         say("ready");
         let ended = tokio::select! {
             () = stop => None,
