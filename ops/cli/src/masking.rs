@@ -26,6 +26,16 @@ const REPLACEMENT: &[u8] = b"***";
 /// Encoders wrap base64 at 60 (Ruby), 64 (OpenSSL) or 76 (coreutils, MIME) columns.
 const WRAPPED_LINE_MIN: usize = 60;
 
+/// Both alphabets. A table, because comparisons on random letters are mispredicted branches.
+const IS_BASE64: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0_u8);
+    while byte.is_ascii() {
+        table[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'-' | b'_');
+        byte += 1;
+    }
+    table
+};
+
 /// The state of one masked stream.
 #[derive(Default)]
 pub(crate) struct Masker {
@@ -45,16 +55,13 @@ pub(crate) struct Masker {
 
 impl Masker {
     /// Takes the next chunk, and appends to `out` all that can be decided.
-    pub(crate) fn push(&mut self, patterns: &Patterns, chunk: &[u8], out: &mut Vec<u8>) {
-        for line in chunk.split_inclusive(|byte| matches!(byte, b'\n' | b'\r')) {
-            match line {
-                [text @ .., end @ (b'\n' | b'\r')] => {
-                    self.append(text);
-                    self.end_line(*end);
-                }
-                text => self.append(text),
-            }
+    pub(crate) fn push(&mut self, patterns: &Patterns, mut chunk: &[u8], out: &mut Vec<u8>) {
+        while let Some(at) = find_line_end(chunk) {
+            self.append(&chunk[..at]);
+            self.end_line(chunk[at]);
+            chunk = &chunk[at + 1..];
         }
+        self.append(chunk);
         self.scan(patterns, false, out);
     }
 
@@ -64,8 +71,7 @@ impl Masker {
     }
 
     fn append(&mut self, text: &[u8]) {
-        let is_base64 = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'/' | b'-' | b'_');
-        let run = text.iter().rev().take(WRAPPED_LINE_MIN).take_while(is_base64).count();
+        let run = text.iter().rev().take(WRAPPED_LINE_MIN).take_while(|byte| IS_BASE64[usize::from(**byte)]).count();
         self.base64_run = if run == text.len() { (self.base64_run + run).min(WRAPPED_LINE_MIN) } else { run };
         self.is_after_wrap &= text.is_empty();
         self.pending.extend_from_slice(text);
@@ -125,4 +131,14 @@ impl Masker {
             self.is_hiding = false;
         }
     }
+}
+
+/// The position of the first `\n` or `\r`.
+fn find_line_end(text: &[u8]) -> Option<usize> {
+    const BLOCK_BYTES: usize = 16;
+    let is_end = |byte: &u8| matches!(byte, b'\n' | b'\r');
+    // Without an early exit, a block is compared in one vector instruction.
+    let has_no_end = |block: &&[u8; BLOCK_BYTES]| !block.iter().fold(false, |found, byte| found | is_end(byte));
+    let start = text.as_chunks::<BLOCK_BYTES>().0.iter().take_while(has_no_end).count() * BLOCK_BYTES;
+    text[start..].iter().position(is_end).map(|at| start + at)
 }

@@ -5,15 +5,24 @@ use super::{VALUE_BYTES_MIN, encodings};
 /// Longer strings are searched for in pieces of this size. That bounds both the work at one position and what a stream holds back.
 const PIECE_BYTES_MAX: usize = 64;
 
-/// The filter has 2^20 bits (128 KiB). With a thousand different beginnings, one position in a thousand passes it by chance.
+/// A filter has 2^20 bits (128 KiB). With a thousand different beginnings, one position in a thousand passes it by chance.
 const FILTER_BITS: u32 = 20;
+const FILTER_WORDS: usize = 1 << (FILTER_BITS - 6);
+
+/// Bytes that the second filter looks at.
+const LONG_BYTES: usize = 8;
 
 /// Every encoding of some values. Not printable.
 pub(crate) struct Patterns {
     sorted: Vec<Box<[u8]>>,
-    /// A bit for the hash of each pattern's first four bytes.
-    filter: Vec<u64>,
+    /// The first four bytes of every pattern.
+    beginnings: Filter,
+    /// The first eight bytes of every pattern, or four of a shorter one. Few positions pass both filters, and only those are searched for.
+    longer_beginnings: Filter,
 }
+
+/// A Bloom filter with one hash function.
+struct Filter(Box<[u64; FILTER_WORDS]>);
 
 impl Patterns {
     /// Values of fewer than [`VALUE_BYTES_MIN`] bytes are left out.
@@ -27,20 +36,23 @@ impl Patterns {
         }
         sorted.sort_unstable();
         sorted.dedup();
-        let mut filter = vec![0; 1 << (FILTER_BITS - 6)];
-        for bit in sorted.iter().map(|pattern| hash(pattern)) {
-            filter[bit / 64] |= 1 << (bit % 64);
-        }
-        Patterns { sorted, filter }
+        let beginnings = Filter::new(sorted.iter().map(|pattern| short_key(pattern)));
+        let longer_beginnings = Filter::new(sorted.iter().map(|pattern| long_key(pattern).unwrap_or_else(|| short_key(pattern))));
+        Patterns { sorted, beginnings, longer_beginnings }
     }
 
     /// How many bytes at the start of `text` certainly begin no pattern, whatever follows `text`.
     pub(super) fn skip(&self, text: &[u8]) -> usize {
-        let may_begin = |window: &[u8]| {
-            let bit = hash(window);
-            self.filter[bit / 64] & (1 << (bit % 64)) != 0
-        };
-        text.windows(VALUE_BYTES_MIN).position(may_begin).unwrap_or(text.len().saturating_sub(VALUE_BYTES_MIN - 1))
+        let mut at = 0;
+        while let Some(skipped) = text[at..].windows(VALUE_BYTES_MIN).position(|window| self.beginnings.has(short_key(window))) {
+            at += skipped;
+            let (rest, filter) = (&text[at..], &self.longer_beginnings);
+            if filter.has(short_key(rest)) || long_key(rest).is_none_or(|key| filter.has(key)) {
+                return at;
+            }
+            at += 1;
+        }
+        text.len().saturating_sub(VALUE_BYTES_MIN - 1)
     }
 
     /// Whether a pattern begins with all of `text` and goes on.
@@ -67,7 +79,30 @@ impl Patterns {
     }
 }
 
-/// Fibonacci hashing of the first four bytes.
-fn hash(text: &[u8]) -> usize {
-    (u32::from_le_bytes([text[0], text[1], text[2], text[3]]).wrapping_mul(0x9e37_79b1) >> (32 - FILTER_BITS)) as usize
+impl Filter {
+    fn new(keys: impl Iterator<Item = u64>) -> Filter {
+        let mut words: Box<[u64; FILTER_WORDS]> = vec![0; FILTER_WORDS].try_into().expect("the lengths are equal");
+        for bit in keys.map(hash) {
+            words[bit / 64] |= 1 << (bit % 64);
+        }
+        Filter(words)
+    }
+
+    fn has(&self, key: u64) -> bool {
+        let bit = hash(key);
+        self.0[bit / 64] & (1 << (bit % 64)) != 0
+    }
+}
+
+fn short_key(text: &[u8]) -> u64 {
+    u32::from_le_bytes([text[0], text[1], text[2], text[3]]).into()
+}
+
+fn long_key(text: &[u8]) -> Option<u64> {
+    text.first_chunk::<LONG_BYTES>().map(|bytes| u64::from_le_bytes(*bytes))
+}
+
+/// Fibonacci hashing.
+fn hash(key: u64) -> usize {
+    (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - FILTER_BITS)) as usize
 }
