@@ -11,6 +11,10 @@
 
 mod input;
 mod memory;
+// The parser of references finds it here, as it does in the command line.
+#[allow(dead_code)]
+#[path = "../../../ops/cli/src/numbers.rs"]
+mod numbers;
 mod protobuf;
 mod seeds;
 mod targets;

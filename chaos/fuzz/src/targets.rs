@@ -8,6 +8,7 @@ mod log;
 mod names;
 mod peers;
 mod records;
+mod references;
 mod rules;
 mod seals;
 mod snapshots;
@@ -50,6 +51,7 @@ pub(crate) const ALL: &[Target] = &[
     target("journal-bundle", tools::bundle, tools::bundles, PLAIN),
     target("dotenv", tools::dotenv, tools::dotenvs, PLAIN),
     target("documents", tools::trees, tools::tree_texts, BOUNDED),
+    target("references", references::run, references::seeds, PLAIN),
     target("ticket", tools::ticket, tools::tickets, PLAIN),
     target("node-files", tools::node_files, tools::packages, PLAIN),
     Target { prepare: files::prepare, ..target("settings", files::settings, files::settings_seeds, PLAIN) },

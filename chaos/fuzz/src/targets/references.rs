@@ -1,0 +1,38 @@
+//! `holdfast://` references, as env files and templates contain them.
+
+#[allow(unreachable_pub)]
+#[path = "../../../../ops/cli/src/delivery/reference.rs"]
+mod reference;
+
+use crate::input::text;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use reference::Reference;
+
+pub(super) fn run(bytes: &[u8]) {
+    let text = text(bytes);
+    match Reference::parse(text) {
+        Ok(Some(reference)) => {
+            assert_eq!(Reference::parse(&written(&reference)), Ok(Some(reference)), "a reference changes when it is read again");
+        }
+        Ok(None) => assert!(!text.to_ascii_lowercase().contains("holdfast://"), "a reference is taken for plain text"),
+        Err(why) => assert!(!why.is_empty(), "an error says nothing"),
+    }
+}
+
+pub(super) fn seeds() -> Vec<Vec<u8>> {
+    let texts = [
+        "holdfast://production/db/login#password",
+        "holdfast:///orders/api-key",
+        " Holdfast://staging/jwt/key?version=v3#a%23b ",
+        "holdfast://production/db/login#user?version=2",
+        "postgres://app:holdfast://production/db/password@db",
+        "plain text",
+    ];
+    texts.map(|text| text.as_bytes().to_vec()).to_vec()
+}
+
+fn written(Reference { environment, path, field, version }: &Reference) -> String {
+    let field = field.as_ref().map(|name| format!("#{}", utf8_percent_encode(name, NON_ALPHANUMERIC))).unwrap_or_default();
+    let version = if *version == 0 { String::new() } else { format!("?version={version}") };
+    format!("holdfast://{}/{path}{field}{version}", environment.as_deref().unwrap_or_default())
+}
