@@ -88,6 +88,15 @@ class Sessions(Case):
         self.write(".holdfast.toml", PROJECT)
         self.fails(7, "has no cache", "holdfast session start && holdfast run --offline -- true")
 
+    def test_listing_other_policies_does_not_get_around_a_rule_against_caching(self):
+        self.as_root(f'holdfast policy put $APP --allow "development:$APP/*:read,list" --allow {SESSIONS}')
+        self.as_root("holdfast policy put $APP-never --deny '*:offline-cache:read'")
+        self.as_root("holdfast token create $APP --policy $APP --policy $APP-never --ttl 1h --out both")
+        self.variables["HOLDFAST_TOKEN"] = self.read("both").strip()
+        self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)
+        self.assertIn("a policy denies", self.sh("holdfast session start"))
+        self.fails(7, "has no cache", "holdfast run --offline -- true")
+
     def test_expiry_wipes_everything_without_a_command(self):
         self.assertEqual(self.sh("holdfast session start --ttl 4s > /dev/null && cat config/app.conf"), "key=hunter2-dev")
         until("the session is wiped", lambda: not self.stored())

@@ -103,6 +103,7 @@ fn show(user: &Session, session: &DevSession) -> Result<(), Failure> {
         Some(at_ms) => format!("{}, read {} ago", secrets(cached), time::span(time::now_ms().saturating_sub(at_ms))),
         None if cache.is_some() => "empty".to_owned(),
         None if record.cache_ttl_ms == 0 => "off, because cache_ttl is 0".to_owned(),
+        None if record.is_cache_denied => format!("off, because a policy denies '{}:offline-cache:read'", record.environment),
         None => format!("off; it needs a policy that allows '{}:offline-cache:read'", record.environment),
     };
     let mut lines = vec![

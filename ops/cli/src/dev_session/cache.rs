@@ -80,7 +80,10 @@ pub(crate) fn load(session: &DevSession) -> Result<Option<Snapshot>, Failure> {
 /// Stores what `reader` got from the cluster, and forgets what it asked for in vain. Deletes the cache if it is not allowed.
 pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reader) -> Result<(), Failure> {
     let path = &session.record.cache_file;
-    if session.record.cache_ttl_ms == 0 || !is_allowed(client, &session.record.environment).await? {
+    if session.record.cache_ttl_ms == 0
+        || session.record.is_cache_denied
+        || !is_allowed(client, &session.record.environment).await?
+    {
         return remove(path);
     }
     // A damaged cache is replaced.
@@ -103,8 +106,12 @@ pub(super) async fn update(session: &DevSession, client: &Client, reader: &Reade
     if session.is_stored() { Ok(()) } else { remove(path) }
 }
 
-/// Asks the cluster which of the token's rules are about [`PERMISSION_PATH`].
 async fn is_allowed(client: &Client, environment: &str) -> Result<bool, Failure> {
+    Ok(permission(client, environment).await?.unwrap_or(environment == CACHED_BY_DEFAULT))
+}
+
+/// Asks the cluster whether the client's token may cache. None if none of its rules names [`PERMISSION_PATH`].
+pub(super) async fn permission(client: &Client, environment: &str) -> Result<Option<bool>, Failure> {
     let request = v1::TestPolicyRequest {
         capability: "read".to_owned(),
         environment: environment.to_owned(),
@@ -112,10 +119,9 @@ async fn is_allowed(client: &Client, environment: &str) -> Result<bool, Failure>
         ..Default::default()
     };
     let answer = client.policies().test(request).await.doing(|| format!("check whether {environment} may be cached"))?;
-    let Some(judgement) = answer.judgements.first() else { return Ok(false) };
+    let Some(judgement) = answer.judgements.first() else { return Ok(Some(false)) };
     let mut applying = judgement.considered.iter().filter(|rule| rule.counts).filter_map(|considered| considered.rule.as_ref());
-    let is_named = applying.any(|rule| rule.path == PERMISSION_PATH);
-    Ok(if is_named { judgement.allowed } else { environment == CACHED_BY_DEFAULT })
+    Ok(applying.any(|rule| rule.path == PERMISSION_PATH).then_some(judgement.allowed))
 }
 
 fn stored((id, Entry { plain, version, read_at_ms, expires_at_ms }): (SecretId, Entry)) -> StoredEntry {

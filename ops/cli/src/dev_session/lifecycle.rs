@@ -9,6 +9,7 @@ use proto_client::{Token, v1};
 use tokio::time::Instant;
 
 use super::{
+    cache,
     project::Project,
     reports,
     store::{DevSession, Record, no_home, remove},
@@ -30,6 +31,8 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     let cache_folder = cache_home().ok_or_else(no_home)?.join("sessions");
     let client = user.client().await?;
     let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.doing(|| "start a session".to_owned())?;
+    // Listing other policies in the project's file must not get around a rule against caching.
+    let is_cache_denied = !project.policies.is_empty() && cache::permission(&client, &project.environment).await? == Some(false);
     let (policies, roles) =
         if project.policies.is_empty() { (own.policies, own.roles) } else { (project.policies.clone(), Vec::new()) };
     // The name root is reserved for tokens with the policy root.
@@ -55,6 +58,7 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         connection: user.connection(),
         policies: project.policies.clone(),
         cache_ttl_ms: project.cache_ttl_ms,
+        is_cache_denied,
         files: Vec::new(),
     };
     let session = DevSession::create(record, &Token::parse(answer.token)?)?;

@@ -34,6 +34,9 @@ pub(crate) struct Record {
     pub(crate) policies: Vec<String>,
     pub(crate) cache_file: PathBuf,
     pub(crate) cache_ttl_ms: u64,
+    /// Whether one of the user's policies forbids the cache, and the session's token may lack that policy.
+    #[serde(default)]
+    pub(crate) is_cache_denied: bool,
     /// The files that the session wrote, and deletes at its end.
     pub(crate) files: Vec<PathBuf>,
 }
