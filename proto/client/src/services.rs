@@ -1,5 +1,6 @@
 //! Every call of the contract as a method: one message in, one answer out.
 
+mod break_glass;
 mod identity;
 mod leases;
 mod pki;
@@ -7,6 +8,7 @@ mod rotation;
 mod ssh;
 mod transit;
 
+pub use break_glass::{Approvals, BreakGlass};
 pub use identity::{CertRoles, Issuers, Login, Machines, Users, Wrapping};
 pub use leases::{LeasedCredentials, Leases};
 pub use pki::Pki;
