@@ -41,6 +41,10 @@ fn after(exit: Exit, noun: &str) -> String {
         Exit::NotFound if SECRETS.contains(&noun) => {
             "run `holdfast ls` to see what exists, or choose another environment with -e".to_owned()
         }
+        Exit::Denied if noun == "break-glass" => {
+            "`holdfast break-glass profile list` shows who may request and approve; they must use their own `holdfast login`"
+                .to_owned()
+        }
         Exit::NotFound | Exit::Conflict if is_listed(noun) => format!("run `holdfast {noun} list` to see what exists"),
         Exit::NotFound | Exit::Conflict if noun == "rotate" => {
             "`holdfast rotate schedules` lists the schedules, and `rotate status` shows each secret's progress".to_owned()

@@ -2,7 +2,9 @@
 
 pub(crate) mod agent;
 pub(crate) mod alert;
+pub(crate) mod approvals;
 pub(crate) mod audit;
+pub(crate) mod break_glass;
 pub(crate) mod cert_role;
 pub(crate) mod cluster;
 pub(crate) mod connection;
@@ -130,6 +132,11 @@ pub(crate) enum Command {
     /// Copy values from one environment to another, with approvals.
     #[command(subcommand)]
     Promote(promote::Command),
+    /// Request, approve and review emergency access.
+    #[command(subcommand, alias = "breakglass")]
+    BreakGlass(break_glass::Command),
+    /// List what waits for approval or review: break-glass, promotions and emergency rotations.
+    Approvals(approvals::Approvals),
     /// Manage value rules: constraints on secret values.
     #[command(subcommand)]
     Rule(rule::Command),
@@ -198,6 +205,8 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Drill(command) => command.run(session).await,
         Command::Alert(command) => command.run(session).await,
         Command::Promote(command) => command.run(session).await,
+        Command::BreakGlass(command) => command.run(session).await,
+        Command::Approvals(command) => command.run(session).await,
         Command::Rule(command) => command.run(session).await,
         Command::Connection(command) => command.run(session).await,
         Command::Rotate(command) => command.run(session).await,

@@ -39,6 +39,8 @@ const DEPENDENCIES: &[Dependency] = &[
         "without --webhook, --slack, --pagerduty, or --smtp and --user",
     ),
     needs("alert sink put", &["events-url"], &["pagerduty"], "without --pagerduty"),
+    needs("break-glass activate", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
+    needs("break-glass request", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
     needs("login", &["password-file", "code"], &["user"], "without a user name"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
     needs("login", &["jwt-file"], &["issuer"], "without --issuer"),

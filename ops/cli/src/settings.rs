@@ -25,6 +25,7 @@ use zeroize::Zeroizing;
 pub(crate) use self::{
     bare::Bare,
     connection::{Connection, cache_home, state_home},
+    credentials::GRANTS_FOLDER,
 };
 use self::{
     credentials::{TOKEN_VARIABLES, TokenFrom, login_file, read_token, token, write_private},

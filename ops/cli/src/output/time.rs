@@ -48,6 +48,18 @@ pub(crate) fn span(ms: u64) -> String {
     format!("{:#}", SignedDuration::from_secs(i64::try_from(ms / 1000).unwrap_or(i64::MAX)))
 }
 
+/// `in 5m 3s` or `2h ago`, by this machine's clock; `-` where there is none. From ten minutes on, it is rounded to minutes.
+pub(crate) fn relative(stamp_ms: u64) -> String {
+    let distance_ms = stamp_ms.abs_diff(now_ms());
+    let unit_ms = if distance_ms < 600_000 { 1_000 } else { 60_000 };
+    let rounded = span(distance_ms.saturating_add(unit_ms / 2) / unit_ms * unit_ms);
+    match stamp_ms {
+        0 => "-".to_owned(),
+        _ if has_passed(stamp_ms) => format!("{rounded} ago"),
+        _ => format!("in {rounded}"),
+    }
+}
+
 /// `10s`, `1h 30m`, `30d`, `2 Weeks`: a day is 24 hours.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let text = text.trim();

@@ -10,6 +10,9 @@ use crate::{exit::Failure, input, output::Output};
 /// Variables that give a token, the first that is set before the next, and both before what a login keeps.
 pub(super) const TOKEN_VARIABLES: [&str; 2] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"];
 
+/// The folder in the state directory that holds the tokens of break-glass grants.
+pub(crate) const GRANTS_FOLDER: &str = "break-glass";
+
 /// Where the token in use came from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum TokenFrom {
@@ -34,6 +37,10 @@ impl TokenFrom {
             }
             TokenFrom::Login => {
                 "the login has expired or was revoked: run `holdfast login` again, or `holdfast logout` to continue without it"
+                    .into()
+            }
+            TokenFrom::File(path) if path.parent().is_some_and(|folder| folder.ends_with(GRANTS_FOLDER)) => {
+                "the break-glass grant has ended: `unset HOLDFAST_TOKEN_FILE`, or omit --token-file, to continue with your login"
                     .into()
             }
             TokenFrom::File(path) => {

@@ -1,0 +1,157 @@
+//! `holdfast break-glass`. It is used during incidents, so every output ends with the commands that can follow.
+
+mod activate;
+mod approve;
+mod profile;
+mod report;
+mod request;
+mod status;
+
+use clap::{Args, Subcommand};
+use proto_client::{Client, v1};
+use serde_json::json;
+
+use crate::{
+    exit::{Doing, Failure},
+    numbers,
+    output::{table, time},
+    settings::Session,
+};
+
+/// Emergency access.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Request emergency access.
+    Request(request::Request),
+    /// Approve another person's request.
+    Approve(approve::Approve),
+    /// Deny a request. One denial is final.
+    #[command(after_help = "Examples:\n  holdfast break-glass deny 57 --reason 'the read replica has this data'")]
+    Deny(Close),
+    /// Withdraw your own request.
+    #[command(after_help = "Examples:\n  holdfast break-glass withdraw 57")]
+    Withdraw(Close),
+    /// Start an approved grant and store its token.
+    Activate(activate::Activate),
+    /// End a grant early and start the clean-up.
+    #[command(after_help = "Examples:\n  holdfast break-glass end 57")]
+    End(Close),
+    /// Write the incident report as Markdown, HTML or JSON.
+    Report(report::Report),
+    /// Sign off the review of another person's access.
+    #[command(after_help = "Examples:\n  holdfast break-glass review 57 --notes 'justified; the password was rotated'")]
+    Review {
+        /// The id of the request.
+        #[arg(value_parser = numbers::id)]
+        id: u64,
+        /// Your findings. They become part of the report.
+        #[arg(long, value_name = "TEXT")]
+        notes: String,
+    },
+    /// List requests, the newest first.
+    #[command(after_help = "Examples:\n  holdfast break-glass list --open")]
+    List {
+        /// Show only requests that need attention.
+        #[arg(long)]
+        open: bool,
+        /// Show only the requests of this profile.
+        #[arg(long, value_name = "NAME")]
+        profile: Option<String>,
+        /// Maximum number of requests to show.
+        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+        limit: u32,
+    },
+    /// Show a request and what you can do with it.
+    #[command(
+        after_help = "Examples:\n  holdfast break-glass show 57\n  holdfast break-glass show 57 --text-to-sign > approval.txt"
+    )]
+    Show {
+        /// The id of the request.
+        #[arg(value_parser = numbers::id)]
+        id: u64,
+        /// Print only the text that you sign to approve it, for signing on another machine.
+        #[arg(long)]
+        text_to_sign: bool,
+    },
+    /// Rehearse a profile: approvers are notified and approve, but nothing is granted.
+    Drill(request::Drill),
+    /// Manage profiles: who may request what, and who approves.
+    #[command(subcommand)]
+    Profile(profile::Command),
+}
+
+/// The arguments of `deny`, `withdraw` and `end`.
+#[derive(Args)]
+pub(crate) struct Close {
+    /// The id of the request.
+    #[arg(value_parser = numbers::id)]
+    id: u64,
+    /// Why. It becomes part of the report.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+impl Close {
+    fn message(&self) -> v1::CloseBreakGlassRequest {
+        v1::CloseBreakGlassRequest { id: self.id, reason: self.reason.clone().unwrap_or_default() }
+    }
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let service = client.break_glass();
+        let (verb, id, changed) = match self {
+            Command::Request(command) => return command.run(session, &client).await,
+            Command::Drill(command) => return command.run(session, &client).await,
+            Command::Approve(command) => return command.run(session, &client).await,
+            Command::Activate(command) => return command.run(session, &client).await,
+            Command::Report(command) => return command.run(session, &client).await,
+            Command::Profile(command) => return command.run(session, &client).await,
+            Command::Show { id, text_to_sign } => return show(session, &client, id, text_to_sign).await,
+            Command::List { open, profile, limit } => {
+                let filter = v1::ListBreakGlassRequest { open_only: open, profile: profile.unwrap_or_default(), limit };
+                return list(session, &client, filter).await;
+            }
+            Command::Deny(close) => ("deny", close.id, service.deny(close.message()).await),
+            Command::Withdraw(close) => ("withdraw", close.id, service.withdraw(close.message()).await),
+            Command::End(close) => ("end", close.id, service.end(close.message()).await),
+            Command::Review { id, notes } => ("review", id, service.review(v1::ReviewBreakGlassRequest { id, notes }).await),
+        };
+        status::print_change(session, &changed.doing(|| format!("{verb} the request {id}"))?)
+    }
+}
+
+async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -> Result<(), Failure> {
+    let request = status::fetch(client, id).await?;
+    if text_to_sign {
+        return session.out.text(approve::text_to_sign(&request)?);
+    }
+    session.out.show(&status::document(&request), |out| {
+        table::facts(out, status::facts(&request, time::local))?;
+        writeln!(out, "\n{}", status::with_next_steps(&request))
+    })
+}
+
+async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequest) -> Result<(), Failure> {
+    let answer = client.break_glass().list(filter).await.doing(|| "list the break-glass requests".to_owned())?;
+    if answer.more {
+        session.out.note("there are older requests; raise --limit to see them");
+    }
+    let requests: Vec<_> = answer.requests.iter().map(status::document).collect();
+    session.out.show(&json!({ "requests": requests, "more": answer.more, "index": answer.index }), |out| {
+        let row = |request: &v1::BreakGlassRequest| {
+            let v1::BreakGlassRequest { kind, profile, requester, reason, .. } = request.clone();
+            [
+                request.id.to_string(),
+                time::local(request.requested_at_ms),
+                kind,
+                profile,
+                requester,
+                status::state(request),
+                reason,
+            ]
+        };
+        table::rows(out, &["ID", "REQUESTED", "KIND", "PROFILE", "REQUESTER", "STATE", "REASON"], answer.requests.iter().map(row))
+    })
+}

@@ -1,0 +1,200 @@
+//! `holdfast break-glass activate`: waits for approval, starts the grant, and stores its token.
+
+use std::{
+    fs::File,
+    io::Write,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use super::status;
+use crate::{
+    commands::token::new_private_file,
+    exit::{Doing, Exit, Failure},
+    numbers,
+    output::{Format, time},
+    settings::{GRANTS_FOLDER, Session, state_home},
+};
+
+/// Each poll is an audit record, so it is not more frequent than a person notices.
+const POLL: Duration = Duration::from_secs(2);
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast break-glass activate 57 --wait
+  holdfast break-glass activate 57 --out grant.token
+  TOKEN=$(holdfast break-glass activate 57 -o raw)
+
+The grant has its own token, which is stored in a private file. Your login stays as it is.";
+
+/// Start an approved grant and store its token.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Activate {
+    /// The id of the request.
+    #[arg(value_parser = numbers::id)]
+    pub(super) id: u64,
+    /// Wait until the request is approved.
+    #[arg(long)]
+    pub(super) wait: bool,
+    /// Store the grant's token in this new file instead of the default location.
+    #[arg(long, value_name = "FILE")]
+    pub(super) out: Option<PathBuf>,
+}
+
+impl Activate {
+    /// Checks that the token can be delivered.
+    pub(super) fn check(&self, session: &Session) -> Result<(), Failure> {
+        match (session.out.format(), &self.out) {
+            (Format::Env, _) => {
+                Err(Failure::usage("nothing was done", "-o env is only for secrets", "use -o raw to print the token"))
+            }
+            (Format::Raw, _) => Ok(()),
+            (_, Some(path)) => TokenFile::create(path.clone()).map(drop),
+            (_, None) => grants_folder().map(drop),
+        }
+    }
+
+    pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let id = self.id;
+        let request = if self.wait { await_approval(session, client, id).await? } else { status::fetch(client, id).await? };
+        let is_drill = request.kind == "drill";
+        // A grant is activated only once, so its file must be ready before.
+        let file = if is_drill || session.out.format() == Format::Raw { None } else { Some(self.token_file(session)?) };
+        let answer = client.break_glass().activate(v1::ActivateBreakGlassRequest { id }).await;
+        let answer = answer.doing(|| format!("activate the request {id}")).map_err(|failure| with_advice(failure, &request))?;
+        let (token, request) = (Zeroizing::new(answer.token), answer.request.unwrap_or_default());
+        answer.warnings.iter().for_each(|warning| session.out.warn(warning));
+        match file {
+            Some(file) => print_grant(session, &request, &file.store(&token)?),
+            None if is_drill => status::print_change(session, &request),
+            None => session.out.text(&token),
+        }
+    }
+
+    fn token_file(&self, session: &Session) -> Result<TokenFile, Failure> {
+        self.check(session)?;
+        match &self.out {
+            Some(path) => TokenFile::create(path.clone()),
+            // The suffix keeps apart requests of different clusters, and a second attempt from the first.
+            None => TokenFile::create(grants_folder()?.join(format!("{}-{:04x}.token", self.id, time::now_ms() % 0x1_0000))),
+        }
+    }
+}
+
+fn with_advice(failure: Failure, request: &v1::BreakGlassRequest) -> Failure {
+    match request.state.as_str() {
+        "pending" => failure.next(format!("wait for the approvals with `holdfast break-glass activate {} --wait`", request.id)),
+        "active" => failure.next(format!(
+            "use the token that you received; if it is lost, run `holdfast break-glass end {}` and request again",
+            request.id
+        )),
+        _ => failure,
+    }
+}
+
+/// Polls until the request is no longer pending. The cluster expires it, so the wait is bounded while the cluster answers.
+async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v1::BreakGlassRequest, Failure> {
+    let resume = format!("`holdfast break-glass activate {id} --wait`");
+    let (mut shown, mut expires_at_ms) = (String::new(), 0);
+    loop {
+        let progress = match status::fetch(client, id).await {
+            Ok(request) if request.state == "pending" => {
+                if expires_at_ms == 0 {
+                    expires_at_ms = request.expires_at_ms;
+                    session.out.note(&format!("send this to the approvers: holdfast break-glass approve {id}"));
+                    session.out.note(&format!("Ctrl-C leaves the request open, and {resume} continues"));
+                }
+                status::summary(&request)
+            }
+            Ok(request) if matches!(request.state.as_str(), "denied" | "withdrawn" | "expired") => {
+                let exit = if request.state == "denied" { Exit::Denied } else { Exit::Conflict };
+                let failure = Failure::new(exit, "no access was granted", status::summary(&request));
+                return Err(failure.next("talk to the approvers; `holdfast break-glass request` starts a new request"));
+            }
+            Ok(request) => return Ok(request),
+            // An incident may well include a leader election.
+            Err(failure) if matches!(failure.exit, Exit::Unavailable | Exit::OverLimit) && time::now_ms() < expires_at_ms => {
+                "the cluster does not answer; still trying".to_owned()
+            }
+            Err(failure) if failure.exit == Exit::Unavailable => return Err(failure.next(format!("continue with {resume}"))),
+            Err(failure) => return Err(failure),
+        };
+        if progress != shown {
+            session.out.note(&progress);
+            shown = progress;
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+fn print_grant(session: &Session, request: &v1::BreakGlassRequest, path: &Path) -> Result<(), Failure> {
+    let file = status::shell_word(&path.display().to_string());
+    let unset = if session.token_variable == Some("HOLDFAST_TOKEN") { "unset HOLDFAST_TOKEN; " } else { "" };
+    let steps = [
+        ("Use it in this shell", format!("{unset}export HOLDFAST_TOKEN_FILE={file}")),
+        ("Or for one command", format!("holdfast --token-file {file} get ENVIRONMENT:PATH --reveal")),
+        ("When you are done", format!("holdfast break-glass end {}; unset HOLDFAST_TOKEN_FILE", request.id)),
+    ];
+    let sentence = format!(
+        "{} (ends {}), with the policies {}\nEverything that you do with it is reported, and every secret that you read must be replaced.{}",
+        status::summary(request),
+        time::relative(request.ends_at_ms),
+        request.policies.join(", "),
+        status::steps_text(&steps.map(|(what, command)| (what.to_owned(), command))),
+    );
+    let mut document = status::document(request);
+    document["token_file"] = json!(path.display().to_string());
+    session.out.done(&document, &sentence)
+}
+
+fn grants_folder() -> Result<PathBuf, Failure> {
+    let homeless = || {
+        Failure::usage(
+            "there is no place to store the token",
+            "neither XDG_STATE_HOME nor HOME is set",
+            "give --out FILE, or -o raw",
+        )
+    };
+    let folder = state_home().ok_or_else(homeless)?.join(GRANTS_FOLDER);
+    let created = std::os::unix::fs::DirBuilderExt::mode(std::fs::DirBuilder::new().recursive(true), 0o700).create(&folder);
+    created
+        .map_err(|error| Failure::io(format!("cannot create {}", folder.display()), &error).next("give --out FILE, or -o raw"))?;
+    Ok(folder)
+}
+
+/// A new private file. It is removed again unless a token is stored in it.
+struct TokenFile {
+    path: PathBuf,
+    file: File,
+    is_stored: bool,
+}
+
+impl TokenFile {
+    fn create(path: PathBuf) -> Result<TokenFile, Failure> {
+        let path = std::path::absolute(&path).unwrap_or(path);
+        Ok(TokenFile { file: new_private_file(&path)?, path, is_stored: false })
+    }
+
+    fn store(mut self, token: &str) -> Result<PathBuf, Failure> {
+        let failed = |error| {
+            Failure::io(format!("the grant is active, but its token cannot be stored in {}", self.path.display()), &error)
+        };
+        writeln!(&self.file, "{token}").map_err(failed)?;
+        self.is_stored = true;
+        Ok(self.path.clone())
+    }
+}
+
+impl Drop for TokenFile {
+    fn drop(&mut self) {
+        if !self.is_stored {
+            let _ = std::fs::remove_file(&self.path);
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! `holdfast break-glass profile`.
+
+use clap::{Args, Subcommand};
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use super::status;
+use crate::{
+    exit::{Doing, Exit, Failure},
+    input,
+    output::{table, time},
+    settings::Session,
+};
+
+const PUT_EXAMPLES: &str = "\
+Examples:
+  holdfast break-glass profile put production-db --requester role:on-call --policy db-read --approver ben,cleo,dan
+  holdfast break-glass profile put production-db --requester ana --policy db-read --approver ben,cleo --require-signature --key ben=ben.pub --key cleo=cleo.pub
+
+Replacing a profile ends its open requests and active grants.";
+
+/// Manage break-glass profiles.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Create a profile, or replace the one of this name.
+    Put(Box<Put>),
+    /// Show a profile, and what would hinder a request today.
+    #[command(after_help = "Examples:\n  holdfast break-glass profile show production-db")]
+    Show {
+        /// The name.
+        name: String,
+    },
+    /// List the profiles that you can see.
+    #[command(after_help = "Examples:\n  holdfast break-glass profile list")]
+    List,
+    /// Delete a profile. Its open requests and active grants end.
+    #[command(after_help = "Examples:\n  holdfast break-glass profile delete production-db")]
+    Delete {
+        /// The name.
+        name: String,
+    },
+}
+
+/// A profile.
+#[derive(Args)]
+#[command(after_help = PUT_EXAMPLES)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub(crate) struct Put {
+    /// The name.
+    name: String,
+    /// What the profile is for.
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Who may request access: a user, or role:NAME for everyone with that role.
+    #[arg(long = "requester", value_name = "WHO", value_delimiter = ',', required = true)]
+    requesters: Vec<String>,
+    /// A policy of the grant.
+    #[arg(long = "policy", value_name = "NAME", value_delimiter = ',', required = true)]
+    policies: Vec<String>,
+    /// A user who may approve.
+    #[arg(long = "approver", value_name = "USER", value_delimiter = ',', required = true)]
+    approvers: Vec<String>,
+    /// How many different people must approve; at least 2.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = clap::value_parser!(u32).range(2..=64))]
+    approvals: u32,
+    /// The longest duration of a grant, up to 4h [default: 1h].
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    max_ttl: Option<u64>,
+    /// Require a login with a second factor to request, approve and activate.
+    #[arg(long)]
+    require_mfa: bool,
+    /// Require an SSH signature with each approval.
+    #[arg(long)]
+    require_signature: bool,
+    /// An approver's Ed25519 public keys for signing, one per line of the file.
+    #[arg(long = "key", value_name = "NAME=FILE")]
+    keys: Vec<String>,
+    /// A user who may sign off the review [default: the approvers].
+    #[arg(long = "reviewer", value_name = "USER", value_delimiter = ',')]
+    reviewers: Vec<String>,
+    /// Time from the end of a grant until its review is overdue [default: 3d].
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    review_within: Option<u64>,
+    /// Let the grant change policies, users, keys and other settings, if its policies allow it.
+    #[arg(long)]
+    allow_permission_changes: bool,
+    /// Let the grant create credentials that outlive it, if its policies allow it.
+    #[arg(long)]
+    allow_lasting_credentials: bool,
+}
+
+impl Command {
+    pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
+        match self {
+            Command::Put(put) => put.run(session, client).await,
+            Command::Show { name } => show(session, &fetch(client, &name).await?),
+            Command::List => list(session, &fetch_all(client).await?),
+            Command::Delete { name } => {
+                let answer = client.break_glass().delete_profile(v1::DeleteBreakGlassProfileRequest { name: name.clone() }).await;
+                let answer = answer.doing(|| format!("delete the profile {name}")).map_err(with_advice)?;
+                session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the profile {name}"))
+            }
+        }
+    }
+}
+
+impl Put {
+    async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let what = format!("write the profile {}", self.name);
+        let message = v1::PutBreakGlassProfileRequest {
+            approvers: with_keys(self.approvers, &self.keys)?,
+            name: self.name,
+            description: self.description.unwrap_or_default(),
+            requesters: self.requesters,
+            policies: self.policies,
+            approvals: self.approvals,
+            ttl_ms_max: self.max_ttl.unwrap_or(0),
+            require_mfa: self.require_mfa,
+            require_signature: self.require_signature,
+            reviewers: self.reviewers,
+            review_within_ms: self.review_within.unwrap_or(0),
+            allow_permission_changes: self.allow_permission_changes,
+            allow_lasting_credentials: self.allow_lasting_credentials,
+        };
+        let profile = client.break_glass().put_profile(message).await.doing(|| what).map_err(|failure| match failure.exit {
+            Exit::NotFound => failure.next("`holdfast policy list`, `role list` and `user list` show what exists"),
+            _ => failure,
+        })?;
+        profile.warnings.iter().for_each(|warning| session.out.warn(warning));
+        let sentence = format!(
+            "the profile {0} is at v{1}: {2} for up to {3}, after approval by {4}\n\nRehearse it as a requester:\n  holdfast break-glass drill {0} --wait",
+            profile.name,
+            profile.version,
+            profile.policies.join(", "),
+            time::span(profile.ttl_ms_max),
+            threshold(&profile),
+        );
+        session.out.done(&document(&profile), &sentence)
+    }
+}
+
+fn with_keys(names: Vec<String>, keys: &[String]) -> Result<Vec<v1::BreakGlassApprover>, Failure> {
+    let mut approvers: Vec<_> = names.into_iter().map(|name| v1::BreakGlassApprover { name, ssh_keys: Vec::new() }).collect();
+    for pair in keys {
+        let wrong = |why: String| Failure::usage("cannot use --key", why, "write --key ben=ben.pub for an approver ben");
+        let (name, file) = pair.split_once('=').ok_or_else(|| wrong("it does not name an approver".to_owned()))?;
+        let approver = approvers.iter_mut().find(|approver| approver.name == name.trim());
+        let approver = approver.ok_or_else(|| wrong(format!("{name} is not one of the approvers")))?;
+        let text = input::text_of(&proto_text::at_home(std::path::Path::new(file)))?;
+        approver.ssh_keys = public_keys(&text).map_err(|why| wrong(format!("{file} {why}")))?;
+    }
+    Ok(approvers)
+}
+
+fn public_keys(text: &str) -> Result<Vec<String>, &'static str> {
+    if text.contains("PRIVATE KEY") || text.contains("Private-Lines:") {
+        return Err("is a private key, and was not sent; give the .pub file");
+    }
+    if text.contains("BEGIN SSH2 PUBLIC KEY") {
+        return Err("is in RFC 4716 format; convert it with `ssh-keygen -i -f FILE`");
+    }
+    let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    Some(lines.map(str::to_owned).collect::<Vec<_>>()).filter(|keys| !keys.is_empty()).ok_or("contains no key")
+}
+
+pub(super) async fn fetch(client: &Client, name: &str) -> Result<v1::BreakGlassProfile, Failure> {
+    let answer = client.break_glass().get_profile(v1::GetBreakGlassProfileRequest { name: name.to_owned() }).await;
+    answer.doing(|| format!("show the profile {name}")).map_err(with_advice)
+}
+
+pub(super) async fn fetch_all(client: &Client) -> Result<v1::ListBreakGlassProfilesResponse, Failure> {
+    client.break_glass().list_profiles(v1::ListBreakGlassProfilesRequest {}).await.doing(|| "list the profiles".to_owned())
+}
+
+pub(super) fn with_advice(failure: Failure) -> Failure {
+    match failure.exit {
+        Exit::NotFound => failure.next("`holdfast break-glass profile list` shows the profiles that you can use"),
+        _ => failure,
+    }
+}
+
+fn threshold(profile: &v1::BreakGlassProfile) -> String {
+    let names: Vec<&str> = profile.approvers.iter().map(|approver| approver.name.as_str()).collect();
+    format!("{} of {}", profile.approvals, names.join(", "))
+}
+
+fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failure> {
+    let required = |is_required: bool| if is_required { "required" } else { "optional" }.to_owned();
+    let mut facts = vec![
+        ("profile", profile.name.clone()),
+        ("description", profile.description.clone()),
+        ("requesters", profile.requesters.join(", ")),
+        ("policies", profile.policies.join(", ")),
+        ("may also", status::exceptions(profile.allow_permission_changes, profile.allow_lasting_credentials)),
+        ("longest grant", time::span(profile.ttl_ms_max)),
+        ("approvals", threshold(profile)),
+        ("second factor", required(profile.require_mfa)),
+        ("signature", required(profile.require_signature)),
+        ("reviewers", if profile.reviewers.is_empty() { "the approvers".to_owned() } else { profile.reviewers.join(", ") }),
+        ("review within", time::span(profile.review_within_ms)),
+        ("version", format!("{}, by {} at {}", profile.version, profile.updated_by, time::local(profile.updated_at_ms))),
+    ];
+    for approver in &profile.approvers {
+        facts.extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", approver.name))));
+    }
+    facts.extend(profile.warnings.iter().map(|warning| ("warning", warning.clone())));
+    session.out.show(&document(profile), |out| table::facts(out, facts))
+}
+
+fn list(session: &Session, answer: &v1::ListBreakGlassProfilesResponse) -> Result<(), Failure> {
+    for profile in &answer.profiles {
+        profile.warnings.iter().for_each(|warning| session.out.warn(&format!("{}: {warning}", profile.name)));
+    }
+    let profiles: Vec<_> = answer.profiles.iter().map(document).collect();
+    session.out.show(&json!({ "profiles": profiles, "index": answer.index }), |out| {
+        let row = |one: &v1::BreakGlassProfile| {
+            let (policies, requesters) = (one.policies.join(", "), one.requesters.join(", "));
+            [one.name.clone(), policies, time::span(one.ttl_ms_max), requesters, threshold(one), one.description.clone()]
+        };
+        table::rows(
+            out,
+            &["NAME", "POLICIES", "MAX TTL", "REQUESTERS", "APPROVALS", "DESCRIPTION"],
+            answer.profiles.iter().map(row),
+        )
+    })
+}
+
+fn document(profile: &v1::BreakGlassProfile) -> Value {
+    let approver = |approver: &v1::BreakGlassApprover| json!({ "name": approver.name, "ssh_keys": approver.ssh_keys });
+    json!({
+        "name": profile.name,
+        "description": profile.description,
+        "requesters": profile.requesters,
+        "policies": profile.policies,
+        "approvers": profile.approvers.iter().map(approver).collect::<Vec<_>>(),
+        "approvals": profile.approvals,
+        "ttl_ms_max": profile.ttl_ms_max,
+        "require_mfa": profile.require_mfa,
+        "require_signature": profile.require_signature,
+        "reviewers": profile.reviewers,
+        "review_within_ms": profile.review_within_ms,
+        "allow_permission_changes": profile.allow_permission_changes,
+        "allow_lasting_credentials": profile.allow_lasting_credentials,
+        "version": profile.version,
+        "updated": time::utc(profile.updated_at_ms),
+        "updated_by": profile.updated_by,
+        "warnings": profile.warnings,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_file_may_have_comments_and_any_line_ends_but_no_private_key() {
+        assert_eq!(
+            public_keys("# ben\r\nssh-ed25519 A laptop\r\n\r\n ssh-ed25519 B\r").unwrap(),
+            ["ssh-ed25519 A laptop", "ssh-ed25519 B"]
+        );
+        assert!(public_keys("-----BEGIN OPENSSH PRIVATE KEY-----\nA").unwrap_err().contains("was not sent"));
+        assert_eq!(public_keys("\n# none\n"), Err("contains no key"));
+    }
+}

@@ -1,0 +1,159 @@
+//! What an incident report says, whatever its format.
+
+use proto_client::v1::{BreakGlassAction, BreakGlassApproval, BreakGlassExposure, BreakGlassReport, BreakGlassRequest};
+use serde_json::{Value, json};
+
+use super::render::Block;
+use crate::{commands::break_glass::status, output::time};
+
+pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
+    let kind = if request.kind == "drill" { "drill" } else { "incident" };
+    let mut facts = status::facts(request, utc);
+    facts.extend([("cluster", report.cluster.clone()), ("audit tag", report.audit_tag.clone())]);
+    facts.push(("generated", format!("{}, at audit record {}", utc(report.generated_at_ms), report.index)));
+    facts.retain(|(_, fact)| !fact.is_empty());
+    let mut blocks = vec![Block::Title(format!("Break-glass {kind} {}", request.id))];
+    blocks.extend([Block::Paragraph(overview(report, request)), Block::Facts(facts)]);
+    blocks.extend(exposures(&report.exposures));
+    blocks.extend(changes(&report.changes));
+    blocks.extend([Block::Heading("Other actions"), actions(&report.other_actions)]);
+    if report.omitted > 0 {
+        let text = format!("{} more audit records are not listed. Their source contains {}.", report.omitted, report.audit_tag);
+        blocks.push(Block::Paragraph(text));
+    }
+    blocks.extend(signatures(report, request));
+    blocks
+}
+
+/// To the second: a report is read by people, and record numbers give the exact order.
+fn utc(stamp_ms: u64) -> String {
+    time::utc(stamp_ms).and_then(|text| Some(format!("{} UTC", text.get(..19)?.replace('T', " ")))).unwrap_or_default()
+}
+
+fn overview(report: &BreakGlassReport, request: &BreakGlassRequest) -> String {
+    let outlook = match request.state.as_str() {
+        _ if request.kind == "drill" || request.activated_at_ms == 0 => return "No access was granted.".to_owned(),
+        "active" => "The grant is still active, so this report is incomplete.",
+        "reviewed" => "The review is signed off.",
+        _ if request.review_overdue => "The review is overdue.",
+        _ => "The review is not signed off yet.",
+    };
+    let (read, open, changes) = (report.exposures.len(), request.open_exposures, report.changes.len());
+    format!("Secret versions read: {read}. Not yet replaced: {open}. Changes made: {changes}. {outlook}")
+}
+
+fn exposures(exposures: &[BreakGlassExposure]) -> Vec<Block> {
+    let row = |one: &BreakGlassExposure| {
+        let state = if one.detail.is_empty() { one.state.clone() } else { format!("{}: {}", one.state, one.detail) };
+        let secret = format!("{}:{}@v{}", one.environment, one.path, one.version);
+        vec![secret, utc(one.first_read_at_ms), one.record.to_string(), one.reads.to_string(), state]
+    };
+    let table = Block::Table(&["Secret", "First read", "Record", "Reads", "State"], exposures.iter().map(row).collect());
+    let mut commands: Vec<&str> = exposures.iter().map(|one| one.command.as_str()).collect();
+    commands.dedup();
+    [Block::Heading("Secrets that were read"), table].into_iter().chain(listing("To finish the clean-up:", &commands)).collect()
+}
+
+fn changes(changes: &[BreakGlassAction]) -> Vec<Block> {
+    let commands: Vec<&str> = changes.iter().rev().map(|change| change.undo_command.as_str()).collect();
+    let undo = listing("To undo them, the newest first:", &commands);
+    let noted = changes.iter().filter(|change| !change.undo_note.is_empty());
+    let notes =
+        noted.map(|change| Block::Paragraph(format!("Record {} ({}): {}", change.record, change.operation, change.undo_note)));
+    [Block::Heading("Changes"), actions(changes)].into_iter().chain(undo).chain(notes).collect()
+}
+
+fn listing(introduction: &str, commands: &[&str]) -> Vec<Block> {
+    let commands: Vec<&str> = commands.iter().copied().filter(|command| !command.is_empty()).collect();
+    if commands.is_empty() {
+        Vec::new()
+    } else {
+        vec![Block::Paragraph(introduction.to_owned()), Block::Code(commands.join("\n"))]
+    }
+}
+
+fn actions(actions: &[BreakGlassAction]) -> Block {
+    let row = |one: &BreakGlassAction| {
+        let place = if one.environment.is_empty() { String::new() } else { format!("{}:", one.environment) };
+        let version = if one.version == 0 { String::new() } else { format!("@v{}", one.version) };
+        let subject = format!("{place}{}{version}", one.subject);
+        vec![one.record.to_string(), utc(one.at_ms), one.operation.clone(), subject, one.outcome.clone(), one.count.to_string()]
+    };
+    Block::Table(&["Record", "Time", "Operation", "Subject", "Outcome", "Count"], actions.iter().map(row).collect())
+}
+
+/// The signed approvals, each with the name of the file for its text. Names of approvers need not be valid file names.
+pub(super) fn signed(request: &BreakGlassRequest) -> Vec<(String, &BreakGlassApproval)> {
+    let signed = request.approvals.iter().filter(|approval| !approval.signature.is_empty());
+    signed.zip(1..).map(|(approval, number): (_, u32)| (format!("approval-{number}.txt"), approval)).collect()
+}
+
+pub(super) fn verify_commands(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<String> {
+    let namespace = status::shell_word(&report.signature_namespace);
+    let command = |(file, approval): (String, &BreakGlassApproval)| {
+        let signer = status::shell_word(&approval.approver);
+        format!("ssh-keygen -Y verify -f allowed_signers -I {signer} -n {namespace} -s {file}.sig < {file}")
+    };
+    signed(request).into_iter().map(command).collect()
+}
+
+fn signatures(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
+    let signed = signed(request);
+    if signed.is_empty() {
+        return Vec::new();
+    }
+    let advice = "Save the files below with LF line ends, or export them with --signatures. Compare the keys with a list that is kept \
+                  outside the cluster, then run:";
+    let mut blocks = vec![Block::Heading("Signed approvals"), Block::Paragraph(advice.to_owned())];
+    blocks.push(Block::Code(verify_commands(report, request).join("\n")));
+    blocks.push(Block::File("allowed_signers".to_owned(), report.allowed_signers.clone()));
+    for (file, approval) in signed {
+        blocks.push(Block::File(file.clone(), approval.signed_text.clone()));
+        blocks.push(Block::File(format!("{file}.sig"), approval.signature.clone()));
+    }
+    blocks
+}
+
+pub(super) fn document(report: &BreakGlassReport, request: &BreakGlassRequest) -> Value {
+    let exposure = |one: &BreakGlassExposure| {
+        json!({
+            "environment": one.environment,
+            "path": one.path,
+            "version": one.version,
+            "current_version": one.current_version,
+            "first_read": time::utc(one.first_read_at_ms),
+            "reads": one.reads,
+            "record": one.record,
+            "state": one.state,
+            "detail": one.detail,
+            "command": one.command,
+        })
+    };
+    let action = |one: &BreakGlassAction| {
+        json!({
+            "record": one.record,
+            "time": time::utc(one.at_ms),
+            "operation": one.operation,
+            "environment": one.environment,
+            "subject": one.subject,
+            "version": one.version,
+            "outcome": one.outcome,
+            "count": one.count,
+            "undo_command": one.undo_command,
+            "undo_note": one.undo_note,
+        })
+    };
+    json!({
+        "request": status::document(request),
+        "cluster": report.cluster,
+        "generated": time::utc(report.generated_at_ms),
+        "exposures": report.exposures.iter().map(exposure).collect::<Vec<_>>(),
+        "changes": report.changes.iter().map(action).collect::<Vec<_>>(),
+        "other_actions": report.other_actions.iter().map(action).collect::<Vec<_>>(),
+        "omitted": report.omitted,
+        "signature_namespace": report.signature_namespace,
+        "allowed_signers": report.allowed_signers,
+        "audit_tag": report.audit_tag,
+        "index": report.index,
+    })
+}

@@ -1,0 +1,217 @@
+//! How a request is shown: its state, its facts, and the commands that can follow.
+
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use crate::{
+    exit::{Doing, Failure},
+    output::{
+        mask::{harmless, harmless_lines},
+        time,
+    },
+    settings::Session,
+};
+
+type Request = v1::BreakGlassRequest;
+
+pub(super) async fn fetch(client: &Client, id: u64) -> Result<Request, Failure> {
+    client.break_glass().get(v1::GetBreakGlassRequest { id }).await.doing(|| format!("show the request {id}"))
+}
+
+pub(super) fn allows(request: &Request, action: &str) -> bool {
+    request.allowed_actions.iter().any(|allowed| allowed == action)
+}
+
+/// Reports a request that the command has changed.
+pub(super) fn print_change(session: &Session, request: &Request) -> Result<(), Failure> {
+    session.out.done(&document(request), &with_next_steps(request))
+}
+
+/// The state in a few words, for tables.
+pub(super) fn state(request: &Request) -> String {
+    let state = match request.state.as_str() {
+        "pending" => format!("pending ({} of {})", approved_by(request).len(), request.approvals_needed),
+        "active" if request.ends_at_ms > 0 => format!("active (ends {})", time::relative(request.ends_at_ms)),
+        "ended" if request.review_overdue => "ended, review overdue".to_owned(),
+        "ended" if request.review_due_at_ms > 0 => "ended, review due".to_owned(),
+        state => state.to_owned(),
+    };
+    if request.open_exposures > 0 { format!("{state}, {} exposed", request.open_exposures) } else { state }
+}
+
+fn approved_by(request: &Request) -> Vec<&str> {
+    request.approvals.iter().filter(|approval| approval.valid).map(|approval| approval.approver.as_str()).collect()
+}
+
+/// Where the request is, as a sentence that does not change while the request does not.
+pub(super) fn summary(request: &Request) -> String {
+    let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
+    let approved = approved_by(request);
+    let by = if request.closed_by.is_empty() { String::new() } else { format!(" by {}", request.closed_by) };
+    let why = if request.close_reason.is_empty() { String::new() } else { format!(": {}", request.close_reason) };
+    harmless(&match request.state.as_str() {
+        "pending" => {
+            let others: Vec<&str> = request.approvers.iter().map(String::as_str).filter(|one| !approved.contains(one)).collect();
+            let so_far = if approved.is_empty() { String::new() } else { format!(" ({})", approved.join(", ")) };
+            format!(
+                "{name} has {} of {} approvals{so_far}; waiting for {}",
+                approved.len(),
+                request.approvals_needed,
+                others.join(", ")
+            )
+        }
+        "approved" => format!("{name} is approved by {}; {} can activate it", approved.join(", "), request.requester),
+        "active" if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
+        "active" => format!("{name} is active until {}", time::local(request.ends_at_ms)),
+        "ended" if request.kind == "drill" => {
+            let last = request.approvals.iter().map(|approval| approval.approved_at_ms).max().unwrap_or_default();
+            let took = time::span(last.saturating_sub(request.requested_at_ms));
+            format!("{name} is complete: {} approved within {took}. Nothing was granted", approved.join(", "))
+        }
+        "ended" if by.is_empty() => format!("{name} has ended{why}"),
+        "reviewed" => format!("{name} was reviewed by {}", request.reviewed_by),
+        "expired" => format!("{name} has expired{why}"),
+        state => format!("{name} was {state}{by}{why}"),
+    })
+}
+
+/// The summary, and below it the commands that can follow.
+pub(super) fn with_next_steps(request: &Request) -> String {
+    harmless_lines(&format!("{}{}", summary(request), steps_text(&next_steps(request))))
+}
+
+/// Each step is what it does, and its command on a line of its own, ready to copy.
+pub(super) fn steps_text(steps: &[(String, String)]) -> String {
+    steps.iter().flat_map(|(what, command)| ["\n\n", what.as_str(), ":\n  ", command.as_str()]).collect()
+}
+
+fn next_steps(request: &Request) -> Vec<(String, String)> {
+    let (id, deadline) = (request.id, time::relative(request.expires_at_ms));
+    let step = |what: &str, verb: &str, flags: &str| (what.to_owned(), format!("holdfast break-glass {verb} {id}{flags}"));
+    let (is_pending, is_own) = (request.state == "pending", allows(request, "withdraw"));
+    let has_report = request.activated_at_ms > 0 && request.kind != "drill";
+    let report = match (request.state.as_str(), request.open_exposures) {
+        ("active", _) => "See what was done so far".to_owned(),
+        (_, 0) => "Read the report".to_owned(),
+        (_, count) => format!("Read the report; {count} of the versions that were read are not replaced yet"),
+    };
+    let reviewer = if allows(request, "review") { "Sign off the review" } else { "A reviewer signs it off with" };
+    let review = format!("{reviewer} (due {})", time::relative(request.review_due_at_ms));
+    [
+        (is_pending && is_own, step(&format!("Send this to the approvers (it expires {deadline})"), "approve", "")),
+        (is_pending && is_own, step("Wait for them and start", "activate", " --wait")),
+        (allows(request, "approve"), step(&format!("Approve it (it expires {deadline})"), "approve", "")),
+        (allows(request, "approve"), step("Or deny it", "deny", " --reason '…'")),
+        (allows(request, "activate"), step(&format!("Start it (the approval expires {deadline})"), "activate", "")),
+        (allows(request, "end"), step("End it early", "end", "")),
+        (has_report, step(&report, "report", "")),
+        (has_report && request.state == "ended", step(&review, "review", " --notes '…'")),
+    ]
+    .into_iter()
+    .filter_map(|(applies, step)| applies.then_some(step))
+    .collect()
+}
+
+/// What is known of a request. `format_time` decides the time zone. Steps that have not happened are empty.
+pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&'static str, String)> {
+    let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
+    let by = |stamp_ms: u64, who: &str| if who.is_empty() { moment(stamp_ms) } else { format!("{} by {who}", moment(stamp_ms)) };
+    let is_open = matches!(request.state.as_str(), "pending" | "approved");
+    let mut facts = vec![
+        ("request", request.id.to_string()),
+        ("kind", request.kind.clone()),
+        ("state", state(request)),
+        ("requester", request.requester.clone()),
+        ("reason", request.reason.clone()),
+        ("profile", request.profile.clone()),
+        ("policies", request.policies.join(", ")),
+        ("may also", exceptions(request.allow_permission_changes, request.allow_lasting_credentials)),
+        ("duration", if request.ttl_ms == 0 { String::new() } else { time::span(request.ttl_ms) }),
+        ("requested", moment(request.requested_at_ms)),
+        ("expires", if is_open { moment(request.expires_at_ms) } else { String::new() }),
+        ("approvers", request.approvers.join(", ")),
+    ];
+    facts.extend(request.approvals.iter().map(|approval| {
+        let remarks = [
+            (approval.mfa, "second factor"),
+            (!approval.signature.is_empty(), "signed"),
+            (!approval.valid, "no longer valid"),
+            (!approval.comment.is_empty(), approval.comment.as_str()),
+        ];
+        let remarks: String = remarks.into_iter().filter(|(applies, _)| *applies).flat_map(|(_, text)| ["; ", text]).collect();
+        ("approved", by(approval.approved_at_ms, &approval.approver) + &remarks)
+    }));
+    facts.extend([
+        ("activated", moment(request.activated_at_ms)),
+        ("ends", if request.state == "active" { moment(request.ends_at_ms) } else { String::new() }),
+        ("closed", by(request.closed_at_ms, &request.closed_by)),
+        ("closed because", request.close_reason.clone()),
+        ("cleaned up", moment(request.cleaned_up_at_ms)),
+        ("reviewers", if request.review_due_at_ms > 0 { request.reviewers.join(", ") } else { String::new() }),
+        ("review due", moment(request.review_due_at_ms)),
+        ("reviewed", by(request.reviewed_at_ms, &request.reviewed_by)),
+        ("review notes", request.review_notes.clone()),
+    ]);
+    facts
+}
+
+/// What a grant may do although grants normally may not.
+pub(super) fn exceptions(permission_changes: bool, lasting_credentials: bool) -> String {
+    let all = [(permission_changes, "change permissions"), (lasting_credentials, "create credentials that outlive the grant")];
+    all.into_iter().filter_map(|(is_allowed, what)| is_allowed.then_some(what)).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn document(request: &Request) -> Value {
+    let approval = |approval: &v1::BreakGlassApproval| {
+        json!({
+            "approver": approval.approver,
+            "approved": time::utc(approval.approved_at_ms),
+            "comment": approval.comment,
+            "mfa": approval.mfa,
+            "valid": approval.valid,
+            "signature": approval.signature,
+            "signed_text": approval.signed_text,
+            "ssh_key": approval.ssh_key,
+        })
+    };
+    json!({
+        "id": request.id,
+        "kind": request.kind,
+        "state": request.state,
+        "profile": request.profile,
+        "requester": request.requester,
+        "reason": request.reason,
+        "policies": request.policies,
+        "allow_permission_changes": request.allow_permission_changes,
+        "allow_lasting_credentials": request.allow_lasting_credentials,
+        "require_mfa": request.require_mfa,
+        "require_signature": request.require_signature,
+        "ttl_ms": request.ttl_ms,
+        "requested": time::utc(request.requested_at_ms),
+        "expires": time::utc(request.expires_at_ms),
+        "approvers": request.approvers,
+        "approvals_needed": request.approvals_needed,
+        "approvals": request.approvals.iter().map(approval).collect::<Vec<_>>(),
+        "activated": time::utc(request.activated_at_ms),
+        "ends": time::utc(request.ends_at_ms),
+        "accessor": request.accessor,
+        "closed": time::utc(request.closed_at_ms),
+        "closed_by": request.closed_by,
+        "close_reason": request.close_reason,
+        "cleaned_up": time::utc(request.cleaned_up_at_ms),
+        "open_exposures": request.open_exposures,
+        "reviewers": request.reviewers,
+        "review_due": time::utc(request.review_due_at_ms),
+        "review_overdue": request.review_overdue,
+        "reviewed": time::utc(request.reviewed_at_ms),
+        "reviewed_by": request.reviewed_by,
+        "review_notes": request.review_notes,
+        "allowed_actions": request.allowed_actions,
+    })
+}
+
+/// One word for a POSIX shell, in quotes if it needs them.
+pub(super) fn shell_word(text: &str) -> String {
+    let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-@:+".contains(&byte));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
