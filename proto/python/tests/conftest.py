@@ -95,7 +95,7 @@ class OnLoop:
 
     def __getattr__(self, name):
         member = getattr(self._target, name)
-        if name in ("rotation", "audit", "backups"):
+        if name in ("rotation", "audit", "backups", "break_glass"):
             return OnLoop(member, self._loop)
         if name == "watch":
             return lambda *args, **kwargs: self._iterate(member(*args, **kwargs))

@@ -19,7 +19,7 @@ def test_both_clients_have_the_same_methods(cluster):
     with holdfast.Client(profile=cluster.profile) as blocking:
         other = holdfast.AsyncClient(profile=cluster.profile)
         assert public(blocking) == public(other)
-        for part in ("rotation", "audit", "backups"):
+        for part in ("rotation", "audit", "backups", "break_glass"):
             assert public(getattr(blocking, part)) == public(getattr(other, part))
 
 

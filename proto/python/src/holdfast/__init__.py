@@ -8,6 +8,16 @@ with holdfast.Client() as client:
 """
 
 from ._auth import CertificateLogin, JwtLogin, KubernetesLogin, Login, MachineLogin, PasswordLogin
+from ._break_glass_models import (
+    Approval,
+    BreakGlassProfile,
+    BreakGlassRequest,
+    Exposure,
+    Grant,
+    GrantAction,
+    IncidentReport,
+    PendingApproval,
+)
 from ._client import AsyncClient, Client
 from ._errors import (
     AccessDeniedError,
@@ -34,21 +44,29 @@ from ._secret import Secret
 
 __all__ = [
     "AccessDeniedError",
+    "Approval",
     "AsyncClient",
     "AuditRecord",
     "BackendUnavailableError",
     "Backup",
+    "BreakGlassProfile",
+    "BreakGlassRequest",
     "CertificateLogin",
     "Change",
     "Client",
     "EnvironmentViolationError",
+    "Exposure",
+    "Grant",
+    "GrantAction",
     "Health",
+    "IncidentReport",
     "Indicator",
     "JwtLogin",
     "KubernetesLogin",
     "Login",
     "MachineLogin",
     "PasswordLogin",
+    "PendingApproval",
     "Restored",
     "RotationFailedError",
     "RotationStatus",

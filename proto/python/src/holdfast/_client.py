@@ -8,6 +8,7 @@ from typing import TypeVar
 
 from ._api.audit import AsyncAudit
 from ._api.backups import AsyncBackups
+from ._api.break_glass import AsyncBreakGlass
 from ._api.rotation import AsyncRotation
 from ._api.secrets import Secrets
 from ._auth import Login
@@ -125,6 +126,26 @@ class Backups(Wrapper[AsyncBackups]):
     prune = blocking(AsyncBackups.prune)
 
 
+class BreakGlass(Wrapper[AsyncBreakGlass]):
+    """`Client.break_glass`."""
+
+    request = blocking(AsyncBreakGlass.request)
+    wait = blocking(AsyncBreakGlass.wait)
+    activate = blocking(AsyncBreakGlass.activate)
+    approve = blocking(AsyncBreakGlass.approve)
+    deny = blocking(AsyncBreakGlass.deny)
+    withdraw = blocking(AsyncBreakGlass.withdraw)
+    end = blocking(AsyncBreakGlass.end)
+    review = blocking(AsyncBreakGlass.review)
+    get = blocking(AsyncBreakGlass.get)
+    list = blocking(AsyncBreakGlass.list)
+    report = blocking(AsyncBreakGlass.report)
+    inbox = blocking(AsyncBreakGlass.inbox)
+    put_profile = blocking(AsyncBreakGlass.put_profile)
+    profiles = blocking(AsyncBreakGlass.profiles)
+    delete_profile = blocking(AsyncBreakGlass.delete_profile)
+
+
 class Client(_BaseClient):
     """A client for one environment of a cluster. Share one among threads; it also keeps working after `fork`.
 
@@ -160,6 +181,10 @@ class Client(_BaseClient):
     @property
     def backups(self) -> Backups:
         return Backups(AsyncBackups(self._api))
+
+    @property
+    def break_glass(self) -> BreakGlass:
+        return BreakGlass(AsyncBreakGlass(self._api.transport))
 
     def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""
@@ -213,6 +238,10 @@ class AsyncClient(_BaseClient):
     @property
     def backups(self) -> AsyncBackups:
         return AsyncBackups(self._api)
+
+    @property
+    def break_glass(self) -> AsyncBreakGlass:
+        return AsyncBreakGlass(self._api.transport)
 
     async def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""
