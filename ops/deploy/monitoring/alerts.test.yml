@@ -380,3 +380,33 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 40m
         exp_samples: [{ labels: '{alertname="HoldfastRotationLate"}', value: 1 }]
+  - name: an overdue break-glass review
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_break_glass_reviews_overdue{job="holdfast",instance="node1"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="HoldfastBreakGlassReviewOverdue"}', value: 1 }]
+  - name: secrets exposed by break-glass
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x1500' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x1500' }
+      - { series: 'holdfast_break_glass_exposures_open{job="holdfast",instance="node1"}', values: '1x1500' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 1450m
+        exp_samples: [{ labels: '{alertname="HoldfastBreakGlassExposuresOpen"}', value: 1 }]
+  - name: a break-glass profile without approvers
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x500' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x500' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="break-glass"}', values: '1x500' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7h
+        exp_samples: [{ labels: '{alertname="HoldfastBreakGlassUnhealthy"}', value: 1 }]

@@ -241,6 +241,27 @@ groups:
         annotations:
           summary: "Unauthenticated clients send {{ $labels.job }} {{ $value | humanize }} requests a second"
           manual: operate/alerts.md#many-denied-requests
+      - alert: HoldfastBreakGlassReviewOverdue
+        expr: max by (job) (holdfast_break_glass_reviews_overdue) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A break-glass review of {{ $labels.job }} is overdue"
+          manual: operate/alerts.md#break-glass-needs-attention
+      - alert: HoldfastBreakGlassExposuresOpen
+        expr: max by (job) (holdfast_break_glass_exposures_open) > 0
+        for: 1d
+        labels: { severity: warning }
+        annotations:
+          summary: "Secrets of {{ $labels.job }} that were read under break-glass are not replaced"
+          manual: operate/alerts.md#break-glass-needs-attention
+      - alert: HoldfastBreakGlassUnhealthy
+        expr: max by (job) (holdfast_indicator_status{indicator="break-glass"}) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "Break-glass in {{ $labels.job }} needs attention, such as a profile that lacks approvers"
+          manual: operate/alerts.md#break-glass-needs-attention
       - alert: HoldfastRootTokenLeft
         expr: max by (job) (holdfast_indicator_status{indicator="root-token"}) > 0
         for: 6h
