@@ -31,6 +31,8 @@ pub const TOKEN_PREFIX: &str = "hf_";
 pub const SECRET_ID_PREFIX: &str = "hfs_";
 /// What a wrapping token starts with.
 pub const WRAP_PREFIX: &str = "hfw_";
+/// Follows each of these prefixes and makes it unique: Hugging Face uses `hf_` too.
+const SCANNER_MARK: &str = "401dfa57";
 
 /// The ring and what is derived from it.
 pub struct Sealing {
@@ -314,15 +316,19 @@ fn version_of(seal: &SealRef, payload: &Payload) -> Result<u32, SealingError> {
     if version == seal.key_version { Err(SealingError::Digest) } else { Ok(version) }
 }
 
-/// The text of a new token: 32 random bytes behind the prefix that scanners look for.
+/// The text of a new token.
 pub fn new_token(entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
     new_text(TOKEN_PREFIX, entropy)
 }
 
-/// 32 random bytes behind a prefix that scanners look for.
+/// A prefix and 64 hexadecimal digits: [`SCANNER_MARK`], 24 random bytes, and the CRC-32 of all the text before it.
+///
+/// Earlier releases mask only hexadecimal digits behind these prefixes, so the mark and the checksum are such digits too. The checksum is for
+/// scanners: nodes never verify it, because older tokens have none.
 pub fn new_text(prefix: &str, entropy: &dyn Entropy) -> zeroize::Zeroizing<String> {
-    let bytes: [u8; 32] = random(entropy);
-    zeroize::Zeroizing::new(format!("{prefix}{}", storage_crypto::hex::encode(&bytes)))
+    let bytes: [u8; 24] = random(entropy);
+    let body = zeroize::Zeroizing::new(format!("{prefix}{SCANNER_MARK}{}", storage_crypto::hex::encode(&bytes)));
+    zeroize::Zeroizing::new(format!("{}{:08x}", *body, crc32fast::hash(body.as_bytes())))
 }
 
 impl std::fmt::Debug for Sealing {

@@ -142,3 +142,17 @@ fn a_secret_of_the_system_opens_as_what_it_was_sealed_as_by_every_version_of_the
     assert_eq!(key_version(&newer).unwrap(), 2);
     assert_eq!(world.sealing.open_system("totp/ana", &newer).unwrap().expose(), b"seed");
 }
+
+#[test]
+fn new_tokens_have_a_unique_prefix_a_checksum_and_the_shape_that_earlier_releases_mask() {
+    let entropy = storage_crypto::SeededEntropy::new(1);
+    for prefix in [TOKEN_PREFIX, SECRET_ID_PREFIX, WRAP_PREFIX] {
+        let text = new_text(prefix, &entropy);
+        let digits = text.strip_prefix(prefix).unwrap();
+        assert!(digits.len() == 64 && digits.starts_with("401dfa57") && digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        let (body, checksum) = text.split_at(text.len() - 8);
+        assert_eq!(u32::from_str_radix(checksum, 16), Ok(crc32fast::hash(body.as_bytes())));
+        assert_eq!(node_domain::quoting::without_tokens(format!("a/{}/b", *text)), "a/[a token]/b");
+        assert_ne!(*text, *new_text(prefix, &entropy));
+    }
+}

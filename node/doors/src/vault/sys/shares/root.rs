@@ -6,7 +6,7 @@ use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use node_core::engine::sealing::TOKEN_PREFIX;
+use node_core::engine::sealing::{TOKEN_PREFIX, new_token};
 use node_domain::ids::TokenHash;
 use proto::v1;
 use serde_json::{Value, json};
@@ -115,7 +115,11 @@ async fn add(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
         }
     };
     let entropy = vault.door.sealing.entropy();
-    let text = Zeroizing::new(format!("{TOKEN_PREFIX}{}", *digits(entropy, password.len() - TOKEN_PREFIX.len())));
+    let text = match password.len() {
+        LENGTH => new_token(entropy),
+        // A shorter token has no room for the scanners' mark and the checksum.
+        length => Zeroizing::new(format!("{TOKEN_PREFIX}{}", *digits(entropy, length - TOKEN_PREFIX.len()))),
+    };
     let needed = current.len();
     let asked = vault.asked_by(call, "", v1::RootTokenRequest { current, ttl_ms: 0 });
     vault.seal.mint_root(&vault.door, asked, text.clone()).await?;
@@ -154,5 +158,6 @@ mod tests {
         assert_eq!(read, token.as_bytes());
         let entropy = SeededEntropy::new(1);
         assert!(digits(&entropy, LENGTH).len() == LENGTH && digits(&entropy, 9) != digits(&entropy, 9));
+        assert_eq!(new_token(&entropy).len(), LENGTH);
     }
 }
