@@ -33,11 +33,13 @@ pub enum Capability {
     Alerts = 1 << 16,
     /// Rules for values, limits, settings of environments.
     Governance = 1 << 17,
+    /// Search text for stored values, without reading them.
+    Scan = 1 << 18,
 }
 
 impl Capability {
     /// Every capability with its word.
-    pub const ALL: [(Capability, &'static str); 18] = [
+    pub const ALL: [(Capability, &'static str); 19] = [
         (Capability::Read, "read"),
         (Capability::Create, "create"),
         (Capability::Update, "update"),
@@ -56,6 +58,7 @@ impl Capability {
         (Capability::Identities, "identities"),
         (Capability::Alerts, "alerts"),
         (Capability::Governance, "governance"),
+        (Capability::Scan, "scan"),
     ];
 
     /// The capability that this word names.
@@ -78,8 +81,8 @@ impl Capability {
         at.map_or(&[], |at| &Capability::LIST[at..=at])
     }
 
-    const LIST: [Capability; 18] = {
-        let mut list = [Capability::Read; 18];
+    const LIST: [Capability; 19] = {
+        let mut list = [Capability::Read; 19];
         let mut at = 0;
         while at < list.len() {
             list[at] = Capability::ALL[at].0;
@@ -100,7 +103,8 @@ impl Capability {
 pub struct Capabilities(u32);
 
 impl Capabilities {
-    /// Every capability.
+    /// Every capability, as the root policy stores it. These bits are in the digest of the state and cannot change, so a rule with all of them
+    /// also covers the capabilities that were added later.
     pub const EVERY: Capabilities = Capabilities((1 << 18) - 1);
 
     /// The set of these words.
@@ -113,6 +117,11 @@ impl Capabilities {
             set |= Capability::parse(word)? as u32;
         }
         if set == 0 { Err(Rejection::invalid("a rule needs at least one capability")) } else { Ok(Capabilities(set)) }
+    }
+
+    /// What a rule with this set covers: see [`Capabilities::EVERY`].
+    pub(super) fn effective(self) -> Capabilities {
+        if self.covers(Capabilities::EVERY) { Capabilities(self.0 | Capability::Scan as u32) } else { self }
     }
 
     /// Whether `capability` is in the set.

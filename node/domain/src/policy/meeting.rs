@@ -18,7 +18,7 @@ impl Rule {
         };
         let share = |capability| self.capabilities.has(capability) && denial.capabilities.has(capability);
         same_place
-            && self.capabilities.meets(denial.capabilities)
+            && self.capabilities.effective().meets(denial.capabilities.effective())
             && (self.path.meets(&denial.path)
                 || (share(Governance) && name_one_connection(&self.path, &denial.path))
                 || ((share(Update) || share(Destroy)) && concerns_issuer(&self.path, &denial.path))

@@ -88,7 +88,7 @@ impl Tree {
 
     fn note(&mut self, node: usize, rule: &Rule) {
         if !rule.deny {
-            self.nodes[node].allowed_below = self.nodes[node].allowed_below.with(rule.capabilities);
+            self.nodes[node].allowed_below = self.nodes[node].allowed_below.with(rule.capabilities.effective());
         }
     }
 
@@ -217,15 +217,15 @@ impl Slot {
         // What earlier rules say already, this one is never the first to say.
         let always = first(&mut side.always.iter().map(|(capabilities, _)| *capabilities));
         if rule.conditions.is_empty() {
-            if !always.covers(rule.capabilities) {
-                side.always.push((rule.capabilities, number));
+            if !always.covers(rule.capabilities.effective()) {
+                side.always.push((rule.capabilities.effective(), number));
             }
             return;
         }
         let alike = side.sometimes.iter().rev().take(ALIKE_LOOKED_AT_MAX).filter(|(.., known)| *known == rule.conditions);
         let said = first(&mut alike.map(|(capabilities, ..)| *capabilities)).with(always);
-        if !said.covers(rule.capabilities) {
-            side.sometimes.push((rule.capabilities, number, rule.conditions.clone()));
+        if !said.covers(rule.capabilities.effective()) {
+            side.sometimes.push((rule.capabilities.effective(), number, rule.conditions.clone()));
         }
     }
 

@@ -7,7 +7,7 @@ use node_domain::command::{Expectation, Founding, TransactChange, TransactItem};
 use node_domain::event::Cause;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, Revision, RoleName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
-use node_domain::policy::{Capabilities, Capability, Conditions, PathPattern, Rule};
+use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::secret::{AboutChange, SecretType};
 use node_domain::state::{Left, Piece};
@@ -283,7 +283,7 @@ fn events_of_access() -> Vec<(String, Event)> {
         };
         Event::TokenCreated { token: Box::new(token) }
     };
-    let all_words: Vec<&str> = Capability::ALL.iter().map(|(_, word)| *word).collect();
+    let all_words: Vec<&str> = Capabilities::EVERY.words().collect();
     let rules =
         vec![rule("read list", "db/*", false), rule(&all_words.join(" "), "db/+/password", true), rule("tokens", "*", false)];
     vec![

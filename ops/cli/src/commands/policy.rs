@@ -29,7 +29,7 @@ Examples:
 A document has `rules`, each with environment, path, capabilities and, for a deny rule, deny: true. An optional `when` holds
 conditions: mfa: true, addresses: [10.0.0.0/8], hours: mon-fri/08:00-18:00 (UTC), token_age: 1h. All of them must be met.
 Paths: db/password, db/+/password (one segment), db/* (everything below), *.
-Capabilities: read, create, update, list, metadata, delete, destroy, promote, approve; tokens, policies, environments, audit, cluster,
+Capabilities: read, create, update, list, metadata, delete, destroy, promote, approve, scan; tokens, policies, environments, audit, cluster,
 keys, identities, alerts, governance.
 Anything that no rule allows is denied, and a deny rule overrides every allow rule. `holdfast policy explain` shows which one decides.";
 

@@ -7,7 +7,7 @@ use crate::state::State;
 use crate::token::Token;
 
 /// What a rule can allow on secrets, rather than on the system.
-const ON_SECRETS: [Capability; 9] = [
+const ON_SECRETS: [Capability; 10] = [
     Capability::Read,
     Capability::Create,
     Capability::Update,
@@ -17,6 +17,7 @@ const ON_SECRETS: [Capability; 9] = [
     Capability::Destroy,
     Capability::Promote,
     Capability::Approve,
+    Capability::Scan,
 ];
 
 /// A denial in `environment` as it is told: a violation where the token may do nothing at all there, and something elsewhere.
