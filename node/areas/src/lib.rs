@@ -6,6 +6,7 @@
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
 
 mod feature;
+mod scan;
 mod ssh;
 pub mod web;
 
@@ -20,7 +21,7 @@ use node_services::health::{Indicator, IndicatorSource};
 use node_services::request::grpc::Routes;
 
 /// Every feature.
-const FEATURES: &[Registration] = &[register::<ssh::Ssh>(), register::<web::Web>()];
+const FEATURES: &[Registration] = &[register::<ssh::Ssh>(), register::<web::Web>(), register::<scan::Scan>()];
 
 /// The metrics of all features.
 pub fn metrics() -> Vec<&'static Metric> {

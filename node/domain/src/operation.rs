@@ -10,6 +10,8 @@ mod entities;
 #[macro_use]
 mod pki;
 #[macro_use]
+mod scan;
+#[macro_use]
 mod ssh;
 #[macro_use]
 mod transit;
@@ -35,7 +37,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities]
+    [transit ssh pki entities scan]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

@@ -5,6 +5,7 @@ mod identity;
 mod leases;
 mod pki;
 mod rotation;
+mod scan;
 mod ssh;
 mod transit;
 
@@ -13,6 +14,7 @@ pub use identity::{CertRoles, Issuers, Login, Machines, Users, Wrapping};
 pub use leases::{LeasedCredentials, Leases};
 pub use pki::Pki;
 pub use rotation::{Connections, Rotations, Schedules};
+pub use scan::Scan;
 pub use ssh::Ssh;
 pub use transit::Transit;
 

@@ -21,6 +21,7 @@ pub mod membership;
 pub mod password;
 pub mod planted;
 pub mod ring;
+pub mod scan_tags;
 pub mod seal_file;
 pub mod seal_key;
 mod seal_kind;

@@ -194,6 +194,11 @@ impl Sealing {
         hash.iter().take(8).fold(0, |sum, byte| sum << 8 | u64::from(*byte))
     }
 
+    /// The key of one exported scan index. It is independent of the fingerprints' keys, which are never exported.
+    pub fn scan_key(&self, export: &[u8]) -> Key {
+        self.ring.read().lookup().derive("holdfast/v1/scan-export", &[self.cluster.as_slice(), export].concat())
+    }
+
     /// The same for one value in every environment; says nothing of the value to whoever lacks the key.
     fn reuse_fingerprint(&self, plaintext: &[u8]) -> [u8; 16] {
         let hash = self.reuse.keyed_hash(plaintext);

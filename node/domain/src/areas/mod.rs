@@ -11,6 +11,7 @@ pub mod leases;
 #[macro_use]
 mod plumbing;
 pub mod pki;
+pub mod scan;
 pub mod ssh;
 pub mod transit;
 
@@ -31,6 +32,7 @@ macro_rules! each_area {
             Ssh ssh: ssh::Ssh;
             Pki pki: pki::Pki;
             Entities entities: entities::Entities;
+            Scan scan: scan::Scan;
         }
     };
 }

@@ -53,6 +53,8 @@ words! {
         BreakGlass "break-glass",
         /// The review of emergency access is due, overdue or signed off.
         BreakGlassReview "break-glass-review",
+        /// A scan found the value of a secret.
+        Leak "leak",
     }
 }
 

@@ -129,6 +129,8 @@ impl Asked {
             | Operation::PromotionApply
             | Operation::RotationApprove
             | Operation::RotationReject
+            | Operation::ScanConsent
+            | Operation::ScanWithdraw
             | Operation::LeaseForget => Asked::Unknown,
             // Callers need no right to what is their own. The record does not say whether it was.
             Operation::TokenRenew

@@ -9,6 +9,7 @@ use node_domain::operation::Operation;
 use proto::v1;
 
 convert::asked! {
+    v1::ExportScanIndexRequest: prefix, v1::ReportScanMatchesRequest: prefix, v1::SetScanConsentRequest: scope, v1::ListScanConsentsRequest: prefix,
     v1::SshAuthorityRequest: name in Part::Authority.folder(), v1::PutSshAuthorityRequest: name in Part::Authority.folder(),
     v1::SshRoleRequest: name in Part::Role.folder(), v1::SshRole: name in Part::Role.folder(), v1::ListSshRolesRequest: prefix in Part::Role.folder(),
     v1::CreateSshPasswordRequest: role in Part::Password.folder(), v1::UseSshPasswordRequest: folder,

@@ -63,7 +63,12 @@ impl PoliciesService {
 
     async fn test(&self, call: Call<v1::TestPolicyRequest>) -> Reply<v1::TestPolicyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
-        let parsed = parse_question(&message).map(|mut question| {
+        let parsed = parse_question(&message).and_then(|question| match question.capability {
+            // An older leader could not decode the question.
+            Capability::Scan => self.0.view().state.check_level(Operation::ScanExport).map(|()| question),
+            _ => Ok(question),
+        });
+        let parsed = parsed.map(|mut question| {
             // A question about oneself comes from where one is.
             if question.whom == Whom::Oneself && message.address.is_empty() {
                 question.address = caller.ask.address;

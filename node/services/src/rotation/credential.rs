@@ -10,6 +10,12 @@ use zeroize::{Zeroize, Zeroizing};
 /// The bytes of a next version, and whether it has fields.
 pub(super) type Renewed = (Zeroizing<Vec<u8>>, bool);
 
+/// The part of a value that a rotation of passwords or tokens replaces. `None` beside a private key, because that is replaced instead.
+pub fn password_in(plaintext: &SecretBytes, structured: bool) -> Option<SecretBytes> {
+    let credential = Credential::read(plaintext.expose().to_vec().into(), structured).ok()?;
+    credential.password().filter(|_| credential.field("private_key").is_none())
+}
+
 /// What a version says.
 pub(super) enum Credential {
     /// A password, a token, a key.

@@ -24,6 +24,7 @@ mod whose;
 
 use crate::outgoing::Outgoing;
 use answering::Answering;
+pub use credential::password_in;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_adapters::Fault;

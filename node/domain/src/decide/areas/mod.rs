@@ -4,6 +4,7 @@ mod archive;
 mod entities;
 mod leases;
 mod pki;
+mod scan;
 mod ssh;
 mod transit;
 
@@ -42,6 +43,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
     match command {
         AreaCommand::Leases(command) => return leases::permit_again(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
+        AreaCommand::Scan(command) => return scan::permit(desk, command),
         // Callers revoke their own passwords without any right, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),
         _ => {}

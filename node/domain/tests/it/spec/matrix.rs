@@ -33,7 +33,7 @@ type Allowed = (Option<&'static str>, &'static str);
 static HOLDERS: [(&str, &[Allowed]); 13] = [
     ("nobody", &[]),
     ("no-policy", &[]),
-    ("reader", &[(Some("production"), "read list")]),
+    ("reader", &[(Some("production"), "read list scan")]),
     ("writer", &[(Some("production"), "read create update list metadata")]),
     ("owner", &[(Some("production"), "read create update list metadata delete destroy")]),
     ("developer", &[(Some("staging"), "read create update list metadata delete destroy")]),

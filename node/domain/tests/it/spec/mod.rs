@@ -27,6 +27,7 @@ pub(crate) mod recovery;
 mod repair;
 mod roles;
 pub(crate) mod rotation;
+mod scan;
 mod secrecy;
 pub(crate) mod ssh;
 mod tokens;
@@ -43,4 +44,4 @@ use words::*;
 use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
-const AREAS: &[matrix::OfArea] = &[pki::of_operation];
+const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation];

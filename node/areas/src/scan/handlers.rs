@@ -1,0 +1,169 @@
+//! The handlers of the gRPC service `Scan`. Values are opened only after the request's record has committed.
+
+use super::export_keys::{Cursor, ExportId, ExportKeys};
+use super::values::{Leak, Values};
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_core::strangers::shares::{Buckets, Measure};
+use node_domain::areas::AreaCommand;
+use node_domain::areas::scan::{Consent, ScanCommand, Scope};
+use node_domain::folder::Folder;
+use node_domain::ids::{EnvironmentName, PrincipalName};
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection};
+use node_services::api::convert;
+use node_services::request::{Call, Caller, Reply, ServiceContext, served};
+use parking_lot::Mutex;
+use proto::v1;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Pages and reports of one principal on one node.
+const RATE_LIMIT: Measure = Measure { most: 60.0, per_second: 1.0 };
+const PRINCIPALS_MAX: usize = 10_000;
+const MATCHES_MAX: usize = 100;
+
+pub(super) struct ScanService {
+    services: Arc<ServiceContext>,
+    buckets: Mutex<Buckets<PrincipalName>>,
+}
+
+served! {
+    scan_server::Scan for ScanService {
+        export_index(v1::ExportScanIndexRequest) -> v1::ScanIndex;
+        report_matches(v1::ReportScanMatchesRequest) -> v1::ReportScanMatchesResponse;
+        set_consent(v1::SetScanConsentRequest) -> v1::SetScanConsentResponse;
+        list_consents(v1::ListScanConsentsRequest) -> v1::ListScanConsentsResponse;
+    }
+}
+
+impl ScanService {
+    pub(super) fn new(services: Arc<ServiceContext>) -> ScanService {
+        ScanService { services, buckets: Mutex::new(Buckets::new(RATE_LIMIT, PRINCIPALS_MAX)) }
+    }
+
+    async fn export_index(&self, call: Call<v1::ExportScanIndexRequest>) -> Reply<v1::ScanIndex> {
+        let (caller, message) = self.services.receive(call, Operation::ScanExport);
+        let parsed = self.admit(&caller).await.and_then(|()| {
+            let cursor = Cursor::parse(&message.cursor, self.services.authn.clock.now(), self.services.sealing.entropy())?;
+            Ok((place(&message.environment, &message.prefix)?, cursor))
+        });
+        let command = parsed.as_ref().map_err(Rejection::clone).map(|((environment, folder), _)| {
+            scan(ScanCommand::Export { environment: environment.clone(), prefix: folder.as_str().to_owned() })
+        });
+        let done = self.services.submit(&caller, &message, command).await?;
+        let (place, cursor) = parsed?;
+        let values = self.values(&caller, &done.view, place, cursor.export)?;
+        let page = values.page(cursor.after).await?;
+        Ok(v1::ScanIndex { index: done.index, ..page })
+    }
+
+    async fn report_matches(&self, call: Call<v1::ReportScanMatchesRequest>) -> Reply<v1::ReportScanMatchesResponse> {
+        let (caller, message) = self.services.receive(call, Operation::ScanReport);
+        let parsed = self.admit(&caller).await.and_then(|()| {
+            convert::check_count("matches", message.matches.len(), MATCHES_MAX)?;
+            let export = ExportId::try_from(&message.export_id[..]);
+            let export = export.map_err(|_| Rejection::invalid("export_id must be that of an exported index"))?;
+            Ok((place(&message.environment, &message.prefix)?, export))
+        });
+        let command =
+            parsed.clone().map(|((environment, folder), _)| scan(ScanCommand::Report { environment, prefix: folder.into() }));
+        let done = self.services.submit(&caller, &message, command).await?;
+        let (place, export) = parsed?;
+        let values = self.values(&caller, &done.view, place, export)?;
+        let mut verdicts = Vec::with_capacity(message.matches.len());
+        for reported in &message.matches {
+            let leak = values.verify(reported).await?;
+            let confirmed = if leak.is_some() { "yes" } else { "no" };
+            metrics::counter!("holdfast_scan_matches_total", "confirmed" => confirmed).increment(1);
+            verdicts.push(match leak {
+                Some(leak) => self.record(&caller, &message, &values, leak).await?,
+                None => v1::ScanVerdict::default(),
+            });
+        }
+        Ok(v1::ReportScanMatchesResponse { verdicts, index: done.index })
+    }
+
+    async fn set_consent(&self, call: Call<v1::SetScanConsentRequest>) -> Reply<v1::SetScanConsentResponse> {
+        let operation = if call.message.withdraw { Operation::ScanWithdraw } else { Operation::ScanConsent };
+        let (caller, message) = self.services.receive_change(call, operation);
+        let command = convert::environment(&message.environment).and_then(|environment| {
+            let consent = Consent { environment, scope: Scope::parse(&message.scope)? };
+            Ok(scan(if message.withdraw { ScanCommand::Withdraw(consent) } else { ScanCommand::Consent(consent) }))
+        });
+        let done = self.services.submit(&caller, &message, command).await?;
+        Ok(v1::SetScanConsentResponse { index: done.index })
+    }
+
+    async fn list_consents(&self, call: Call<v1::ListScanConsentsRequest>) -> Reply<v1::ListScanConsentsResponse> {
+        let (caller, message) = self.services.receive(call, Operation::ScanConsentList);
+        let parsed = place(&message.environment, &message.prefix);
+        let command =
+            parsed.clone().map(|(environment, folder)| scan(ScanCommand::ListConsents { environment, prefix: folder.into() }));
+        let done = self.services.submit(&caller, &message, command).await?;
+        let (environment, folder) = parsed?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        let sight = state.sight(&asking, &environment);
+        let is_shown = |scope: &&Scope| match scope.prefix() {
+            Some(prefix) => {
+                (folder.holds(prefix) || folder.as_str().starts_with(prefix))
+                    && state.judge_listing(&asking, &environment, prefix).is_allowed()
+            }
+            None => folder.holds(scope.as_str()) && sight.shows(scope.as_str()),
+        };
+        let scopes = state.areas().scan.scopes(&environment).filter(is_shown).map(|scope| scope.as_str().to_owned()).collect();
+        Ok(v1::ListScanConsentsResponse { scopes, index: done.index })
+    }
+
+    /// Applies the rate limit, which is always on, because each call decrypts many values.
+    async fn admit(&self, caller: &Caller) -> Result<(), Rejection> {
+        self.services.check_known(caller).await?;
+        let principal = caller.token(&self.services.view())?.principal.clone();
+        self.buckets.lock().take(&principal, 1.0, Instant::now()).map_err(|wait| Rejection::Throttled {
+            what: format!("{principal} exceeded the rate limit for scans"),
+            retry_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1),
+        })
+    }
+
+    fn values<'a>(
+        &'a self,
+        caller: &Caller,
+        view: &'a View,
+        (environment, folder): (EnvironmentName, Folder),
+        export: ExportId,
+    ) -> Result<Values<'a>, Rejection> {
+        let asking = caller.asking(view, caller.token_of_answer(view)?);
+        let keys = ExportKeys::new(&self.services.sealing, export);
+        Ok(Values { services: &self.services, view, asking, environment, folder, keys })
+    }
+
+    /// Records a leak and raises its alert before the caller learns of it.
+    async fn record(
+        &self,
+        caller: &Caller,
+        asked: &v1::ReportScanMatchesRequest,
+        values: &Values<'_>,
+        Leak { secret, version, is_current }: Leak<'_>,
+    ) -> Reply<v1::ScanVerdict> {
+        let (state, environment) = (&values.view.state, &values.environment);
+        let command =
+            ScanCommand::RecordLeak { environment: environment.clone(), path: secret.path.clone(), version, is_current };
+        let recorded = self.services.decided(&caller.again().doing(Operation::ScanLeak), asked, Ok(scan(command))).await?;
+        // The rejection would name the path.
+        recorded.map_err(|_| Refused::failed_precondition("a secret or a permission changed during the report: scan again"))?;
+        let verdict = v1::ScanVerdict { confirmed: true, current: is_current, ..Default::default() };
+        if !state.sight(&values.asking, environment).shows(secret.path.as_str()) {
+            return Ok(verdict);
+        }
+        let rotatable = state.rotation().of(environment).schedule_on_request(secret).is_some();
+        Ok(v1::ScanVerdict { path: secret.path.to_string(), version, rotatable, ..verdict })
+    }
+}
+
+fn scan(command: ScanCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Scan(command)))
+}
+
+fn place(environment: &str, prefix: &str) -> Result<(EnvironmentName, Folder), Rejection> {
+    Ok((EnvironmentName::parse(environment)?, Folder::parse(prefix)?))
+}

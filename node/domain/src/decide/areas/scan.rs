@@ -1,0 +1,98 @@
+//! Who may export the index of stored values, report matches, and consent to the indexing of guessable values.
+
+use crate::areas::AreaEvent;
+use crate::areas::scan::{CONSENTS_MAX, Consent, ScanCommand, ScanEvent, ScanUpkeep};
+use crate::decide::{Answer, Context, Decided, Desk, alert};
+use crate::event::Event;
+use crate::guard::{AlertKind, Severity};
+use crate::ids::{EnvironmentName, SecretPath};
+use crate::operation::Operation;
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use crate::state::State;
+
+pub(super) fn decide(desk: &Desk<'_>, command: &ScanCommand) -> Decided {
+    permit(desk, command)?;
+    let consents = &desk.state.areas().scan;
+    let observed = |operation, environment: &EnvironmentName, prefix: &String| Event::Observed {
+        operation,
+        environment: Some(environment.clone()),
+        subject: prefix.clone(),
+    };
+    let event = match command {
+        ScanCommand::Export { environment, prefix } => observed(Operation::ScanExport, environment, prefix),
+        ScanCommand::Report { environment, prefix } => observed(Operation::ScanReport, environment, prefix),
+        ScanCommand::ListConsents { environment, prefix } => observed(Operation::ScanConsentList, environment, prefix),
+        ScanCommand::RecordLeak { environment, path, version, is_current } => {
+            return record_leak(desk, environment, path, *version, *is_current);
+        }
+        ScanCommand::Consent(consent) if consents.is_full() && !consents.contains(consent) => {
+            let why = format!("the limit of {CONSENTS_MAX} scan consents is reached: give consent for folders instead");
+            return Err(Rejection::Limit(why));
+        }
+        ScanCommand::Consent(consent) => event(ScanEvent::ConsentGiven(consent.clone())),
+        ScanCommand::Withdraw(consent) if !consents.contains(consent) => {
+            return Err(Rejection::not_found("scan consent", consent.scope.as_str()));
+        }
+        ScanCommand::Withdraw(consent) => event(ScanEvent::ConsentWithdrawn(consent.clone())),
+    };
+    Ok((vec![event], Answer::Done))
+}
+
+pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &ScanUpkeep) -> Decided {
+    match *upkeep {}
+}
+
+/// Checks the permissions of a command, also when it is repeated.
+pub(super) fn permit(desk: &Desk<'_>, command: &ScanCommand) -> Result<(), Rejection> {
+    desk.state.check_level(Operation::ScanExport)?;
+    let (capability, environment, prefix) = match command {
+        ScanCommand::Export { environment, prefix } | ScanCommand::Report { environment, prefix } => {
+            (Capability::Scan, environment, prefix)
+        }
+        ScanCommand::ListConsents { environment, prefix } => (Capability::List, environment, prefix),
+        ScanCommand::RecordLeak { environment, path, .. } => {
+            return desk.permit_operation(Operation::ScanLeak, environment, path.clone());
+        }
+        ScanCommand::Consent(consent) | ScanCommand::Withdraw(consent) => return permit_consent(desk, consent),
+    };
+    let permit = desk.state.authorize_under(&desk.asking(), capability, environment, prefix.clone());
+    permit.map_err(|rejection| desk.sharpened(environment, prefix, rejection))?;
+    desk.state.environment(environment)?;
+    desk.state.check_open_at(environment, prefix)
+}
+
+/// An index lets its holder guess a weak value, so only a caller who may read all values in the scope can allow it.
+fn permit_consent(desk: &Desk<'_>, Consent { environment, scope }: &Consent) -> Result<(), Rejection> {
+    for capability in [Capability::Metadata, Capability::Read] {
+        match scope.prefix() {
+            Some(prefix) => {
+                let permit = desk.state.authorize_all_under(&desk.asking(), capability, environment, prefix);
+                permit.map_err(|rejection| desk.sharpened(environment, prefix, rejection))?;
+            }
+            None => drop(desk.permit(capability, environment, SecretPath::parse(scope.as_str())?)?),
+        }
+    }
+    desk.state.environment(environment)?;
+    desk.state.check_open_at(environment, scope.prefix().unwrap_or(scope.as_str()))
+}
+
+/// A leak starts no rotation: otherwise every reader could cause an outage by reporting a value.
+fn record_leak(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath, version: u64, is_current: bool) -> Decided {
+    let secret = desk.state.environment(environment)?.secret(path)?;
+    let (severity, advice) = if !is_current {
+        (Severity::Warning, "it has been replaced; make sure that it no longer works".to_owned())
+    } else if desk.state.rotation.of(environment).schedule_on_request(secret).is_some() {
+        (Severity::Critical, format!("replace it with `holdfast rotate now {path} -e {environment} --emergency --reason leaked`"))
+    } else {
+        (Severity::Critical, format!("revoke it, and store a new one with `holdfast secret put {path} -e {environment}`"))
+    };
+    let text = format!("a scan by {} found the value of {path} v{version} in {environment}: {advice}", desk.token.principal);
+    let raised = alert(desk.state, AlertKind::Leak, severity, &format!("{environment}:{path} v{version}"), text);
+    let found = ScanEvent::LeakFound { environment: environment.clone(), path: path.clone(), secret: secret.id, version };
+    Ok((std::iter::once(event(found)).chain(raised).collect(), Answer::Done))
+}
+
+fn event(event: ScanEvent) -> Event {
+    Event::Area(AreaEvent::Scan(event))
+}
