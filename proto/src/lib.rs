@@ -1,10 +1,12 @@
 //! The wire contract of Holdfast: what clients speak ([`v1`]) and what nodes speak among themselves ([`peer::v1`]).
 //!
 //! # This crate never
-//! holds logic: only what the `.proto` files say, how their calls reach tonic, and a `Debug` without content for messages that carry secrets.
+//! holds logic: only what the `.proto` files say, how their calls reach tonic, a `Debug` without content for messages that carry secrets,
+//! and the sentences for warnings that responses carry as numbers.
 
 mod redacted;
 mod unary;
+mod warnings;
 
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));

@@ -98,9 +98,9 @@ impl TokensService {
         let token =
             if let Ok(Command::RevokeToken { accessor }) = &command { before.state.token_by_accessor(accessor) } else { None };
         let done = self.0.submit(&caller, &message, command).await?;
-        let warning = token
-            .and_then(|token| super::rotation::warnings::of_revoked_token(&before.state, &done.view.state, &token.principal));
-        Ok(v1::RevokeTokenResponse { index: done.index, warning })
+        let leases_ended =
+            token.map_or(0, |token| super::rotation::warnings::leases_ended(&before.state, &done.view.state, &token.principal));
+        Ok(v1::RevokeTokenResponse { index: done.index, leases_ended })
     }
 }
 

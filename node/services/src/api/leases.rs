@@ -81,8 +81,9 @@ impl CredentialsService {
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
         let named = EnvironmentName::parse(&message.environment).ok().zip(IdentityName::parse(&message.name).ok());
-        let warning = named.and_then(|(environment, name)| warnings::of_deleted_role(&done.view.state, &environment, &name));
-        Ok(v1::DeleteCredentialRoleResponse { index: done.index, warning })
+        let leases_remaining =
+            named.map_or(0, |(environment, name)| warnings::leases_of_role(&done.view.state, &environment, &name));
+        Ok(v1::DeleteCredentialRoleResponse { index: done.index, leases_remaining })
     }
 
     async fn create(&self, call: Call<v1::CreateCredentialsRequest>) -> Reply<v1::CreateCredentialsResponse> {

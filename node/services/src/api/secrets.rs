@@ -47,7 +47,7 @@ fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply
     answer.expires_at_ms = convert::show_end(secret.end_of(added));
     answer.rotation_due_at_ms = convert::show_end(secret.due_of(added));
     answer.unchanged = same && may_read(caller, done, &secret.path, environment);
-    answer.warning = warnings::of_change(&done.view.state, environment, path).filter(|_| !answer.unchanged);
+    answer.warning = warnings::of_new_version(&done.view.state, environment, path).filter(|_| !answer.unchanged).map(i32::from);
     Ok(answer)
 }
 

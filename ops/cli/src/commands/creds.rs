@@ -149,7 +149,7 @@ async fn delete(session: &Session, name: String) -> Result<(), Failure> {
     let request = v1::DeleteCredentialRoleRequest { environment: session.environment()?, name: name.clone() };
     let answer = session.client().await?.credentials().delete_role(request).await;
     let answer = answer.doing(|| format!("delete the credentials role {name}"))?;
-    answer.warning.iter().for_each(|warning| session.out.warn(warning));
+    answer.warning_text(&name).iter().for_each(|warning| session.out.warn(warning));
     session.out.done(&json!({ "name": name, "index": answer.index }), &format!("deleted the credentials role {name}"))
 }
 

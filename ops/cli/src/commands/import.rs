@@ -226,7 +226,9 @@ impl Import {
             async move {
                 let answer = client.secrets().put(request).await.doing(|| format!("write {path}"));
                 bar.inc(1);
-                answer.iter().flat_map(|answer| &answer.warning).for_each(|warning| bar.suspend(|| session.out.warn(warning)));
+                if let Some(warning) = answer.as_ref().ok().and_then(|answer| answer.warning_text(&path)) {
+                    bar.suspend(|| session.out.warn(&warning));
+                }
                 let fate = self.fate(answer);
                 (path, fate)
             }

@@ -111,7 +111,7 @@ impl Expect {
 
 /// Says that a version was written, and what becomes of it.
 fn wrote(session: &Session, path: &str, environment: &str, answer: &v1::PutResponse) -> Result<(), Failure> {
-    answer.warning.iter().for_each(|warning| session.out.warn(warning));
+    answer.warning_text(path).iter().for_each(|warning| session.out.warn(warning));
     let mut document = json!({
         "environment": environment,
         "path": path,

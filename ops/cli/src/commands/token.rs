@@ -247,7 +247,7 @@ async fn revoke(session: &Session, accessor: Option<String>) -> Result<(), Failu
         super::confirm(session, &format!("{others} other tokens were created with {accessor} and will be revoked with it."))?;
     }
     let answer = client.tokens().revoke(request).await.doing(|| format!("revoke {accessor}"))?;
-    answer.warning.iter().for_each(|warning| session.out.warn(warning));
+    answer.warning_text().iter().for_each(|warning| session.out.warn(warning));
     let with_it = match others {
         None | Some(0) => String::new(),
         Some(others) => format!(", and with it {others} other tokens that were created with it"),

@@ -9,29 +9,32 @@ use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, IdentityName, PrincipalName};
 use node_domain::rotation::{Connection, Phase, Schedule, Target};
 use node_domain::secret::Secret;
+use proto::v1::WriteWarning;
 
 /// Most secrets that are examined for one warning, on a thread that also answers other calls.
 const EXAMINED_MAX: usize = 5_000;
 
 /// The warning for a new version of a secret that has an earlier one.
 pub(crate) fn of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<String> {
+    kind_of_write(state, environment, path).map(|warning| warning.text(path))
+}
+
+fn kind_of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<WriteWarning> {
     let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
     if home.runs.get(&secret.id).is_some_and(|run| run.beginning.account.is_some() && run.phase != Phase::Waiting) {
-        return Some(format!(
-            "{path} is being rotated through a connection: Holdfast will set the password of this value in the database"
-        ));
+        return Some(WriteWarning::RotationInProgress);
     }
     if home.administered_by(&secret.path).next().is_some() {
-        return Some(format!(
-            "a connection logs in with {path}, and writing it changes no password in the database. Rotations and leases depend on it: \
-             run `holdfast connection check NAME`"
-        ));
+        return Some(WriteWarning::UsedByConnection);
     }
-    home.schedule(secret)?.outside.as_ref()?;
-    Some(format!(
-        "{path} is rotated through a connection, and writing it changes no password in the database. Clients cannot log in unless the \
-         database has the password of this value"
-    ))
+    home.schedule(secret)?.outside.as_ref().map(|_| WriteWarning::RotatedByConnection)
+}
+
+/// The warning for the version that has just been added to a secret, in the state after it.
+pub(crate) fn of_new_version(state: &State, environment: &str, path: &str) -> Option<WriteWarning> {
+    let environment = EnvironmentName::parse(environment).ok()?;
+    connected(state, &environment, path)?.live().filter(|newest| newest.number > 1)?;
+    kind_of_write(state, &environment, path)
 }
 
 /// The warning for a secret whose newest version is deleted or destroyed.
@@ -100,20 +103,17 @@ pub(super) fn of_moved_connection(
     })
 }
 
-pub(crate) fn of_deleted_role(state: &State, environment: &EnvironmentName, role: &IdentityName) -> Option<String> {
+/// The number of a role's leases that are still valid.
+pub(crate) fn leases_of_role(state: &State, environment: &EnvironmentName, role: &IdentityName) -> u64 {
     let prefix = format!("{role}/");
-    let count = state.areas().leases.under(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count();
-    (count > 0).then(|| {
-        format!("its leases stay valid until they expire ({count} now): `holdfast lease revoke --prefix {prefix}` ends them")
-    })
+    state.areas().leases.under(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count() as u64
 }
 
-/// The leases of a token's principal that end because the token was revoked between the two states.
-pub(crate) fn of_revoked_token(before: &State, after: &State, principal: &PrincipalName) -> Option<String> {
+/// The number of a principal's leases that end because a token was revoked between the two states.
+pub(crate) fn leases_ended(before: &State, after: &State, principal: &PrincipalName) -> u64 {
     let now = after.stamp();
     let held = before.areas().leases.owned_by(principal);
-    let count = held.filter(|lease| before.is_over(lease, now).is_none() && after.is_over(lease, now).is_some()).count();
-    (count > 0).then(|| format!("leases end with their token: the database users of {count} are removed, with their sessions"))
+    held.filter(|lease| before.is_over(lease, now).is_none() && after.is_over(lease, now).is_some()).count() as u64
 }
 
 /// The secret at a path, in an environment that has connections.
