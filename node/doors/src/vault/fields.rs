@@ -81,6 +81,11 @@ impl Call {
         self.with_usage(|usage| usage.warnings.push(warning.into()));
     }
 
+    /// Passes on the warnings of a service.
+    pub(super) fn warn_all(&self, warnings: impl IntoIterator<Item = String>) {
+        self.with_usage(|usage| usage.warnings.extend(warnings));
+    }
+
     /// Whether the request has this field with a value other than its default. This does not count as a use.
     pub(super) fn asks_for(&self, name: &str) -> bool {
         self.sent(name).is_some_and(|value| !asks_for_nothing(name, &value))

@@ -214,6 +214,7 @@ fn is_fixed(vault: &Vault, call: &Call, accessor: &str) -> bool {
 /// Ends a token, where it has not ended already.
 pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<Answer, Refusal> {
     let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(v1::RevokeTokenRequest { accessor }).await;
+    call.warn_all(revoked.as_ref().ok().and_then(|revoked| revoked.get_ref().warning_text()));
     done_or(revoked, Code::NotFound)?;
     Ok(Answer::Nothing)
 }
@@ -225,7 +226,7 @@ async fn revoke_named(call: &Call) -> Result<Answer, Refusal> {
         Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
             Ok(Answer::done(vec!["No token found with this accessor".to_owned()]))
         }
-        revoked => Ok(revoked.map(|_| Answer::Nothing)?),
+        revoked => Ok(Answer::done(revoked?.into_inner().warning_text().into_iter().collect())),
     }
 }
 

@@ -167,10 +167,9 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     if let (Err(_), Some((admin, version @ 2..))) = (&put, kept) {
         put_back(call, environment, admin, version).await;
     }
-    let lacking = put?;
+    let warnings = put?;
     keep_said(call, environment, name, is_new, said).await?;
-    let warning = (!lacking.is_empty()).then(|| format!("the admin user lacks privileges: {}", lacking.join("; ")));
-    Ok(Answer::done(warning.into_iter().collect()))
+    Ok(Answer::done(warnings))
 }
 
 /// A connection that is there goes on with the password that it had, where the new one does not log in.

@@ -69,7 +69,9 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
 
 pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let asked = v1::DeleteCredentialRoleRequest { environment: environment.to_owned(), name: name.to_owned() };
-    done_or(client!(call.asker(), credentials_client::CredentialsClient).delete_role(asked).await, tonic::Code::NotFound)?;
+    let deleted = client!(call.asker(), credentials_client::CredentialsClient).delete_role(asked).await;
+    call.warn_all(deleted.as_ref().ok().and_then(|deleted| deleted.get_ref().warning_text(name)));
+    done_or(deleted, tonic::Code::NotFound)?;
     Ok(Answer::Nothing)
 }
 

@@ -158,8 +158,9 @@ pub(in crate::vault) async fn remove(target: &Target<'_>) -> Result<Answer, Refu
     };
     let destroyed = client!(target.call.asker(), secrets_client::SecretsClient).destroy(asked).await;
     match destroyed {
+        Ok(destroyed) => target.call.warn_all(destroyed.into_inner().warning),
         Err(status) if !is_of_state(&status) => return Err(status.into()),
-        _ => {}
+        Err(_) => {}
     }
     let Some(known) = target.known().filter(Known::is_there) else { return Ok(Answer::Nothing) };
     // What somebody has put meanwhile is his, and stays.

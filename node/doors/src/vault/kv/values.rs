@@ -116,7 +116,7 @@ impl Target<'_> {
                     metadata,
                 };
                 match client!(self.call.asker(), secrets_client::SecretsClient).put(put).await {
-                    Ok(put) => return self.written(put.into_inner().version),
+                    Ok(put) => return self.stored(put.into_inner()),
                     // The value alone takes fewer rights.
                     Err(status) if has_metadata && status.code() == Code::PermissionDenied => {
                         if self.settings.ttl_ms > 0 {
@@ -150,6 +150,12 @@ impl Target<'_> {
                 ..Default::default()
             }
         })
+    }
+
+    /// The response to a write, with the service's warning about it.
+    fn stored(&self, put: v1::PutResponse) -> Result<Answer, Refusal> {
+        self.call.warn_all(put.warning_text(&self.path));
+        self.written(put.version)
     }
 
     fn written(&self, version: u64) -> Result<Answer, Refusal> {
@@ -309,7 +315,7 @@ async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, ca
         expect: start.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
     };
     match client!(target.call.asker(), secrets_client::SecretsClient).patch(patch).await {
-        Ok(patched) => target.written(patched.into_inner().version),
+        Ok(patched) => target.stored(patched.into_inner()),
         Err(status) if is_of_state(&status) => {
             Err(unpatched(target.known().as_ref(), cas).unwrap_or_else(|| mismatch(status, start)))
         }

@@ -64,9 +64,11 @@ async fn ask(target: &Target<'_>, change: Change, versions: Vec<u64>) -> Result<
         Change::Destroy => secrets.destroy(asked).await,
     };
     match done {
-        Err(status) if !is_of_state(&status) => Err(status.into()),
-        _ => Ok(()),
+        Ok(done) => target.call.warn_all(done.into_inner().warning),
+        Err(status) if !is_of_state(&status) => return Err(status.into()),
+        Err(_) => {}
     }
+    Ok(())
 }
 
 /// A list, or a text with commas, as the command line sends it.

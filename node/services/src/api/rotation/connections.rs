@@ -124,8 +124,13 @@ impl ConnectionsService {
             Ok((command, lacking)) => (Ok(command), lacking.missing),
             Err(rejection) => (Err(rejection), Vec::new()),
         };
-        self.0.submit(&caller, &message, command).await?;
-        Ok(lacking)
+        let before = self.0.view();
+        let done = self.0.submit(&caller, &message, command).await?;
+        let (environment, new) = parse(&message)?;
+        let old = before.state.rotation().of(&environment).connections.get(&new.name);
+        let moved = old.and_then(|old| warnings::of_moved_connection(&done.view.state, &environment, old, &new));
+        let lacking = (!lacking.is_empty()).then(|| format!("the admin user lacks privileges: {}", lacking.join("; ")));
+        Ok(lacking.into_iter().chain(moved).collect())
     }
 
     async fn known(&self, caller: &Caller, message: &v1::ConnectionRequest) -> Result<(EnvironmentName, Connection), Rejection> {
