@@ -46,6 +46,8 @@ pub struct Directory {
     pub starttls: bool,
     /// Who may sign for the servers, as PEM, and nobody else. `None`: the authorities that this machine believes.
     pub ca_pem: Option<String>,
+    /// Whether a server that offers only TLS 1.2 is refused.
+    pub requires_tls13: bool,
     /// Who looks for people and groups. Without a password it is nobody in particular.
     pub finder: Login,
     /// Whether people are looked for even where nobody in particular does it. Otherwise their entry follows from their name.
@@ -135,7 +137,11 @@ impl Directory {
     /// # Errors
     /// When an address or an authority cannot be used.
     pub fn ways(&self) -> Result<Ways, Fault> {
-        ways(&self.url, self.starttls, &Tls::Verified { ca_pem: self.ca_pem.clone() }).map(Ways)
+        let mut ways = ways(&self.url, self.starttls, &Tls::Verified { ca_pem: self.ca_pem.clone() })?;
+        if self.requires_tls13 {
+            ways.iter_mut().try_for_each(|way| way.wire.require_tls13())?;
+        }
+        Ok(Ways(ways))
     }
 
     /// Whom the directory knows by this name and password: `None` where the name or the password is wrong, or he is shut out there.
@@ -304,6 +310,7 @@ mod tests {
             url,
             starttls: false,
             ca_pem: None,
+            requires_tls13: false,
             finder: Login { user: String::new(), password: String::new().into() },
             is_searched: true,
             people: "ou=people".into(),
@@ -331,6 +338,25 @@ mod tests {
         let ways = directory.ways().unwrap();
         let opened = tokio::time::timeout(ANSWER / 2, directory.open(&ways.0)).await;
         assert!(opened.is_ok_and(|session| session.is_ok()));
+    }
+
+    #[tokio::test]
+    async fn a_server_without_tls_13_is_refused_where_that_is_required() {
+        let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        let key = rustls::pki_types::PrivateKeyDer::Pkcs8(certified.signing_key.serialize_der().into());
+        let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into());
+        let config = config.with_protocol_versions(&[&rustls::version::TLS12]).unwrap().with_no_client_auth();
+        let config = config.with_single_cert(vec![certified.cert.der().clone()], key).unwrap();
+        let (acceptor, listener) =
+            (tokio_rustls::TlsAcceptor::from(std::sync::Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let url = format!("ldaps://{}", listener.local_addr().unwrap());
+        for requires_tls13 in [false, true] {
+            let directory = Directory { ca_pem: Some(certified.cert.pem()), requires_tls13, ..directory(url.clone()) };
+            let ways = directory.ways().unwrap();
+            let accept = async { acceptor.accept(listener.accept().await.unwrap().0).await };
+            let (opened, _) = tokio::join!(directory.open(&ways.0), accept);
+            assert_eq!(opened.is_err(), requires_tls13);
+        }
     }
 
     #[test]

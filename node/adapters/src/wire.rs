@@ -43,6 +43,16 @@ impl Wire {
         Ok(Wire { host, port, security })
     }
 
+    /// Refuses servers that do not offer TLS 1.3, unless TLS is off.
+    pub(crate) fn require_tls13(&mut self) -> Result<(), Fault> {
+        if let Some(security) = &mut self.security {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(security.authorities.iter().cloned());
+            security.config = client_config(roots, &[&rustls::version::TLS13])?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn dial(&self) -> Result<TcpStream, Fault> {
         let stream = TcpStream::connect((self.host.as_str(), self.port)).await.map_err(|error| self.away(&error))?;
         stream.set_nodelay(true).map_err(|error| self.away(&error))?;
@@ -141,12 +151,19 @@ impl Security {
             };
             return Err(Fault::Refused(why.to_owned()));
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| Fault::Refused(format!("cannot set up TLS: {error}")))?;
-        Ok(Security { authorities, config: Arc::new(config.with_root_certificates(roots).with_no_client_auth()) })
+        Ok(Security { authorities, config: client_config(roots, rustls::DEFAULT_VERSIONS)? })
     }
+}
+
+fn client_config(
+    roots: RootCertStore,
+    versions: &[&'static rustls::SupportedProtocolVersion],
+) -> Result<Arc<ClientConfig>, Fault> {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(versions)
+        .map_err(|error| Fault::Refused(format!("cannot set up TLS: {error}")))?;
+    Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
 }
 
 fn host_and_port(address: &str, usual_port: u16) -> Option<(String, u16)> {

@@ -50,6 +50,11 @@ impl Outgoing {
             .map_err(|error| format!("cannot create the client for outgoing requests: {}", chain(&error)))
     }
 
+    /// The same settings without `outgoing.ca`, for a server whose CAs are configured elsewhere.
+    pub(crate) fn without_ca(&self) -> Outgoing {
+        Outgoing { config: OutgoingConfig { ca: None, ..self.config.clone() }, systems: self.systems.clone() }
+    }
+
     /// What such a client is built from.
     ///
     /// # Errors

@@ -166,6 +166,8 @@ pub fn places(issuer: &str, told: &Map<String, Value>) -> Result<Map<String, Val
 pub struct Client {
     /// What is kept of the issuer ([`places`]).
     pub(crate) places: Map<String, Value>,
+    /// The only CAs that are trusted for those places. Empty: those of the node.
+    pub(crate) ca_pem: String,
     pub id: String,
     pub secret: Zeroizing<String>,
 }
@@ -242,7 +244,7 @@ async fn traded(sets: &KeySets, client: &Client, code: &Code) -> Result<Option<T
     let form = written_form(&form);
     // In this header, too, both are written as in a form (RFC 6749).
     let written = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-    let answer = sets.send(|http| {
+    let answer = sets.send(&client.ca_pem, |http| {
         let asked =
             http.post(place).header("content-type", "application/x-www-form-urlencoded").header("accept", "application/json");
         let asked = asked.body(form);
@@ -291,7 +293,7 @@ pub(crate) async fn complete(sets: &KeySets, client: &Client, traded: &Traded, c
     if place.is_empty() || traded.access.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
         return;
     }
-    match told_besides(sets, place, &traded.access).await {
+    match told_besides(sets, (place, &client.ca_pem), &traded.access).await {
         // It may be about somebody else, whose token was put in place of this one.
         Ok(more) if more.get("sub") == claims.get("sub") => {
             for (name, value) in more {
@@ -303,9 +305,9 @@ pub(crate) async fn complete(sets: &KeySets, client: &Client, traded: &Traded, c
     }
 }
 
-async fn told_besides(sets: &KeySets, place: &str, access: &str) -> Result<Map<String, Value>, String> {
+async fn told_besides(sets: &KeySets, (place, ca_pem): (&str, &str), access: &str) -> Result<Map<String, Value>, String> {
     check_address(place)?;
-    let answer = sets.send(|http| http.get(place).bearer_auth(access)).await?;
+    let answer = sets.send(ca_pem, |http| http.get(place).bearer_auth(access)).await?;
     serde_json::from_slice(&whole(answer).await?).map_err(|_| "its response is not valid JSON".to_owned())
 }
 
@@ -462,7 +464,7 @@ mod tests {
         ];
         let (url, asked) = issuer(answers).await;
         let places = PLACES.map(|name| (name.to_owned(), Value::from(url.as_str()))).into_iter().collect();
-        let client = Client { places, id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
+        let client = Client { places, ca_pem: String::new(), id: "hold fast".into(), secret: Zeroizing::new("s3:cret".into()) };
         let text = |text: &str| Zeroizing::new(text.to_owned());
         let code = Code { text: text("c&d"), verifier: text("v"), redirect: "http://localhost/".into() };
         let (sets, browsers) = (KeySets::new(Outgoing::default()), Browsers::new());

@@ -61,6 +61,7 @@ pub fn directory(settings: &Map<String, Value>, password: Option<String>) -> Dir
         url: text("url"),
         starttls: is("starttls"),
         ca_pem: Some(text("certificate")).filter(|pem| !pem.is_empty()),
+        requires_tls13: text("tls_min_version") == "tls13",
         finder: Login { user: text("binddn"), password: password.unwrap_or_default().into_bytes().into() },
         is_searched: is("discoverdn"),
         people: text("userdn"),

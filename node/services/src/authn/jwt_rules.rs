@@ -1,4 +1,4 @@
-//! Which algorithms and how much clock skew an issuer accepts. Clients of Vault set both, on the mount and on the role.
+//! Which algorithms, which CAs and how much clock skew an issuer accepts. Clients of Vault set these on the mount and on the role.
 
 use jsonwebtoken::Algorithm;
 use serde_json::{Map, Value};
@@ -28,11 +28,18 @@ pub struct JwtRules {
     pub(super) after_expiry_seconds: u64,
     /// How long before `nbf` a token is already accepted.
     pub(super) before_start_seconds: u64,
+    /// The only CAs that are trusted for the issuer's servers. Empty: those of the node.
+    pub(crate) ca_pem: String,
 }
 
 impl Default for JwtRules {
     fn default() -> JwtRules {
-        JwtRules { algorithms: DEFAULT.to_vec(), after_expiry_seconds: LEEWAY_SECONDS, before_start_seconds: LEEWAY_SECONDS }
+        JwtRules {
+            algorithms: DEFAULT.to_vec(),
+            after_expiry_seconds: LEEWAY_SECONDS,
+            before_start_seconds: LEEWAY_SECONDS,
+            ca_pem: String::new(),
+        }
     }
 }
 
@@ -52,8 +59,16 @@ impl JwtRules {
             algorithms: if names.is_empty() { DEFAULT.to_vec() } else { names.into_iter().filter_map(algorithm).collect() },
             after_expiry_seconds: narrowed("expiration_leeway"),
             before_start_seconds: narrowed("not_before_leeway"),
+            ca_pem: ca_pem(mount).to_owned(),
         }
     }
+}
+
+/// The CAs in the settings of a mount that apply to its source of keys, as PEM. Empty if it names none.
+#[must_use]
+pub fn ca_pem(mount: &Map<String, Value>) -> &str {
+    let text = |name: &str| mount.get(name).and_then(Value::as_str).unwrap_or_default();
+    text(if text("oidc_discovery_url").is_empty() { "jwks_ca_pem" } else { "oidc_discovery_ca_pem" })
 }
 
 /// Whether tokens that are signed with the algorithm of this name can be verified.

@@ -103,12 +103,9 @@ impl KeySets {
 
     /// The set at an address: one that holds the key asked for, or else the newest there is. While the issuer does not answer, the last set
     /// goes on counting for an hour.
-    pub(crate) async fn fetch(&self, url: &str, key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
-        self.fetch_trusting((url, ""), key).await
-    }
-
-    /// As `fetch`, from a server whose certificate was issued by one of the authorities in a PEM text.
-    pub(super) async fn fetch_trusting(&self, server: (&str, &str), key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
+    ///
+    /// `server` is its URL, and the only CAs to trust as PEM. Without any, the node's own apply.
+    pub(crate) async fn fetch(&self, server: (&str, &str), key: Option<&str>) -> Result<Arc<JwkSet>, NotNow> {
         self.fetch_at(server, key, Instant::now()).await
     }
 
@@ -155,9 +152,9 @@ impl KeySets {
     ///
     /// # Errors
     /// When it does not answer, or is another.
-    pub async fn configuration(&self, issuer: &str) -> Result<(Map<String, Value>, String), String> {
+    pub async fn configuration(&self, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
         let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let told = serde_json::from_slice(&self.bytes(&url).await?);
+        let told = serde_json::from_slice(&self.bytes(&url, ca_pem).await?);
         let told: Map<String, Value> = told.map_err(|_| "its response is not valid JSON".to_owned())?;
         let text = |name: &str| told.get(name).and_then(Value::as_str);
         if text("issuer").map(|named| named.trim_end_matches('/')) != Some(issuer.trim_end_matches('/')) {
@@ -168,13 +165,12 @@ impl KeySets {
     }
 
     async fn read(&self, url: &str, ca_pem: &str) -> Result<JwkSet, String> {
-        check_address(url)?;
-        parse(&whole(self.send_trusting(ca_pem, |http| http.get(url)).await?).await?)
+        parse(&self.bytes(url, ca_pem).await?)
     }
 
-    async fn bytes(&self, url: &str) -> Result<Vec<u8>, String> {
+    async fn bytes(&self, url: &str, ca_pem: &str) -> Result<Vec<u8>, String> {
         check_address(url)?;
-        whole(self.send(|http| http.get(url)).await?).await
+        whole(self.send(ca_pem, |http| http.get(url)).await?).await
     }
 
     /// Posts a token review, which is JSON, with `token` as the credential. Unauthenticated clients cause such requests, so their number is limited.
@@ -184,7 +180,7 @@ impl KeySets {
         let _turn = tokio::time::timeout(TURN, turns.acquire()).await.map_err(|_| Unanswered::Busy)?;
         let post =
             |http: &reqwest::Client| http.post(url).bearer_auth(token).header("content-type", "application/json").body(review);
-        let answer = self.send_trusting(ca_pem, post).await.map_err(Unanswered::Unreachable)?;
+        let answer = self.send(ca_pem, post).await.map_err(Unanswered::Unreachable)?;
         match answer.status() {
             reqwest::StatusCode::UNAUTHORIZED => Err(Unanswered::Unauthorized),
             reqwest::StatusCode::FORBIDDEN => Err(Unanswered::Forbidden),
@@ -203,26 +199,19 @@ impl KeySets {
         self.place(host).kept.lock().tried.is_some_and(|tried| tried.elapsed() < AGAIN)
     }
 
+    /// If `ca_pem` has certificates, no other CA is trusted: neither the system's nor those of the setting `outgoing.ca`.
     pub(super) fn send(
-        &self,
-        asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
-    ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
-        self.send_trusting("", asking)
-    }
-
-    /// Certificates in `ca_pem` replace the system's authorities. Those of the setting `outgoing.ca` are always trusted.
-    fn send_trusting(
         &self,
         ca_pem: &str,
         asking: impl FnOnce(&reqwest::Client) -> reqwest::RequestBuilder + Send,
     ) -> impl Future<Output = Result<reqwest::Response, String>> + Send {
         let authorities = reqwest::Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
+        let outgoing = if authorities.is_empty() { self.outgoing.clone() } else { self.outgoing.without_ca() };
         let adapt = move |builder: reqwest::ClientBuilder| {
             if authorities.is_empty() { builder } else { builder.tls_certs_only(authorities) }.timeout(FETCH)
         };
         async move {
             // A new client for each request: the authorities that it trusts may have changed.
-            let outgoing = self.outgoing.clone();
             let http = raft::offload(move || outgoing.client(adapt)).await;
             let http = http.map_err(|error| error.to_string())??;
             asking(&http).send().await.map_err(told)
@@ -245,7 +234,7 @@ pub(super) async fn body(mut answer: reqwest::Response) -> Result<Vec<u8>, Strin
     while let Some(chunk) = answer.chunk().await.map_err(told)? {
         bytes.extend_from_slice(&chunk);
         if bytes.len() > BYTES_MAX {
-            return Err(format!("the token is larger than {BYTES_MAX} bytes"));
+            return Err(format!("the response is larger than {BYTES_MAX} bytes"));
         }
     }
     Ok(bytes)

@@ -91,7 +91,7 @@ impl Cluster {
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Some(Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?)),
             IssuerKeys::Url(_) if self.reviewer.is_some() => None,
-            IssuerKeys::Url(url) => sets.fetch_trusting((url, &self.ca_pem), key.as_deref()).await.ok(),
+            IssuerKeys::Url(url) => sets.fetch((url, &self.ca_pem), key.as_deref()).await.ok(),
         };
         let signed = keys.map(|keys| self.signed(issuer, jwt, &keys, now)).transpose()?;
         let is_for_api = audiences(&claims).any(|audience| is_of_api(audience, &claims));

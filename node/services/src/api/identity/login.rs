@@ -162,13 +162,13 @@ impl LoginService {
             return Err(Flaw::Wrong((FailedBy::Claims, "its users must log in through a browser".to_owned())));
         }
         let key = jwt::key_id(text)?;
+        let rules = self.0.jwt_rules(issuer).await?;
         let keys = match &issuer.keys {
             IssuerKeys::Inline(json) => Arc::new(key_sets::parse(json.as_bytes()).map_err(|why| (FailedBy::Keys, why))?),
             IssuerKeys::Url(url) if url == OWN_KEYS => Arc::new(self.0.authn.own_keys(&self.0.view().state)),
-            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch(url, key.as_deref()).await?,
+            IssuerKeys::Url(url) => self.0.authn.key_sets.fetch((url, &rules.ca_pem), key.as_deref()).await?,
         };
         check_not_stale(text, self.0.authn.clock.now())?;
-        let rules = self.0.jwt_rules(issuer).await?;
         let (claims, expires) = jwt::signed(issuer, &rules, text, &keys, self.0.authn.clock.now())?;
         Ok(jwt::fitting(issuer, &claims, expires)?)
     }

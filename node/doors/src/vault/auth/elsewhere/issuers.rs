@@ -8,6 +8,7 @@ use crate::vault::identity::{are_own, own_keys};
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
 use node_services::authn::browsers::{FOUND as FOUND_PLACES, places};
 use node_services::authn::claims::{any_of, bound};
+use node_services::authn::jwt_rules::ca_pem;
 use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use proto::v1;
 use serde_json::{Map, Value, json};
@@ -51,7 +52,7 @@ pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Ma
     let is_client = is_client(call, has_secret)?;
     if let Some(url) = call.nonempty_text("oidc_discovery_url")? {
         let wrong = |why: String| Refusal::bad(format!("error checking oidc discovery URL: {why}"));
-        let (told, found) = configuration(vault, &url).await.map_err(wrong)?;
+        let (told, found) = configuration(vault, &url, ca_pem(&call.body)).await.map_err(wrong)?;
         if is_client {
             said.insert(FOUND_PLACES.to_owned(), places(&url, &told).map_err(wrong)?.into());
         }
@@ -65,7 +66,7 @@ pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Ma
     }
     let keys = keys(call)?.ok_or_else(|| Refusal::bad(ONE_SOURCE))?;
     if !is_here(&keys) && call.nonempty_text("bound_issuer")?.is_none() {
-        let found = publisher(vault, &call.text("jwks_url")?.unwrap_or_default()).await;
+        let found = publisher(vault, &call.text("jwks_url")?.unwrap_or_default(), ca_pem(&call.body)).await;
         let missing = || Refusal::bad("bound_issuer is missing: Holdfast requires it to verify the issuer of a token");
         said.insert(FOUND_ISSUER.to_owned(), found.ok_or_else(missing)?.into());
     }
@@ -99,17 +100,17 @@ fn is_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
 
 /// What an issuer says of itself, and where its key set is (OpenID Connect Discovery). This cluster takes no request to know that of itself, and
 /// people do not log in there.
-async fn configuration(vault: &Vault, issuer: &str) -> Result<(Map<String, Value>, String), String> {
+async fn configuration(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
     match own_keys(vault, issuer) {
         Some(own) => Ok((Map::new(), own)),
-        None => vault.door.authn.key_sets.configuration(issuer).await,
+        None => vault.door.authn.key_sets.configuration(issuer, ca_pem).await,
     }
 }
 
 /// The issuer that says of itself that its key set is at this address (OpenID Connect Discovery).
-async fn publisher(vault: &Vault, jwks_url: &str) -> Option<String> {
+async fn publisher(vault: &Vault, jwks_url: &str, ca_pem: &str) -> Option<String> {
     let (issuer, _) = jwks_url.split_once("/.well-known/")?;
-    let (_, found) = configuration(vault, issuer).await.ok()?;
+    let (_, found) = configuration(vault, issuer, ca_pem).await.ok()?;
     (found == jwks_url).then(|| issuer.to_owned())
 }
 

@@ -6,6 +6,9 @@
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use node_services::authn::jwt_rules::{LEEWAY_SECONDS, is_supported};
+use rustls::RootCertStore;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Map, Value};
 
 /// Settings of the tokens that a login gets.
@@ -21,8 +24,8 @@ const JWT_ROLE: &str = "allowed_redirect_uris bound_audiences bound_claims bound
     role_type user_claim user_claim_json_pointer";
 const KUBERNETES_MOUNT: &str =
     "disable_iss_validation disable_local_ca_jwt issuer kubernetes_ca_cert kubernetes_host pem_keys token_reviewer_jwt";
-const JWT_MOUNT: &str = "bound_issuer default_role jwks_url jwt_supported_algs jwt_validation_pubkeys oidc_client_id \
-    oidc_client_secret oidc_discovery_url oidc_response_types";
+const JWT_MOUNT: &str = "bound_issuer default_role jwks_ca_pem jwks_url jwt_supported_algs jwt_validation_pubkeys oidc_client_id \
+    oidc_client_secret oidc_discovery_ca_pem oidc_discovery_url oidc_response_types";
 
 /// Settings that are stored and read back without any effect, and what applies instead.
 type Unused = [(&'static str, &'static str)];
@@ -42,10 +45,7 @@ const UNUSED_CERTIFICATE_MOUNT: &Unused = &[
     ("ocsp_cache_size", "OCSP is not used"),
 ];
 const UNUSED_JWT_MOUNT: &Unused = &[
-    (
-        "jwks_ca_pem oidc_discovery_ca_pem override_allowed_server_names",
-        "the nodes trust the authorities in their setting outgoing.ca",
-    ),
+    ("override_allowed_server_names", "the provider's certificate must be valid for the host in its URL"),
     ("namespace_in_state oidc_response_mode", "the provider always responds in the query of the redirect URI"),
     ("provider_config", "all providers are treated alike"),
     ("skip_jwks_validation", "keys are fetched when they are first needed"),
@@ -108,12 +108,28 @@ fn check_jwt_mount(call: &Call) -> Result<(), Refusal> {
     if sources.into_iter().filter(|name| call.asks_for(name)).count() > 1 {
         return Err(Refusal::bad("exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set"));
     }
+    check_ca(call, "jwks_ca_pem", "jwks_url")?;
+    check_ca(call, "oidc_discovery_ca_pem", "oidc_discovery_url")?;
     match call.texts("jwt_supported_algs")?.unwrap_or_default().iter().find(|name| !is_supported(name)) {
         Some(name) => Err(Refusal::bad(format!(
             "jwt_supported_algs: {name:?} is not supported. Use RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384 or EdDSA"
         ))),
         None => Ok(()),
     }
+}
+
+/// Checks the setting `name`, which has the CAs for the URL in the setting `url`.
+fn check_ca(call: &Call, name: &str, url: &str) -> Result<(), Refusal> {
+    let Some(pem) = call.nonempty_text(name)? else { return Ok(()) };
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+    let (usable, unusable) = RootCertStore::empty().add_parsable_certificates(certificates.unwrap_or_default());
+    if usable == 0 || unusable > 0 {
+        return Err(Refusal::bad(format!("{name} is not valid: give one or more CA certificates as PEM")));
+    }
+    if !call.asks_for(url) {
+        call.warn(format!("{name} has no effect without {url}"));
+    }
+    Ok(())
 }
 
 /// The fields of the body that are in one of these lists of names.

@@ -115,8 +115,8 @@ impl LoginService {
         let IssuerKeys::Url(keys) = &issuer.keys else {
             return Err(Flaw::Wrong((FailedBy::Keys, "no JWKS URL is configured".to_owned())));
         };
-        let keys = authn.key_sets.fetch(keys, key.as_deref()).await?;
         let rules = self.0.jwt_rules(issuer).await?;
+        let keys = authn.key_sets.fetch((keys, &rules.ca_pem), key.as_deref()).await?;
         let (mut claims, expires) = jwt::signed(issuer, &rules, &traded.jwt, &keys, authn.clock.now())?;
         browsers::check(&claims, &shown.nonce, &client.id, shown.since)?;
         let names = issuer.bound_claims.keys().map(String::as_str).chain([shown.named_by.as_str()]);
@@ -140,7 +140,8 @@ impl ServiceContext {
             Some(Value::Object(places)) => places,
             _ => Map::new(),
         };
-        let client = Client { places, id, secret: Zeroizing::new(secret.unwrap_or_default()) };
+        let ca_pem = crate::authn::jwt_rules::ca_pem(&said).to_owned();
+        let client = Client { places, ca_pem, id, secret: Zeroizing::new(secret.unwrap_or_default()) };
         let traded = self.authn.browsers.trade(&self.authn.key_sets, &client, &shown.code, caller.ask.address).await?;
         Ok(match traded {
             Ok(Some(traded)) => Brought::Token(client, traded),

@@ -63,8 +63,8 @@ const VERSIONS: [&str; 4] = ["tls10", "tls11", "tls12", "tls13"];
 const WITHOUT_EFFECT: [(&str, &str, &str); 5] = [
     ("deny_null_bind", "false", "logins without a password are always refused"),
     ("insecure_tls", "true", "Holdfast always verifies the server's certificate. Give its CA in the parameter certificate"),
-    ("tls_min_version", "tls13", "Holdfast also accepts TLS 1.2. Disable it on the LDAP server instead"),
     ("use_pre111_group_cn_behavior", "true", "groups are always identified by their common name"),
+    ("tls_max_version", "tls10", "nodes use TLS 1.2 or 1.3"),
     ("tls_max_version", "tls11", "nodes use TLS 1.2 or 1.3"),
 ];
 
