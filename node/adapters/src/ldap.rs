@@ -20,7 +20,7 @@ use ldap3_proto::LdapFilter;
 use ldap3_proto::proto::LdapDerefAliases;
 
 use crate::wire::Wire;
-use crate::{Fault, Login, Tls};
+use crate::{Fault, Login, Tls, panics};
 use filter::filled;
 use names::{common_name, security_id};
 use session::{Search, Session, Way};
@@ -159,7 +159,9 @@ impl Directory {
                 LIMIT.as_secs()
             )))
         };
-        tokio::time::timeout(LIMIT, self.find(&ways.0, name, password)).await.unwrap_or_else(late)
+        let panicked = |_| Err(Fault::Away(format!("the driver for {} panicked; the node's log has the details", self.url)));
+        let found = async { panics::catch(self.find(&ways.0, name, password)).await.unwrap_or_else(panicked) };
+        tokio::time::timeout(LIMIT, found).await.unwrap_or_else(late)
     }
 
     async fn find(&self, ways: &[Way], name: &str, password: &str) -> Result<Option<Person>, Fault> {
