@@ -17,8 +17,8 @@ use apply::row;
 pub use apply::Misfit;
 pub use pieces::{BadPieces, Piece};
 pub use receipts::{Receipt, Receipts};
-pub use vault_mounts::AuthMount;
 pub(crate) use vault_mounts::TokenLimits;
+pub use vault_mounts::{AuthMount, MountTtls};
 
 use crate::areas::Areas;
 use crate::folder::Folder;

@@ -1,4 +1,4 @@
-//! Which mount of the Vault API a login or a database role belongs to, and the limits that were set there.
+//! Which mount of the Vault API a login, a role or a CA belongs to, and the limits that were set there.
 //!
 //! The limits are looked up by identity, not by the path of a request, so they apply through every API.
 
@@ -9,6 +9,7 @@ use crate::ids::{EnvironmentName, Stamp};
 use crate::policy::vault_settings::{
     DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, ROLES_ELSEWHERE, USERS,
 };
+use crate::rejection::Rejection;
 use crate::token::{Login, Token};
 use std::collections::BTreeMap;
 
@@ -39,6 +40,30 @@ impl AuthMount {
     #[must_use]
     pub fn config_entry(&self) -> String {
         format!("{LOGINS_ELSEWHERE}{}", self.path)
+    }
+}
+
+/// The `default_lease_ttl` and `max_lease_ttl` of a secrets engine's mount, where they are set.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MountTtls {
+    /// The lifetime if neither the request nor the role names one, in milliseconds.
+    pub default_ms: Option<u64>,
+    /// The longest lifetime, in milliseconds.
+    pub max_ms: Option<u64>,
+}
+
+impl MountTtls {
+    /// `ms`, or the maximum if that is shorter.
+    #[must_use]
+    pub fn capped(self, ms: u64) -> u64 {
+        self.max_ms.map_or(ms, |max_ms| ms.min(max_ms))
+    }
+
+    pub(crate) fn check(self, ms: u64) -> Result<(), Rejection> {
+        if self.capped(ms) < ms {
+            return Err(Rejection::invalid("ttl is larger than max_lease_ttl of the mount"));
+        }
+        Ok(())
     }
 }
 
@@ -140,6 +165,19 @@ impl State {
             Some((role.strip_prefix(&prefix)?, lease_ms(settings, "max_lease_ttl")))
         });
         found.unwrap_or((role, None))
+    }
+
+    /// The TTLs of the mount of `engine` that contains `path`: an SSH role, or a CA's name followed by a slash.
+    #[must_use]
+    pub fn mount_ttls(&self, environment: &EnvironmentName, engine: &str, path: &str) -> MountTtls {
+        let mounts = if environment.as_str() == HOME { self.vault_mounts(MOUNTS) } else { Vec::new() };
+        let found = mounts.into_iter().find_map(|(_, settings)| {
+            let folder = settings.get(FOLDER)?.strip_prefix(engine)?.strip_prefix('/')?;
+            let ttls =
+                MountTtls { default_ms: lease_ms(settings, "default_lease_ttl"), max_ms: lease_ms(settings, "max_lease_ttl") };
+            (!folder.is_empty() && path.starts_with(folder)).then_some(ttls)
+        });
+        found.unwrap_or_default()
     }
 
     fn vault_setting(&self, path: &str) -> Option<&Settings> {

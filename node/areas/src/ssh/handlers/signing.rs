@@ -5,8 +5,11 @@ use node_core::status::Refused;
 use node_domain::areas::ssh::{CertificateFor, CertificateWish, Part, Place, SshCommand, SshGives, SshRole, authority_beside};
 use node_domain::areas::transit::{KeyKind, Terms};
 use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::limits::SSH_CERTIFICATE_MS_USUAL;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
+use node_domain::policy::vault_settings::SSH;
+use node_domain::state::MountTtls;
 use node_domain::{Answer, Rejection};
 use node_services::api::convert;
 use node_services::api::transit::opened;
@@ -31,10 +34,21 @@ struct Draft {
     wish: Box<CertificateWish>,
 }
 
+/// The lifetime of a certificate whose request names none, within the limits of the role's mount. 0 leaves it to the role.
+fn default_ttl_ms(role: &SshRole, mount: MountTtls) -> u64 {
+    match &role.gives {
+        SshGives::Certificates(terms) if mount != MountTtls::default() => {
+            let wanted_ms = if terms.ttl_ms > 0 { terms.ttl_ms } else { mount.default_ms.unwrap_or(SSH_CERTIFICATE_MS_USUAL) };
+            mount.capped(wanted_ms).min(terms.longest_ms())
+        }
+        _ => 0,
+    }
+}
+
 impl SshService {
     pub(super) async fn sign(&self, call: Call<v1::SignSshKeyRequest>) -> Reply<v1::SshCertificate> {
         let (caller, message) = self.0.receive(call, Operation::SshSign);
-        let draft = match self.draft(&caller, &message).await {
+        let mut draft = match self.draft(&caller, &message).await {
             Ok(draft) => draft,
             Err(rejection) => {
                 self.0.submit(&caller, &message, Err(rejection.clone())).await?;
@@ -45,6 +59,10 @@ impl SshService {
         let (role, done) = loop {
             tries -= 1;
             let role = self.known_role(&caller, &draft).await;
+            if message.ttl_ms == 0 {
+                let mount = self.0.view().state.mount_ttls(&draft.environment, SSH, draft.role.as_str());
+                draft.wish.ttl_ms = role.as_deref().map_or(0, |role| default_ttl_ms(role, mount));
+            }
             let command = SshCommand::Sign {
                 environment: draft.environment.clone(),
                 role: draft.role.clone(),

@@ -202,7 +202,8 @@ impl CertificateTerms {
     }
 
     /// How long a certificate counts at most.
-    pub(super) fn longest_ms(&self) -> u64 {
+    #[must_use]
+    pub fn longest_ms(&self) -> u64 {
         if self.ttl_ms_max > 0 { self.ttl_ms_max } else { self.ttl_ms.max(limits::SSH_CERTIFICATE_MS_USUAL) }
     }
 }

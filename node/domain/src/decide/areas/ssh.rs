@@ -10,6 +10,7 @@ use crate::event::Event;
 use crate::ids::{Accessor, EnvironmentName, SecretPath, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
+use crate::policy::vault_settings::SSH;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -69,6 +70,7 @@ pub(super) fn decide(desk: &Desk<'_>, command: &SshCommand) -> Decided {
             let authority = Place::new(environment, &authority_beside(role)?, Part::Authority)?;
             known_authority(desk.state, &authority)?;
             let certificate = known.certificate(base(role), desk.token.principal.as_str(), wish)?;
+            desk.state.mount_ttls(environment, SSH, role.as_str()).check(certificate.ttl_ms)?;
             let expires = desk.context.stamp.plus_ms(certificate.ttl_ms);
             let (events, _) = done(SshEvent::Signed { place, certificate: Box::new(certificate), expires })?;
             // What a host writes to its log leads to the record.
@@ -101,7 +103,10 @@ impl Desk<'_> {
             )));
         }
         role.check_login(&user, wish.address)?;
-        let ttl_ms = if wish.ttl_ms == 0 { limits::SSH_PASSWORD_MS_USUAL } else { wish.ttl_ms };
+        let mount = self.state.mount_ttls(&place.environment, SSH, place.name.as_str());
+        let default_ms = mount.capped(mount.default_ms.unwrap_or(limits::SSH_PASSWORD_MS_USUAL)).min(limits::SSH_PASSWORD_MS_MAX);
+        let ttl_ms = if wish.ttl_ms == 0 { default_ms } else { wish.ttl_ms };
+        mount.check(ttl_ms)?;
         if !(limits::LEASE_MS_MIN..=limits::SSH_PASSWORD_MS_MAX).contains(&ttl_ms) {
             return Err(Rejection::invalid("a one-time password must be valid for between a second and a day"));
         }

@@ -5,10 +5,11 @@ use crate::api::writing::sealing;
 use crate::pki::Key;
 use crate::request::{Caller, ServiceContext};
 use node_domain::Rejection;
-use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole};
+use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole, Wish};
 use node_domain::ids::{PkiName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::state::EnvironmentAbout;
+use node_domain::policy::vault_settings::PKI;
+use node_domain::state::{EnvironmentAbout, MountTtls};
 use std::sync::Arc;
 
 #[derive(Clone)]
@@ -18,6 +19,7 @@ pub(super) struct Bench {
     pub(super) authority: Arc<Authority>,
     /// A stamp of the log from after the request came in.
     pub(super) now: Stamp,
+    mount: MountTtls,
 }
 
 impl Bench {
@@ -33,8 +35,18 @@ impl Bench {
         }
         let view = door.catch_up(caller).await;
         let home = view.state.environment(environment)?.about.clone();
+        let mount = view.state.mount_ttls(environment, PKI, &format!("{authority}/"));
         let authority = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
-        Ok(Bench { door: door.clone(), home, authority, now: view.state.stamp() })
+        Ok(Bench { door: door.clone(), home, authority, now: view.state.stamp(), mount })
+    }
+
+    /// The request within the TTLs of the CA's mount. `role_ttl_ms` is the role's own default; 0: none.
+    pub(super) fn within_mount(&self, mut wish: Wish, role_ttl_ms: u64) -> Wish {
+        if wish.ttl_ms == 0 && role_ttl_ms == 0 {
+            wish.ttl_ms = self.mount.default_ms.unwrap_or(0);
+        }
+        wish.ttl_ms_max = if wish.ttl_ms_max == 0 { self.mount.max_ms.unwrap_or(0) } else { self.mount.capped(wish.ttl_ms_max) };
+        wish
     }
 
     /// Does the work off the threads that serve.

@@ -186,7 +186,7 @@ impl Order {
         let version = role.map(|role| (role.name.clone(), role.version));
         let (wish, draft, der, key) = match &self.about {
             About::New(message) => {
-                let wish = wishes::parse(message.wish.as_ref(), kind(&limits, message)?)?;
+                let wish = bench.within_mount(wishes::parse(message.wish.as_ref(), kind(&limits, message)?)?, limits.ttl_ms);
                 let draft = limits.draft(&wish, bench.now, latest)?;
                 let key = Key::draw(wish.key).map_err(Rejection::NodeFault)?;
                 let der = sign(&draft, key.pair(), (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
@@ -194,7 +194,7 @@ impl Order {
             }
             About::Known(message) => {
                 let request = read(message, self.signing)?;
-                let wish = wanted(message, &request, self.signing, role.map(|role| &**role))?;
+                let wish = bench.within_mount(wanted(message, &request, self.signing, role.map(|role| &**role))?, limits.ttl_ms);
                 let draft = limits.draft(&wish, bench.now, latest)?;
                 let der = sign_request(&draft, &request, (issuer, &ca_key), &terms, &number).map_err(Rejection::Invalid)?;
                 (wish, draft, der, None)

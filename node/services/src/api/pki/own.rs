@@ -110,7 +110,7 @@ fn create(bench: &Bench, message: &v1::CreatePkiRequest) -> Result<Created, Reje
         return Ok(Created { key: kept, issuer: None, request: String::new(), private_key: key.pem() });
     }
     let kind = kept.kind;
-    let mut wish = wishes::parse(message.wish.as_ref(), kind)?;
+    let mut wish = bench.within_mount(wishes::parse(message.wish.as_ref(), kind)?, ROOT_MS);
     wish.rank = wishes::rank(message.path_length, &message.domains)?;
     if wish.ttl_ms == 0 {
         wish.ttl_ms = ROOT_MS;
