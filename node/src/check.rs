@@ -175,7 +175,7 @@ fn seal(config: &Config, disk: &dyn Disk) -> Finding {
         Ok(Some(file)) => match (file.kind(), std::fs::read(key).map(zeroize::Zeroizing::new)) {
             (SealKind::KeyFile, Err(error)) => {
                 let says = format!("its key file {} cannot be read: {error}", key.display());
-                let mend = mend(&says, "put the key file there, or unseal the node with holdfast operator unseal < seal.key");
+                let mend = mend(&[key], "put the key file there, or unseal the node with holdfast operator unseal < seal.key");
                 Finding::wrong("seal", says, mend)
             }
             (SealKind::KeyFile, Ok(_)) => seal_with_key(config, disk, &file),
@@ -228,7 +228,10 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
         Ok(loaded) => loaded,
         Err(error) => {
             let says = error.to_string();
-            let mend = mend(&says, "copy tls/ of the node's kit here, all files together");
+            let mend = mend(
+                &[&config.tls.ca, &config.tls.cert, &config.tls.key],
+                "copy tls/ of the node's kit here, all files together",
+            );
             return vec![Finding::wrong("certificates", says, mend)];
         }
     };
@@ -333,9 +336,11 @@ fn snapshots(config: &Config) -> Finding {
     }
 }
 
-/// What mends a file that cannot be read.
-fn mend(error: &str, otherwise: &str) -> String {
-    let is_closed = error.contains("Permission denied");
+/// The advice when one of these files cannot be used.
+fn mend(files: &[&Path], otherwise: &str) -> String {
+    let is_closed = files
+        .iter()
+        .any(|file| std::fs::File::open(file).is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied));
     if is_closed { "make the user who runs the node its owner".to_owned() } else { otherwise.to_owned() }
 }
 

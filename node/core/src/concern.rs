@@ -31,7 +31,7 @@ impl Concern {
     /// The command that raises the alert.
     pub fn command(self) -> Command {
         let Concern { kind, severity, subject, text, manual } = self;
-        let text = format!("{text} (manual: operate/{manual})");
+        let text = node_domain::guard::with_manual(&text, &format!("operate/{manual}"));
         Command::Upkeep(Box::new(Upkeep::Guard(GuardUpkeep::Raise { kind, severity, subject, text })))
     }
 }

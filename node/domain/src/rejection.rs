@@ -10,6 +10,13 @@ use serde::{Deserialize, Serialize};
 pub const NO_RULE: &str = "no rule allows it";
 /// The `found` or `expected` of a [`Rejection::Conflict`] where there is no version.
 pub const ABSENT: &str = "absent";
+/// The `environment` of a [`Rejection::Denied`] about something outside all environments.
+pub const SYSTEM: &str = "the system";
+/// Introduces a second permission in the `why` of a [`Rejection::Denied`]. Role ids are masked behind it, also in old logs, so it must
+/// never change.
+pub(crate) const ALSO_NEEDS: &str = "; it takes ";
+/// What precedes and follows the time in the `state` of an expired version. A stored variant cannot get a field for it.
+const EXPIRED: (&str, &str) = ("expired since ", " ms");
 
 /// Why a request was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -225,9 +232,16 @@ impl Rejection {
         Rejection::NotReadable {
             path: path.into(),
             version,
-            state: format!("expired since {} ms", at.as_ms()),
+            state: format!("{}{}{}", EXPIRED.0, at.as_ms(), EXPIRED.1),
             hint: ": put a new version".into(),
         }
+    }
+
+    /// When the version expired, in milliseconds since 1970, if this is the result of [`Rejection::expired`].
+    #[must_use]
+    pub fn expired_at_ms(&self) -> Option<u64> {
+        let Rejection::NotReadable { state, .. } = self else { return None };
+        state.strip_prefix(EXPIRED.0)?.strip_suffix(EXPIRED.1)?.parse().ok()
     }
 }
 

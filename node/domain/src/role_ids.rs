@@ -10,7 +10,9 @@ use crate::event::Event;
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, SecretPath};
+use crate::policy::Capability;
 use crate::policy::vault_settings::{HOME, MACHINES, ROLE_ID, ROLE_IDS};
+use crate::rejection::ALSO_NEEDS;
 use crate::secret::AboutChange;
 use std::sync::Arc;
 
@@ -111,8 +113,9 @@ fn mask_text(text: &mut String) {
         *text = text.replace(&format!("{ROLE_IDS}{role_id}"), &format!("{ROLE_IDS}{MASK}"));
     }
     // A denial names the second permission that a setting needs, which is on the id itself.
-    if let Some((start, _)) = text.split_once("; it takes identities on ") {
-        *text = format!("{start}; it takes identities on the role id, too");
+    let second = format!("{ALSO_NEEDS}{} on ", Capability::Identities.word());
+    if let Some((start, _)) = text.split_once(&second) {
+        *text = format!("{start}{second}the role id, too");
     }
 }
 

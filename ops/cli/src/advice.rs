@@ -13,9 +13,9 @@ const SECRETS: [&str; 13] =
 
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
-    failure.or_next(|exit, why| match exit {
+    failure.or_next(|exit, _| match exit {
         Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
-        _ => of_many_logins(why).unwrap_or_else(|| after(exit, noun)),
+        _ => after(exit, noun),
     })
 }
 
@@ -24,15 +24,6 @@ fn is_listed(noun: &str) -> bool {
     let has_list = |noun: &clap::Command| noun.find_subcommand("list").is_some();
     !SECRETS.contains(&noun)
         && Command::augment_subcommands(clap::Command::new("holdfast")).find_subcommand(noun).is_some_and(has_list)
-}
-
-/// What helps a machine that has as many logins as it may have.
-fn of_many_logins(why: &str) -> Option<String> {
-    let (name, _) = why.strip_prefix("machine/").filter(|_| why.contains("tokens of logins"))?.split_once(' ')?;
-    Some(format!(
-        "`holdfast machine grant {name} --policy …` revokes all its tokens; have each run revoke its own with `token revoke \
-         --self`"
-    ))
 }
 
 /// What usually helps after this exit code of `holdfast NOUN …`; the noun is empty where it is not known.
@@ -77,7 +68,6 @@ mod tests {
         assert!(after(Exit::Conflict, "promote").contains("holdfast promote list"));
         assert!(after(Exit::Conflict, "snapshot").contains("holdfast snapshot list"));
         assert!(after(Exit::Conflict, "secret").contains("history"));
-        assert!(of_many_logins("machine/job has 10000 tokens of logins already").unwrap().contains("machine grant job"));
         assert!(
             after(Exit::NotFound, "lease").contains("holdfast lease list") && after(Exit::NotFound, "key") == "check the name"
         );

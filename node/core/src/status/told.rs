@@ -4,7 +4,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use node_domain::Rejection;
-use node_domain::rejection::{ABSENT, NO_RULE};
+use node_domain::rejection::{ABSENT, NO_RULE, SYSTEM};
 
 /// What the refusal says.
 pub(crate) fn sentence(rejection: &Rejection) -> String {
@@ -13,7 +13,7 @@ pub(crate) fn sentence(rejection: &Rejection) -> String {
             format!("{principal} may not {}: {why}", deed(capability, subject, environment))
         }
         Rejection::NotReadable { path, version, state, hint } => {
-            let ended = state.strip_prefix("expired since ").and_then(|rest| rest.strip_suffix(" ms")?.parse().ok());
+            let ended = rejection.expired_at_ms();
             let state = ended.map_or_else(|| format!("is {state}"), |ended_ms| format!("expired at {}", moment(ended_ms)));
             format!("{path} v{version} {state}{hint}")
         }
@@ -60,9 +60,6 @@ const LISTED: [(&str, &str); 6] = [
     ("machine", "machine"),
     ("connection", "connection"),
 ];
-
-/// The place of what belongs to no environment, as refusals name it.
-const SYSTEM: &str = "the system";
 
 /// A failed precondition. `found` and `expected` are versions such as `v2`, [`ABSENT`], feature levels, or states such as `paused`.
 fn conflict(path: &str, found: &str, expected: &str) -> String {

@@ -400,7 +400,11 @@ fn check_same(path: &SecretPath, version: &Version, sealed: &Sealed) -> Result<(
     if (known.value_id, known.size_bytes, known.structured) == (given.value_id, given.size_bytes, given.structured) {
         return Ok(());
     }
-    Err(Rejection::Conflict { path: path.to_string(), found: format!("v{}", version.number), expected: "another version".into() })
+    Err(Rejection::Conflict {
+        path: path.to_string(),
+        found: format!("v{}", version.number),
+        expected: "the version that this change started from".into(),
+    })
 }
 
 fn select(secret: &Secret, selection: &Selection, wanted: VersionState) -> Result<Vec<u64>, Rejection> {

@@ -5,6 +5,7 @@ use crate::ids::{EnvironmentName, PolicyName, RoleName};
 use crate::policy::vault_settings::{Besides, CONNECTIONS, besides, besides_below};
 use crate::policy::{Asking, Capability, Explanation, Grants, Policy, Sight, Verdict};
 use crate::rejection::Rejection;
+use crate::rejection::{ALSO_NEEDS, SYSTEM};
 use crate::token::Token;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -235,12 +236,12 @@ impl State {
             return Ok(Permit { principal: asking.token.principal.clone(), subject });
         }
         let besides = environment.and_then(|environment| self.besides(capability, environment, subject.as_ref()));
-        let besides = besides.map(|besides| format!("; it takes {} on {:?}, too", besides.any_of[0].word(), besides.subject));
+        let besides = besides.map(|besides| format!("{ALSO_NEEDS}{} on {:?}, too", besides.any_of[0].word(), besides.subject));
         Err(Rejection::Denied {
             principal: asking.token.principal.to_string(),
             capability: capability.word().into(),
             subject: subject.as_ref().to_owned(),
-            environment: environment.map_or_else(|| "the system".to_owned(), ToString::to_string),
+            environment: environment.map_or_else(|| SYSTEM.to_owned(), ToString::to_string),
             why: verdict.why(asking.token) + &besides.unwrap_or_default(),
         })
     }

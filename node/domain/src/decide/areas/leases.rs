@@ -299,10 +299,10 @@ pub(super) fn upkeep(state: &State, context: &Context, command: &LeasesUpkeep) -
 fn irrevocable(state: &State, lease: &Lease, why: &str) -> Option<Event> {
     let (environment, connection) = (&lease.environment, &lease.beginning.connection);
     let text = format!(
-        "the lease {} in {environment} has ended, but its user {} could not be removed from {connection}: {why} (manual: \
-         operate/alerts.md#a-lease-does-not-end)",
+        "the lease {} in {environment} has ended, but its user {} could not be removed from {connection}: {why}",
         lease.name, lease.beginning.user
     );
+    let text = crate::guard::with_manual(&text, "operate/alerts.md#a-lease-does-not-end");
     notice::alert(state, AlertKind::Lease, Severity::Critical, &format!("{environment}:{connection}"), text)
 }
 

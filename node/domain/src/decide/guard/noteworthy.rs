@@ -4,7 +4,7 @@ use super::notice::alert;
 use crate::decide::identity::locks;
 use crate::decide::{Context, FOUNDER};
 use crate::event::Event;
-use crate::guard::{AlertKind, Severity};
+use crate::guard::{AlertKind, Severity, with_manual};
 use crate::identity::IdentityEvent;
 use crate::ids::Stamp;
 use crate::keys::KeysEvent;
@@ -15,8 +15,9 @@ use crate::rotation::{RotationEvent, RunStep};
 use crate::state::State;
 use crate::token::Token;
 
-const COPY_OF_OLD_SEAL: &str = "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal (manual: \
-     operate/alerts.md#the-copy-of-the-seal-is-old)";
+const COPY_OF_OLD_SEAL: &str =
+    "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal";
+const OLD_SEAL_SECTION: &str = "operate/alerts.md#the-copy-of-the-seal-is-old";
 
 /// The alert that goes with an event, decided on `state`.
 pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, event: &Event) -> Option<Event> {
@@ -63,7 +64,7 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         KeysEvent::SealChanged { seal } => {
             // A new root key changes the seal file, too, but has its own alert about the copy.
             let is_another = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
-            let aside = if is_another { COPY_OF_OLD_SEAL } else { "" };
+            let aside = if is_another { with_manual(COPY_OF_OLD_SEAL, OLD_SEAL_SECTION) } else { String::new() };
             let text = format!("the seal was changed: it is {} now, generation {}{aside}", seal.kind, seal.generation);
             (AlertKind::Seal, Severity::Warning, format!("the seal, generation {}", seal.generation), text)
         }
@@ -79,9 +80,9 @@ fn of_keys(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option<Ev
         KeysEvent::RootRotated { version, .. } if *version > state.keys.root() => {
             let text = format!(
                 "the root key was rotated to v{version}: back up a node's seal.json again, because the copy kept for restores \
-                 cannot decrypt newer snapshots (manual: operate/alerts.md#the-copy-of-the-seal-is-old)"
+                 cannot decrypt newer snapshots"
             );
-            (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), text)
+            (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), with_manual(&text, OLD_SEAL_SECTION))
         }
         // The same root key once more takes in what was wrapped meanwhile.
         KeysEvent::RootRotated { .. }
@@ -152,10 +153,8 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
         }
         (true, _) => format!("the old value of {path} in {environment} could not be revoked, and may still log in"),
     };
-    let text = format!(
-        "{what} (`holdfast rotate resume {path} -e {environment}` retries now): {why} (manual: \
-         operate/alerts.md#a-secret-does-not-change)"
-    );
+    let text = format!("{what} (`holdfast rotate resume {path} -e {environment}` retries now): {why}");
+    let text = with_manual(&text, "operate/alerts.md#a-secret-does-not-change");
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
 }
 

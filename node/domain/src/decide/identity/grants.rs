@@ -59,9 +59,14 @@ pub(crate) fn admit(state: &State, context: &Context, token: Token) -> Result<Ve
     }
     if token.login.is_of_its_own() && state.has_logins(&token.principal, limits::OWN_LOGINS_MAX, context.stamp) {
         let (who, most) = (&token.principal, limits::OWN_LOGINS_MAX);
-        return Err(Rejection::Limit(format!(
-            "{who} has {most} tokens of logins already, which is the limit: revoke some, or wait until they expire"
-        )));
+        let advice = match who.as_str().strip_prefix("machine/") {
+            Some(name) => format!(
+                "`holdfast machine grant {name} --policy …` revokes them all; have each run revoke its own with `holdfast token revoke \
+                 --self`"
+            ),
+            None => "revoke some, or wait until they expire".to_owned(),
+        };
+        return Err(Rejection::Limit(format!("{who} has reached the limit of {most} login tokens: {advice}")));
     }
     if state.tokens.contains_key(&token.hash) {
         return Err(Rejection::Exists { what: "token".into(), name: token.accessor.to_string() });

@@ -25,6 +25,7 @@ mod reading;
 mod receipts;
 pub(crate) mod recovery;
 mod repair;
+mod role_ids;
 mod roles;
 pub(crate) mod rotation;
 mod scan;

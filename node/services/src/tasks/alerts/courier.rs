@@ -58,8 +58,7 @@ pub(super) struct Letter {
 
 /// The section of the manual that an alert names at the end of its text. Where it names none, the section about all kinds of alerts.
 fn manual_of(text: &str) -> &str {
-    let named = text.rsplit_once("(manual: ").and_then(|(_, section)| section.strip_suffix(')'));
-    named.unwrap_or("operate/emergency.md#what-alerts-mean")
+    node_domain::guard::manual_section(text).unwrap_or("operate/emergency.md#what-alerts-mean")
 }
 
 fn time_of(stamp: Stamp) -> String {
