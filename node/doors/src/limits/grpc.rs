@@ -5,7 +5,6 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_services::connections::calls::introduces;
 use node_services::request::Oversized;
 use node_services::request::grpc::RECEIVE_BYTES_MAX;
 use std::collections::HashMap;
@@ -18,8 +17,8 @@ use tonic::{Code, Status};
 
 /// What precedes a message: whether it is compressed, and its length.
 const PREFIX_BYTES: usize = 5;
-/// Services that can act without a record, or count an attempt. Like logins, they are not called with a reduced message.
-const UNRECORDED: [&str; 2] = ["/holdfast.v1.Seal/", "/holdfast.v1.Keys/"];
+/// Methods that act without a record, because they serve a sealed node. They are not called with a reduced message.
+const UNRECORDED: [&str; 3] = ["/holdfast.v1.Seal/Init", "/holdfast.v1.Seal/Adopt", "/holdfast.v1.Seal/Unseal"];
 
 /// The limits of each method that takes one message, by its path.
 static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
@@ -57,9 +56,8 @@ async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
         frame = framed(&schema.names_only(message));
         parts.extensions.insert(Oversized(Box::new(Rejection::invalid(format!("the request is too large: {excess}")))));
     }
-    let path = parts.uri.path();
     if let Some(oversized) = parts.extensions.get::<Oversized>()
-        && (introduces(path) || UNRECORDED.iter().any(|service| path.starts_with(service)))
+        && UNRECORDED.contains(&parts.uri.path())
     {
         return Err(refusal(oversized.clone()));
     }

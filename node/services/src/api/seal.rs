@@ -150,6 +150,7 @@ impl SealService {
         caller.deadline = now + (caller.deadline.saturating_duration_since(now) / 2).min(RECORD_PATIENCE);
         match door.decided(&caller, &message, Ok(command)).await {
             Ok(decided) => drop(decided?),
+            Err(lost) if caller.flaw.is_some() => return Err(lost),
             Err(lost) => self.note_alone(door, &caller, &lost).await?,
         }
         self.desk.ask_to_seal()
@@ -169,11 +170,15 @@ impl SealService {
         let v1::RootTokenRequest { current, ttl_ms } = message;
         let current: Vec<_> = current.into_iter().map(Zeroizing::new).collect();
         let asked = v1::RootTokenRequest::default();
+        let flawed = |rejection| {
+            Ok(Command::Login(Box::new(LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection })))
+        };
+        if let Some(flaw) = &caller.flaw {
+            door.submit(&caller, &asked, flawed(flaw.clone())).await?;
+        }
         if let Err(refused) = self.prove(current, origin).await {
             if refused.code() == Code::PermissionDenied {
-                let rejection = Rejection::NotLoggedIn(refused.to_string());
-                let flawed = LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection };
-                door.submit(&caller, &asked, Ok(Command::Login(Box::new(flawed)))).await?;
+                door.submit(&caller, &asked, flawed(Rejection::NotLoggedIn(refused.to_string()))).await?;
             }
             return Err(refused);
         }

@@ -19,6 +19,7 @@ use node_core::engine::{Engine, Lost, View};
 use node_core::gate::Gate;
 use node_core::repair::values::ValueRepair;
 use node_core::status::Refused;
+use node_domain::identity::LoginCommand;
 use node_domain::ids::{ConnectionName, EnvironmentName, TokenHash};
 use node_domain::limits;
 use node_domain::operation::Operation;
@@ -281,6 +282,10 @@ impl ServiceContext {
         };
         let command = match (&caller.flaw, command) {
             (None, Ok(command)) => command,
+            // A login has no token, so as a malformed request it would be refused for that instead.
+            (Some(flaw), Ok(Command::Login(_))) => {
+                Command::Login(Box::new(LoginCommand::Flawed { operation, subject: String::new(), rejection: flaw.clone() }))
+            }
             (Some(flaw), _) => malformed(flaw.clone()),
             (None, Err(rejection)) => malformed(rejection),
         };
