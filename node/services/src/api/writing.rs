@@ -18,11 +18,32 @@ use prost::Message;
 use proto::v1;
 use storage_crypto::secret_bytes::SecretBytes;
 
+/// A request up to this size is encrypted before its permission is checked. That is cheaper than the extra record by which a node makes
+/// sure that its own denial is not out of date.
+const UNCHECKED_BYTES_MAX: usize = 4 << 10;
+
 impl ServiceContext {
+    /// Denies a caller who may neither create nor update the secret, as the leader would.
+    async fn check_may_write(&self, caller: &Caller, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
+        let may = |view: &View| {
+            let asking = caller.asking(view, caller.token(view)?);
+            let authorize = |capability| view.state.authorize(&asking, capability, Some(environment), path.as_str()).map(drop);
+            match authorize(Capability::Update) {
+                Err(Rejection::Denied { principal, subject, environment, why, .. }) => authorize(Capability::Create)
+                    .map_err(|_| Rejection::Denied { principal, capability: "write".into(), subject, environment, why }),
+                other => other,
+            }
+        };
+        self.settled(caller, may).await
+    }
+
     pub(crate) async fn parse_put(&self, caller: &Caller, message: &v1::PutRequest) -> Result<Command, Rejection> {
         self.check_known(caller).await?;
         let path = convert::path(&message.path)?;
         let (environment, about) = self.environment(caller, &message.environment).await?;
+        if message.encoded_len() > UNCHECKED_BYTES_MAX {
+            self.check_may_write(caller, &environment, &path).await?;
+        }
         let plaintext = convert::plaintext(message.value.as_ref())?;
         let change = convert::about_change(message.metadata.as_ref())?;
         let view = self.view();
@@ -96,6 +117,11 @@ impl ServiceContext {
         let (environment, about) = self.environment(caller, &message.environment).await?;
         if message.items.len() > limits::TRANSACTION_ITEMS_MAX {
             return Err(Rejection::invalid(format!("a transaction must have 1 to {} items", limits::TRANSACTION_ITEMS_MAX)));
+        }
+        let is_large = message.encoded_len() > UNCHECKED_BYTES_MAX;
+        for item in message.items.iter().filter(|item| is_large && matches!(item.change, Some(v1::transact_item::Change::Put(_))))
+        {
+            self.check_may_write(caller, &environment, &convert::path(&item.path)?).await?;
         }
         let mut items = Vec::with_capacity(message.items.len());
         for item in &message.items {

@@ -432,7 +432,7 @@ impl ServiceContext {
     }
 
     /// What `check` says of this node's view. One that refuses may be old: it counts after this node has caught up.
-    async fn settled(&self, caller: &Caller, check: impl Fn(&View) -> Result<(), Rejection>) -> Result<(), Rejection> {
+    pub(crate) async fn settled(&self, caller: &Caller, check: impl Fn(&View) -> Result<(), Rejection>) -> Result<(), Rejection> {
         caller.admitted()?;
         if check(&self.view()).is_ok() { Ok(()) } else { check(&*self.catch_up(caller).await) }
     }
