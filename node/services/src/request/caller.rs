@@ -54,6 +54,8 @@ pub struct Caller {
     pub(crate) flaw: Option<Rejection>,
     /// Set when it asks too much: nothing is done for it.
     pub(crate) throttled: Option<Box<Throttled>>,
+    /// Whether the call arrived before this node knew its cluster, and so before it could know any token.
+    pub(crate) is_early: bool,
 }
 
 impl Caller {
@@ -175,6 +177,7 @@ mod tests {
             shown: Shown::default(),
             flaw: None,
             throttled: None,
+            is_early: false,
         }
     }
 

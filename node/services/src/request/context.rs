@@ -40,6 +40,7 @@ const NEWS_LOOK: Duration = Duration::from_millis(25);
 const NEWS_LOOKS_MAX: usize = 10;
 /// How long what needs a new feature level waits for a cluster that was founded a moment ago.
 const RISING: Duration = Duration::from_secs(3);
+const NOT_JOINED: &str = "this node has not joined its cluster yet; try again in a moment";
 
 /// What all handlers share. It takes a call in, and brings its command to a committed outcome. A feature keeps its own state elsewhere.
 pub struct ServiceContext {
@@ -149,7 +150,8 @@ impl ServiceContext {
             address,
         };
         let deadline = Instant::now() + DEADLINE_DEFAULT;
-        Caller { ask, operation, deadline, patience: PATIENCE, traced: None, shown, flaw: None, throttled: None }
+        let is_early = !self.view().state.is_founded();
+        Caller { ask, operation, deadline, patience: PATIENCE, traced: None, shown, flaw: None, throttled: None, is_early }
     }
 
     /// The caller's token, looked up.
@@ -312,6 +314,9 @@ impl ServiceContext {
         metrics::histogram!("holdfast_operation_seconds", "operation" => operation.word()).record(began.elapsed());
         metrics::counter!("holdfast_operations_total", "operation" => operation.word(), "refused" => if decided.answer.is_ok() { "no" } else { "yes" })
             .increment(1);
+        if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
+            return Err(Refused::unavailable(NOT_JOINED));
+        }
         Ok(decided.answer.map(|answer| Done { index: decided.index, answer, view }))
     }
 
@@ -379,7 +384,7 @@ impl ServiceContext {
         if self.view().state.is_founded() || self.catch_up(caller).await.state.is_founded() {
             return Ok(());
         }
-        Err(Refused::unavailable("this node has not joined its cluster yet; try again in a moment"))
+        Err(Refused::unavailable(NOT_JOINED))
     }
 
     /// Whether the caller may have work done before the leader has decided: it may not ask too much, and its token must be one that
