@@ -4,6 +4,8 @@ mod rest;
 mod sample;
 
 use crate::boot::Node;
+use crate::disk_full::DiskSpace;
+use crate::run::{ServerError, pause};
 use node_core::ambient::{Ambient, BootError};
 use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
@@ -37,7 +39,7 @@ pub struct DevOptions {
     pub sample: bool,
 }
 
-/// Why a development cluster did not start.
+/// Why a development cluster did not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum DevError {
     /// Its kit could not be made.
@@ -60,11 +62,15 @@ pub enum DevError {
     /// A request of the example data failed.
     #[error("cannot add the example data: {0}")]
     Sample(String),
+    /// A node failed while the cluster ran.
+    #[error(transparent)]
+    Server(#[from] ServerError),
 }
 
 /// A running development cluster.
 pub struct DevCluster {
     directory: PathBuf,
+    port: u16,
     nodes: Vec<Node>,
     /// Whether this start created it.
     is_new: bool,
@@ -86,8 +92,7 @@ impl DevCluster {
         node_core::strangers::threads::keep_normal_priority();
         let (mut nodes, mut has_ui) = (Vec::new(), false);
         for id in 1..=NODES {
-            let file = kit::node_directory(directory, id).join("holdfast.toml");
-            let mut config = Config::load(&file, std::iter::empty(), &[])?;
+            let mut config = config_of(directory, id)?;
             // A development cluster holds nothing that needs a strong password.
             config.login.weak_passwords = true;
             config.replication = with_long_timeouts(config.replication);
@@ -95,6 +100,7 @@ impl DevCluster {
             nodes.push(Node::boot(config, Ambient::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
         }
         let cluster = DevCluster { directory: directory.to_owned(), nodes, is_new, has_ui };
+        let cluster = DevCluster { directory: directory.to_owned(), port, nodes };
         cluster.ready().await?;
         Ok(cluster)
     }
@@ -183,8 +189,37 @@ impl DevCluster {
         RestClient::new(&self.directory, format!("https://{}", self.nodes[0].client_address()))
     }
 
+    /// Runs until `stop`. While the disk is full, all nodes pause; `say` is told about that.
+    ///
+    /// # Errors
+    /// When a node fails for another reason, or cannot be opened again.
+    pub async fn run(mut self, stop: impl Future<Output = ()>, say: impl Fn(&str)) -> Result<(), DevError> {
+        let mut stop = std::pin::pin!(stop);
+        let mut disk = DiskSpace::of(&config_of(&self.directory, 1)?).shared_by(NODES);
+        loop {
+            let failure = tokio::select! {
+                () = &mut stop => None,
+                reason = self.failed() => Some(reason),
+            };
+            if !failure.as_ref().is_some_and(|reason| self.nodes.iter().any(|node| node.ran_out_of_space(reason))) {
+                self.shutdown().await;
+                return failure.map_or(Ok(()), |reason| Err(ServerError::Stopped(reason).into()));
+            }
+            say(&format!("the cluster is {}", disk.pause_message()));
+            let DevCluster { directory, port, nodes } = self;
+            if !pause(nodes, &mut disk, &mut stop).await? {
+                return Ok(());
+            }
+            self = tokio::select! {
+                () = &mut stop => return Ok(()),
+                started = DevCluster::start(&directory, port) => started?,
+            };
+            say("the disk has space again: the cluster has resumed");
+        }
+    }
+
     /// Waits until a node ends by itself, and says which and why.
-    pub async fn failed(&mut self) -> String {
+    async fn failed(&mut self) -> String {
         let waits = self.nodes.iter_mut().map(|node| {
             let id = node.id();
             Box::pin(async move { format!("node {id}: {}", node.failed().await) })
@@ -193,11 +228,15 @@ impl DevCluster {
     }
 
     /// Stops all nodes in order.
-    pub async fn shutdown(self) {
+    async fn shutdown(self) {
         for node in self.nodes {
             node.shutdown().await;
         }
     }
+}
+
+fn config_of(directory: &Path, id: u64) -> Result<Config, DevError> {
+    Ok(Config::load(&kit::node_directory(directory, id).join("holdfast.toml"), std::iter::empty(), &[])?)
 }
 
 /// All nodes share one process, so a silent leader is waiting for a processor, and an election would only add to the load. Timeouts that

@@ -36,6 +36,11 @@ impl DiskSpace {
         DiskSpace { directory: config.node.data.clone(), needed_bytes, backoff: CHECK, resumed: None }
     }
 
+    /// The same disk, for this many nodes that share it.
+    pub(crate) fn shared_by(self, nodes: u64) -> DiskSpace {
+        DiskSpace { needed_bytes: self.needed_bytes * nodes, ..self }
+    }
+
     /// Whether too little is free to open the stores.
     pub(crate) async fn is_full(&self) -> bool {
         let directory = self.directory.clone();

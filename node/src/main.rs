@@ -444,7 +444,7 @@ fn dev(options: DevOptions) -> Result<(), Failure> {
     let directory = data.as_deref().unwrap_or_else(|| temporary.path());
     runtime()?.block_on(async {
         let mut stop = std::pin::pin!(asked_to_stop());
-        let mut cluster = tokio::select! {
+        let cluster = tokio::select! {
             // Polled first, so that no signal ends the process before the temporary directory is removed.
             biased;
             () = &mut stop => return Ok(()),
@@ -456,12 +456,7 @@ fn dev(options: DevOptions) -> Result<(), Failure> {
         }
         say(&cluster.web_greeting().await);
         say("ready");
-        let ended = tokio::select! {
-            () = stop => None,
-            reason = cluster.failed() => Some(reason),
-        };
-        cluster.shutdown().await;
-        ended.map_or(Ok(()), |reason| Err(failed(reason)))
+        cluster.run(stop, say).await.map_err(failed)
     })
 }
 

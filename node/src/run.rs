@@ -6,6 +6,7 @@
 use crate::boot::Node;
 use crate::disk_full::{self, DiskSpace};
 use crate::serve;
+use futures::future::join_all;
 use node_core::ambient::{Ambient, BootError};
 use node_core::certificates::ClientTls;
 use node_core::config::Config;
@@ -94,7 +95,7 @@ pub async fn serve(
                 again = Some(node.unsealed());
                 announce_pause(&config, &reason, (&disk, &health.board), &say);
                 sealed = sealed_port()?;
-                if !pause(node, &mut disk, &mut stop).await? {
+                if !pause(vec![node], &mut disk, &mut stop).await? {
                     sealed.close().await;
                     return Ok(());
                 }
@@ -170,17 +171,21 @@ fn announce_pause(config: &Config, reason: &str, (disk, board): (&DiskSpace, &Bo
     say(&message);
 }
 
-/// Takes a node with a full disk out of the cluster, waits for space, and closes it. Returns `false` if `stop` came first.
-async fn pause(mut node: Node, disk: &mut DiskSpace, stop: impl Future<Output = ()>) -> Result<bool, ServerError> {
-    let has_withdrawn = tokio::time::timeout(BLOCKED, node.withdraw()).await.is_ok();
+/// Takes the nodes on a full disk out of the cluster, waits for space, and closes them. Returns `false` if `stop` came first.
+pub(crate) async fn pause(
+    mut nodes: Vec<Node>,
+    disk: &mut DiskSpace,
+    stop: impl Future<Output = ()>,
+) -> Result<bool, ServerError> {
+    let has_withdrawn = tokio::time::timeout(BLOCKED, join_all(nodes.iter_mut().map(Node::withdraw))).await.is_ok();
     // The stores close only afterwards: closing writes to the disk.
     let resumes = tokio::select! {
         () = stop => false,
         () = disk.wait_for_space() => true,
     };
-    let closed = tokio::time::timeout(BLOCKED, tokio::spawn(node.close())).await;
+    let closed = tokio::time::timeout(BLOCKED, join_all(nodes.into_iter().map(|node| tokio::spawn(node.close())))).await;
     let is_stuck = storage::materialized::is_stuck() || node_core::fault::is_set("full disk: a database does not close");
-    let is_closed = has_withdrawn && matches!(closed, Ok(Ok(Ok(())))) && !is_stuck;
+    let is_closed = has_withdrawn && closed.is_ok_and(|all| all.iter().all(|one| matches!(one, Ok(Ok(()))))) && !is_stuck;
     if resumes && !is_closed { Err(ServerError::NeedsNewProcess) } else { Ok(resumes) }
 }
 
