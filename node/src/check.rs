@@ -227,11 +227,10 @@ fn certificates(config: &Config, ambient: &Ambient) -> Vec<Finding> {
     let loaded = match Certificates::load(&config.tls, config.node.id) {
         Ok(loaded) => loaded,
         Err(error) => {
-            let says = error.to_string();
-            let mend = mend(
-                &[&config.tls.ca, &config.tls.cert, &config.tls.key],
-                "copy tls/ of the node's kit here, all files together",
-            );
+            let (says, tls) = (error.to_string(), &config.tls);
+            let files = [&tls.ca, &tls.peer_certificate, &tls.peer_key, &tls.client_certificate, &tls.client_key]
+                .map(|file| file.as_path());
+            let mend = mend(&files, "copy tls/ of the node's kit here, all files together");
             return vec![Finding::wrong("certificates", says, mend)];
         }
     };

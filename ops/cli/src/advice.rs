@@ -13,7 +13,7 @@ const SECRETS: [&str; 13] =
 
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
-    failure.or_next(|exit, _| match exit {
+    failure.or_next(|exit| match exit {
         Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
         _ => after(exit, noun),
     })

@@ -136,9 +136,9 @@ impl Failure {
         self
     }
 
-    /// Where nothing better is known, `advice` says what helps. It gets the exit code and the reason.
-    pub(crate) fn or_next(mut self, advice: impl FnOnce(Exit, &str) -> String) -> Failure {
-        self.next = Some(self.next.take().unwrap_or_else(|| advice(self.exit, &self.why)));
+    /// Where nothing better is known, `advice` says what helps. It gets the exit code.
+    pub(crate) fn or_next(mut self, advice: impl FnOnce(Exit) -> String) -> Failure {
+        self.next = Some(self.next.take().unwrap_or_else(|| advice(self.exit)));
         self
     }
 }

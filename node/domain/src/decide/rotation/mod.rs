@@ -305,8 +305,7 @@ impl Desk<'_> {
         let is_known = self.state.members.level() >= KEEPING_LEVEL;
         let step = if is_known { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } };
         if !run.allows(&step) {
-            let found =
-                if run.is_finished() { format!("finished (version {})", run.version) } else { "already finishing".into() };
+            let found = if run.is_finished() { format!("v{} already", run.version) } else { "already finishing".into() };
             return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "in progress".into() });
         }
         let (secret, run) = (run.secret, run.id);
@@ -393,8 +392,8 @@ impl State {
             None => Ok(secret),
             Some(run) => Err(Rejection::Conflict {
                 path: path.to_string(),
-                found: format!("in the grace period that followed version {}", run.version),
-                expected: "past it: only an emergency rotation ends it early".into(),
+                found: format!("v{} with the previous value still in its grace period", run.version),
+                expected: "past the grace period: only an emergency rotation ends it early".into(),
             }),
         }
     }

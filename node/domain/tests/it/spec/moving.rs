@@ -69,7 +69,7 @@ fn a_copy_of_bytes_that_are_the_newest_no_more_is_refused() {
                 node_domain::Command::Copy { environment: environment("production"), from, to, sealed, expect: None }
             }),
         )
-        .then_refuses("a is at v2, not another version");
+        .then_refuses("a is at v2, not the version that this change started from");
 }
 
 #[test]

@@ -289,7 +289,7 @@ fn a_rollback_takes_only_the_bytes_of_the_version_it_names() {
                 }
             }),
         )
-        .then_refuses("a is at v1, not another version");
+        .then_refuses("a is at v1, not the version that this change started from");
 }
 
 #[test]

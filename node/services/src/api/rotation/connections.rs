@@ -116,8 +116,8 @@ impl ConnectionsService {
         Ok(Ok((rotation(command), lacking)))
     }
 
-    /// Keeps a connection as `put` does, and also takes an administrator who can log in and lacks rights. The answer is these rights, each with
-    /// the command that grants it.
+    /// Keeps a connection as `put` does, and also takes an administrator who can log in and lacks rights. Returns warnings, which name
+    /// those rights and the commands that grant them.
     pub async fn put_lacking(&self, call: Call<v1::Connection>) -> Reply<Vec<String>> {
         let (caller, message) = self.0.receive_change(call, Operation::ConnectionPut);
         let (command, lacking) = match self.checked(&caller, &message).await? {
