@@ -99,8 +99,7 @@ impl DevCluster {
             has_ui |= id == 1 && config.ui.enabled;
             nodes.push(Node::boot(config, Ambient::real()).await.map_err(|cause| DevError::Boot { id, cause })?);
         }
-        let cluster = DevCluster { directory: directory.to_owned(), nodes, is_new, has_ui };
-        let cluster = DevCluster { directory: directory.to_owned(), port, nodes };
+        let cluster = DevCluster { directory: directory.to_owned(), port, nodes, is_new, has_ui };
         cluster.ready().await?;
         Ok(cluster)
     }
@@ -206,7 +205,7 @@ impl DevCluster {
                 return failure.map_or(Ok(()), |reason| Err(ServerError::Stopped(reason).into()));
             }
             say(&format!("the cluster is {}", disk.pause_message()));
-            let DevCluster { directory, port, nodes } = self;
+            let DevCluster { directory, port, nodes, .. } = self;
             if !pause(nodes, &mut disk, &mut stop).await? {
                 return Ok(());
             }
