@@ -18,6 +18,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use storage::Disk;
 
+pub use node_doors::limits::scan as scan_message;
+pub use node_doors::vault::patterns_in_policy;
+pub use node_services::request::json_limits::JsonLimits;
+pub use node_services::rotation::fuzzing::rotated;
+
 /// The rules of a policy as they are asked for, and as they are shown again.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 
 mod api;
 mod certificates;
+mod connection_strings;
 mod files;
 mod journal;
 mod log;
@@ -9,6 +10,7 @@ mod names;
 mod peers;
 mod records;
 mod references;
+mod requests;
 mod rules;
 mod seals;
 mod snapshots;
@@ -62,6 +64,10 @@ pub(crate) const ALL: &[Target] = &[
     target("value-rules", rules::values, rules::value_seeds, BOUNDED),
     target("signed-tokens", certificates::tokens, certificates::token_seeds, PLAIN),
     target("certificates", certificates::run, certificates::seeds, BOUNDED),
+    target("connection-strings", connection_strings::run, connection_strings::seeds, PLAIN),
+    target("message-limits", requests::message, requests::messages, BOUNDED),
+    target("json-limits", requests::json, requests::documents, PLAIN),
+    target("vault-policy", requests::policy, requests::policies, BOUNDED),
     target("peer-messages", peers::run, peers::seeds, PLAIN),
     Target { prepare: api::prepare, ..target("api", api::run, api::seeds, BOUNDED) },
 ];

@@ -6,6 +6,9 @@
 pub(crate) mod grpc;
 mod protobuf;
 
+#[doc(hidden)]
+pub use grpc::scan;
+
 use node_domain::Rejection;
 use node_domain::limits::{
     GROUP_MEMBERS_MAX, SSH_TEXT_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSIT_TEXTS_MAX, VALUE_BYTES_MAX, VALUE_DEPTH_MAX,

@@ -47,6 +47,12 @@ pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Respons
     }
 }
 
+/// For the fuzz target: whether a message for the method at `path` is within its limits, and the message reduced to its names.
+#[must_use]
+pub fn scan(path: &str, message: &[u8]) -> Option<(bool, Vec<u8>)> {
+    SCHEMAS.get(path).map(|schema| (schema.check(message).is_ok(), schema.names_only(message)))
+}
+
 async fn checked(request: Request<Body>) -> Result<Request<Body>, Status> {
     let Some(schema) = SCHEMAS.get(request.uri().path()) else { return Ok(request) };
     let (mut parts, body) = request.into_parts();

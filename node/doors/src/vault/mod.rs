@@ -56,6 +56,13 @@ use sys::shares::Attempts;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+/// For the fuzz target: the number of path patterns in the text of an ACL policy, if it parses.
+#[doc(hidden)]
+#[must_use]
+pub fn patterns_in_policy(text: &str) -> Option<usize> {
+    acl::parse(text).ok().map(|lines| lines.len())
+}
+
 /// How long a request waits for a cluster that is being founded, and how often it looks.
 const FOUNDING: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(25);

@@ -13,6 +13,8 @@ mod credential;
 pub(crate) mod daily;
 mod drawing;
 mod field_names;
+#[doc(hidden)]
+pub mod fuzzing;
 pub(crate) mod outside;
 mod placement;
 mod pulse;

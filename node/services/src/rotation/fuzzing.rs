@@ -1,0 +1,12 @@
+//! The entry point of the fuzz target for connection strings.
+
+use super::connection_string::Part;
+use super::placement::{Change, changed_text, part};
+
+/// What a rotation to `password` and `user` makes of a value without fields; `None` if it refuses.
+#[must_use]
+pub fn rotated(text: &str, password: &str, user: &str) -> Option<String> {
+    let old_user = part(text, Part::User);
+    let change = Change { password, user: old_user.as_ref().map(|old| (old.as_str(), user)) };
+    changed_text(text, change).ok().map(|text| text.as_str().to_owned())
+}
