@@ -1,4 +1,4 @@
-//! `holdfastd dev` on a machine that is too busy to run it for a while.
+//! `holdfastd dev` on a machine that is too busy to run it for a while, or whose disk fills up.
 
 use chaos_rig::Server;
 use cluster_tests::processes::{READY, binary};
@@ -46,6 +46,43 @@ async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
         assert!(server.signal(Signal::CONT));
         assert_eq!(term(), before);
     }
+    assert!(server.signal(Signal::TERM));
+    assert!(server.blocking_ends_within(READY).unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secrets() {
+    let directory = tempfile::tempdir().unwrap();
+    let disk = match cluster_tests::disks::LoopDisk::create(directory.path(), "small", 2048) {
+        Ok(disk) => disk,
+        Err(reason) => return println!("NOT CHECKED: this test needs root and loop devices ({reason})"),
+    };
+    let (data, log) = (disk.path().join("dev"), directory.path().join("log"));
+    let mut command = Command::new(binary("holdfastd"));
+    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(&data);
+    let mut server = Server::start("dev", command, &log).unwrap();
+    let has_said = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
+    let holdfast = |line: &str| {
+        let mut command = Command::new(binary("holdfast"));
+        command.args(line.split(' ')).env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN");
+        command.output().unwrap()
+    };
+    until("the cluster is ready", async || has_said("\nready\n")).await;
+    assert!(holdfast("put kept --generate 16").status.success());
+    let before = holdfast("get kept -o raw").stdout;
+
+    let filler = std::fs::File::create(disk.path().join("filler")).unwrap();
+    while rustix::fs::fallocate(&filler, rustix::fs::FallocateFlags::empty(), filler.metadata().unwrap().len(), 1 << 20).is_ok() {
+    }
+    std::io::copy(&mut std::io::repeat(7), &mut std::fs::File::create(disk.path().join("rest")).unwrap()).unwrap_err();
+    until("the cluster pauses", async || {
+        holdfast("--timeout 1s put more --generate 1024");
+        has_said("is paused: No space left on device")
+    })
+    .await;
+    filler.set_len(0).unwrap();
+    until("the cluster resumes", async || has_said("has resumed")).await;
+    assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));
     assert!(server.blocking_ends_within(READY).unwrap().success());
 }

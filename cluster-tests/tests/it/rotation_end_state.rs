@@ -101,6 +101,11 @@ async fn a_value_that_is_brought_back_comes_with_a_warning(shop: &Shop) {
     until("the database has the old password again", async || shop.logs_in("back", "old-one")).await;
     until("the rotation ends", async || shop.status("app/back")["state"] == "waiting").await;
     assert!(shop.says("secret rollback app/back v2").contains("changes no password in the database"));
+    let token = format!("x-vault-token: {}", shop.desk.cluster.root_token().expose());
+    let body = json!({ "data": { "username": "back", "password": "by-hand" } }).to_string();
+    let arguments = ["--header", &token, "--data-binary", "@-"];
+    let written = crate::http::curl::curl(&shop.desk.cluster, 0, "/v1/secret/data/app/back", &arguments, body.as_bytes()).await;
+    assert!(written.json()["warnings"].to_string().contains("changes no password in the database"), "{written:?}");
     assert!(shop.says("rm app/back").contains("stays valid in the database"));
 }
 

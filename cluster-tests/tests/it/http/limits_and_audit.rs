@@ -56,6 +56,45 @@ async fn limits_and_permissions_are_checked_before_work() {
     a_value_is_refused_or_every_api_reads_it(&root).await;
     long_lists_and_deep_policies_are_refused(&root).await;
     a_refused_request_leaves_no_settings_behind(&root).await;
+    a_large_write_is_denied_as_a_small_one_is(&root).await;
+    oversized_logins_and_key_requests_are_recorded(&root).await;
+}
+
+async fn a_large_write_is_denied_as_a_small_one_is(root: &Client<'_>) {
+    let creator = holder(root, "creator", ("production", "new/*", &["create"]), json!({})).await;
+    let put = async |path: &str, bytes: usize| {
+        let answer =
+            rest(&creator, "PUT", &format!("environments/{path}"), &json!({ "value": "a".repeat(bytes) }).to_string()).await;
+        let record = records(root.cluster, "secret.put").await.swap_remove(0);
+        (answer.code, record.outcome, record.reason)
+    };
+    assert_eq!(put("production/secrets/new/a", 100_000).await.0, 200);
+    for path in ["production/secrets/new/a", "production/secrets/other", "staging/secrets/new/a"] {
+        let small = put(path, 10).await;
+        assert_eq!((small.0, put(path, 100_000).await), (403, small));
+    }
+    assert_eq!(put("production/secrets/other", 1_100_000).await.0, 403, "the value is not looked at");
+}
+
+async fn oversized_logins_and_key_requests_are_recorded(root: &Client<'_>) {
+    let long = "a".repeat(40_000);
+    for (path, body, operation) in [
+        ("login/password", json!({ "user": "ana", "password": long }), "login.password"),
+        ("login/machine", json!({ "secret_id": long }), "login.machine"),
+        ("wrappings", json!({ "about": long }), "wrap"),
+        ("wrappings/unwrap", json!({ "token": long }), "unwrap"),
+        ("keys/rotate", json!({ "environment": long }), "key.rotate"),
+        ("keys/rekey", json!({ "current": [long] }), "rekey"),
+        ("seal/root-token", json!({ "current": [long] }), "root"),
+    ] {
+        let answer = rest(root, "POST", path, &body.to_string()).await;
+        let all = records(root.cluster, "").await;
+        let record = all.iter().find(|record| record.outcome == "refused").unwrap();
+        assert!(
+            answer.code == 400 && record.operation.contains(operation) && record.reason.contains("too large"),
+            "{answer:?} {record:?}"
+        );
+    }
 }
 
 async fn a_large_body_is_not_parsed_for_a_caller_who_may_not_write(root: &Client<'_>) {

@@ -1,7 +1,7 @@
 //! Plain HTTP on the port for clients.
 
 mod conventions;
-mod curl;
+pub(crate) mod curl;
 mod every_route;
 mod limits_and_audit;
 mod openssl;

@@ -104,6 +104,40 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
     root.post("ssh/issue/ca", issue("1m")).await;
     assert_eq!(root.is_refused("POST", "ssh/issue/ca", issue("2m")).await, 400);
     assert_eq!(root.post("ssh/creds/otp", json!({ "ip": "10.0.0.1" })).await["lease_duration"], 60);
+    the_ttls_of_a_mount_apply_through_grpc(&root).await;
+}
+
+/// The mount `ssh/` has a maximum of one minute.
+async fn the_ttls_of_a_mount_apply_through_grpc(root: &Client<'_>) {
+    use proto::v1;
+    let (client, environment) = (root.cluster.client(None).await, || "vault".to_owned());
+    let is_within = |end_ms: u64, seconds: u64| end_ms / 1000 <= jsonwebtoken::get_current_timestamp() + seconds + 2;
+    for (ttl_ms, is_allowed) in [(0, true), (60_000, true), (120_000, false)] {
+        let (role, new_key_type, principals) = ("ssh/ca".into(), "ed25519".into(), vec!["ana".into()]);
+        let sign =
+            v1::SignSshKeyRequest { environment: environment(), role, new_key_type, principals, ttl_ms, ..Default::default() };
+        let signed = client.ssh().sign(sign).await.map(|signed| signed.expires_at_ms);
+        let (role, address) = ("ssh/otp".into(), "10.0.0.1".into());
+        let create = v1::CreateSshPasswordRequest { environment: environment(), role, address, ttl_ms, ..Default::default() };
+        let created = client.ssh().create_password(create).await.map(|created| created.details.unwrap().expires_at_ms);
+        for outcome in [signed, created] {
+            match outcome {
+                Ok(end_ms) => assert!(is_allowed && is_within(end_ms, 60), "{ttl_ms}"),
+                Err(error) => assert!(!is_allowed && error.message.contains("max_lease_ttl"), "{error}"),
+            }
+        }
+    }
+    root.post("pki/root/generate/internal", json!({ "common_name": "root", "key_type": "ec" })).await;
+    root.post("pki/roles/any", json!({ "allow_any_name": true, "key_type": "ec" })).await;
+    root.post("sys/mounts/pki/tune", json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" })).await;
+    for (ttl_ms, seconds, warnings) in [(0, 600, 0), (7_200_000, 3600, 1)] {
+        let subject = [("common_name".to_owned(), "web".to_owned())].into();
+        let wish = Some(v1::CertificateWish { subject, ttl_ms, ..Default::default() });
+        let (authority, role) = ("pki".into(), "any".into());
+        let issue = v1::IssueCertificateRequest { environment: environment(), authority, role, wish, ..Default::default() };
+        let issued = client.pki().issue(issue).await.unwrap();
+        assert!(is_within(issued.certificate.unwrap().ends_at_ms, seconds) && issued.warnings.len() == warnings, "{ttl_ms}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

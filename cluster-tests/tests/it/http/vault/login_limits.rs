@@ -163,4 +163,46 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
     for unsupported in ["HS256", "none", "ES512"] {
         assert_eq!(root.is_refused("POST", "auth/jwt/config", config(unsupported)).await, 400);
     }
+    a_mount_trusts_only_its_own_ca(&root, &ec, directory.path()).await;
+}
+
+/// An identity provider: OpenSSL serves the key of `signer` and a discovery document. Returns its URL and its certificate.
+async fn provider(signer: &Signer, directory: &std::path::Path) -> (tokio::process::Child, String, String) {
+    let address = format!("127.0.0.1:{}", cluster_tests::ports::free());
+    let (url, tls) = (format!("https://{address}"), rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
+    let (x, y) = signer.0.public_key_raw()[1..].split_at(32);
+    let [x, y] = [x, y].map(|half| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(half));
+    std::fs::create_dir(directory.join(".well-known")).unwrap();
+    for (name, text) in [
+        ("provider.pem", tls.cert.pem() + &tls.signing_key.serialize_pem()),
+        ("keys", json!({ "keys": [{ "kty": "EC", "crv": "P-256", "x": x, "y": y }] }).to_string()),
+        (".well-known/openid-configuration", json!({ "issuer": url, "jwks_uri": format!("{url}/keys") }).to_string()),
+    ] {
+        std::fs::write(directory.join(name), text).unwrap();
+    }
+    let mut openssl = tokio::process::Command::new("openssl");
+    openssl.args(["s_server", "-quiet", "-WWW", "-cert", "provider.pem", "-accept", &address]).current_dir(directory);
+    let server = openssl.stderr(std::process::Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    cluster_tests::waiting::until("the provider listens", async || tokio::net::TcpStream::connect(&address).await.is_ok()).await;
+    (server, url, tls.cert.pem())
+}
+
+async fn a_mount_trusts_only_its_own_ca(root: &Client<'_>, signer: &Signer, directory: &std::path::Path) {
+    let ((_server, url, ca), other) = (provider(signer, directory).await, signer.certificate());
+    root.post("sys/auth/idp", json!({ "type": "jwt" })).await;
+    let by_url = |ca: &str| json!({ "bound_issuer": "ci", "jwks_url": format!("{url}/keys"), "jwks_ca_pem": ca });
+    let discovered = |ca: &str| json!({ "bound_issuer": "ci", "oidc_discovery_url": url, "oidc_discovery_ca_pem": ca });
+    for config in [by_url("not PEM"), discovered("not PEM"), discovered(&other)] {
+        assert_eq!(root.is_refused("POST", "auth/idp/config", config).await, 400);
+    }
+    let role = json!({ "role_type": "jwt", "user_claim": "sub", "bound_subject": "job", "bound_audiences": "shop" });
+    let claims = json!({ "iss": "ci", "sub": "job", "aud": "shop", "exp": jsonwebtoken::get_current_timestamp() + 600 });
+    let key = EncodingKey::from_ec_der(&signer.0.serialize_der());
+    let login = json!({ "role": "ci", "jwt": jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &key).unwrap() });
+    for (config, code) in [(by_url(&ca), 200), (by_url(&other), 503), (discovered(&ca), 200)] {
+        assert_eq!(warnings(&root.post("auth/idp/config", config.clone()).await), "");
+        root.post("auth/idp/role/ci", role.clone()).await;
+        let answer = root.ask("POST", "auth/idp/login", login.clone(), &[]).await;
+        assert_eq!(answer.code, code, "{config}: {answer:?}");
+    }
 }
