@@ -53,7 +53,7 @@ async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secrets() {
     let directory = tempfile::tempdir().unwrap();
-    let disk = match cluster_tests::disks::LoopDisk::create(directory.path(), "small", 2048) {
+    let disk = match cluster_tests::disks::LoopDisk::create(directory.path(), "small", 1024) {
         Ok(disk) => disk,
         Err(reason) => return println!("NOT CHECKED: this test needs root and loop devices ({reason})"),
     };
