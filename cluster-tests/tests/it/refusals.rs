@@ -64,7 +64,7 @@ async fn each_refusal_says_why_and_what_to_do_next() {
             (&["get", "db/none"], 3, &["secret db/none does not exist", "holdfast ls"]),
             (&["get", "db/password", "--version", "newest"], 2, &["such as 3 or v3"]),
             (&["get", "db/password", "--version", "v9"], 3, &["version"]),
-            (&["get", "/db/password"], 2, &["no leading"]),
+            (&["get", "db//password"], 2, &["db//password"]),
             (&["ls", "db/*"], 2, &["leave the * out"]),
             (&["put", "db/password", &value, "--if-absent"], 6, &["already exists (version 1)", "holdfast secret history"]),
             (&["put", "db/password", &value, "--ttl", "30"], 2, &["`30` has no unit", "30d"]),

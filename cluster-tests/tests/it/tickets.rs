@@ -153,7 +153,7 @@ async fn a_ticket_ends_leads_to_its_own_cluster_only_and_is_made_anew() {
     until("the first ticket has ended", lookup).await;
     let new = desk.path("node4");
     let (code, said) = desk.join(&ended, &new);
-    assert!(code == Some(5) && said.contains("has expired") && said.contains("invited again"), "{code:?} {said}");
+    assert!(code == Some(5) && said.contains("has expired") && said.contains("ask for a new ticket"), "{code:?} {said}");
 
     let (ticket, said) = desk.invite(3, "10m");
     assert!(said.contains("node 4 is a learner already"), "{said}");

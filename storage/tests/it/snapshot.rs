@@ -189,7 +189,7 @@ fn what_is_wrong_is_said_in_words() {
         bytes[end - 4..end].copy_from_slice(&crc.to_be_bytes());
     });
     let newer = open(&newer).err().unwrap().to_string();
-    assert!(newer.ends_with("was written by a newer holdfast (format 9, this one reads up to 6)"), "{newer}");
+    assert!(newer.ends_with("was written by a newer holdfast (format 9, this one reads up to 7)"), "{newer}");
 }
 
 #[test]

@@ -113,11 +113,11 @@ fn a_hole_an_overlap_and_a_purged_entry_are_refused_in_words() {
     let disk = MemoryDisk::new();
     let wal = open(&disk);
     append(&wal, 5).unwrap();
-    assert_eq!(append(&wal, 7).unwrap_err().to_string(), "entry 7 was appended where 6 comes next");
-    assert_eq!(append(&wal, 5).unwrap_err().to_string(), "entry 5 was appended where 6 comes next");
+    assert_eq!(append(&wal, 7).unwrap_err().to_string(), "entry 7 was appended where entry 6 was expected");
+    assert_eq!(append(&wal, 5).unwrap_err().to_string(), "entry 5 was appended where entry 6 was expected");
     let (done, answer) = Done::channel();
     wal.append(vec![(6, Bytes::new()), (8, Bytes::new())], done);
-    assert_eq!(answer.recv().unwrap().unwrap_err().to_string(), "entry 8 was appended where 7 comes next");
+    assert_eq!(answer.recv().unwrap().unwrap_err().to_string(), "entry 8 was appended where entry 7 was expected");
     append(&wal, 6).unwrap();
     let (done, answer) = Done::channel();
     wal.purge_through(5, Bytes::from_static(b"meta"), done);
