@@ -1,0 +1,296 @@
+//! Finds the secrets in one piece of text, and in what that text encodes.
+
+use std::{cmp::Reverse, collections::BTreeMap, ops::Range, sync::Arc};
+
+use aho_corasick::{AhoCorasick, AhoCorasickKind};
+use regex_automata::{Anchored, Input};
+
+use crate::{
+    assignment::{self, Assignment},
+    credential, decode,
+    detector::Detector,
+    limits::{CONTEXT_BYTES, DECODE_DEPTH},
+    names::{self, Kind},
+    private_key, randomness,
+    report::Confidence,
+    rules::{GENERIC_PASSWORD, GENERIC_SECRET, Rule, RuleSet},
+    validation::Check,
+};
+
+/// How far before and after its literal a `contains` rule looks, and how far before a value a `near` word may be.
+const NEARBY_BYTES: usize = 256;
+/// A longer literal adds states to the automaton and rejects little more.
+const LITERAL_MAX: usize = 7;
+
+/// A secret at a position in the text.
+pub(crate) struct Match {
+    pub(crate) rule: String,
+    pub(crate) description: String,
+    pub(crate) confidence: Confidence,
+    pub(crate) fingerprint: String,
+    /// The bytes that it occupies.
+    pub(crate) span: Range<usize>,
+    /// The position to report: for base64 and hex, the start of the run.
+    pub(crate) at: usize,
+    pub(crate) encodings: Vec<&'static str>,
+    rank: Rank,
+    /// The length of the rule's literal: `sk-ant-` says more than `sk-`.
+    specificity: usize,
+}
+
+/// Of overlapping matches, the one with the highest rank is reported.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Assignment,
+    Generic,
+    Context,
+    Format,
+    Detector,
+}
+
+impl Match {
+    fn new((rule, description): (&str, &str), rank: Rank, confidence: Confidence, span: Range<usize>, value: &[u8]) -> Match {
+        let hash = blake3::Hasher::new().update(rule.as_bytes()).update(&[0]).update(value).finalize();
+        let (rule, description, fingerprint) = (rule.to_owned(), description.to_owned(), hash.to_hex()[..32].to_owned());
+        Match { rule, description, confidence, fingerprint, at: span.start, span, encodings: Vec::new(), rank, specificity: 0 }
+    }
+}
+
+/// What to do where a literal is.
+#[derive(Clone, Copy)]
+enum Trigger {
+    Prefix(usize),
+    Contains(usize),
+    Near(usize),
+    Name,
+}
+
+/// The rules, with one automaton for all their literals.
+pub(crate) struct Matcher {
+    pub(crate) rules: Vec<Rule>,
+    pub(crate) detectors: Vec<Arc<dyn Detector>>,
+    literals: AhoCorasick,
+    triggers: Vec<Trigger>,
+}
+
+impl Matcher {
+    pub(crate) fn new(RuleSet { rules }: RuleSet) -> Matcher {
+        let mut all: Vec<(Vec<u8>, Trigger)> = Vec::new();
+        for (index, rule) in rules.iter().enumerate() {
+            all.extend(rule.prefixes.iter().map(|prefix| (prefix.clone(), Trigger::Prefix(index))));
+            all.extend(rule.contains.iter().map(|literal| (literal.clone().into_bytes(), Trigger::Contains(index))));
+            let words = rule.near.iter().filter(|word| word.len() >= 5 || rule.is_custom);
+            all.extend(words.flat_map(|word| spellings(word)).map(|word| (word, Trigger::Near(index))));
+        }
+        all.extend(names::ANCHORS.iter().flat_map(|word| spellings(word)).map(|word| (word, Trigger::Name)));
+        let literals = all.iter().map(|(literal, _)| &literal[..literal.len().min(LITERAL_MAX)]);
+        let literals = AhoCorasick::builder().kind(Some(AhoCorasickKind::DFA)).prefilter(false).build(literals);
+        let literals = literals.expect("the size of a rule file is bounded");
+        Matcher { rules, detectors: Vec::new(), literals, triggers: all.into_iter().map(|(_, trigger)| trigger).collect() }
+    }
+
+    /// The matches in order of position. No two overlap.
+    pub(crate) fn find(&self, text: &[u8], is_source_code: bool) -> Vec<Match> {
+        without_overlaps(self.find_nested(text, is_source_code, 0))
+    }
+
+    fn find_nested(&self, text: &[u8], is_source_code: bool, depth: usize) -> Vec<Match> {
+        let mut found = self.find_plain(text, is_source_code);
+        let mut hits = Vec::new();
+        self.detectors.iter().for_each(|detector| detector.detect(text, &mut hits));
+        found.extend(hits.iter().filter_map(|hit| {
+            let value = text.get(hit.range.clone())?;
+            Some(Match::new((&hit.rule, &hit.description), Rank::Detector, Confidence::High, hit.range.clone(), value))
+        }));
+        if depth < DECODE_DEPTH {
+            decode::each_decoded(text, &mut |decoded| {
+                let is_run = matches!(decoded.encoding, "base64" | "hex");
+                for mut inner in self.find_nested(&decoded.text, is_source_code && !is_run, depth + 1) {
+                    inner.at = if is_run { decoded.source.start } else { decoded.origin(inner.at) };
+                    inner.span = decoded.origin(inner.span.start)..decoded.origin(inner.span.end);
+                    inner.encodings.insert(0, decoded.encoding);
+                    found.push(inner);
+                }
+            });
+        }
+        found
+    }
+
+    fn find_plain(&self, text: &[u8], is_source_code: bool) -> Vec<Match> {
+        let mut found = Vec::new();
+        // Where each rule's last search ended. Without it, a line full of literals takes quadratic time.
+        let (mut searched, mut name_end) = (BTreeMap::<usize, usize>::new(), 0);
+        for literal in self.literals.find_overlapping_iter(text) {
+            let (at, trigger) = (literal.start(), self.triggers[literal.pattern()]);
+            match trigger {
+                Trigger::Name if at < name_end => {}
+                Trigger::Name => {
+                    name_end = assignment::name_end(text, literal.end());
+                    let parsed = assignment::parse(text, name_end, is_source_code);
+                    found.extend(parsed.and_then(|parsed| self.assigned(text, &parsed, is_source_code)));
+                }
+                Trigger::Prefix(_) if !starts_token(text, at) => {}
+                Trigger::Prefix(index) | Trigger::Contains(index) | Trigger::Near(index) => {
+                    let (rule, end) = (&self.rules[index], searched.entry(index).or_default());
+                    if at >= *end {
+                        *end = match trigger {
+                            Trigger::Prefix(_) => prefixed(rule, text, at, &mut found),
+                            Trigger::Contains(_) => containing(rule, text, at, &mut found),
+                            _ => after_word(rule, text, at, &mut found),
+                        };
+                    }
+                }
+            }
+        }
+        found
+    }
+
+    /// Judges an assignment. A provider's name nearby, with a value in its format, gives that provider's rule.
+    fn assigned(&self, text: &[u8], assignment: &Assignment, is_source_code: bool) -> Option<Match> {
+        let (name, value, span) = (&text[assignment.name.clone()], &text[assignment.value.clone()], assignment.value.clone());
+        let kind = names::classify(name)?;
+        let confidence = credential::judge(kind, value)?;
+        let before = &text[span.start.saturating_sub(NEARBY_BYTES / 2)..span.start];
+        let providers = self.rules.iter().filter(|rule| !rule.near.is_empty());
+        let (words, lower) = (names::words(before), String::from_utf8_lossy(before).to_ascii_lowercase());
+        let position = |word: &String| {
+            let word = word.to_ascii_lowercase();
+            lower.rfind(&word).filter(|_| word.len() >= 5 || words.contains(&word))
+        };
+        let named = providers.filter_map(|rule| Some((rule.near.iter().filter_map(position).max()?, rule)));
+        let fitting = named.filter(|(_, rule)| rule.regex().find(value).is_some_and(|found| found.len() == value.len()));
+        if let Some((_, rule)) = fitting.max_by_key(|(position, _)| *position).filter(|_| confidence > Confidence::Low) {
+            return Some(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
+        }
+        let is_doubtful = match kind {
+            Kind::Password | Kind::Secret if assignment.is_loose => {
+                randomness::is_wordy(value) && !starts_setting(text, assignment)
+            }
+            Kind::BareKey => !matches!(text[..assignment.name.start].last(), Some(b'?' | b'&')),
+            // In source code these are mostly test vectors.
+            Kind::NamedKey => {
+                assignment.is_loose || is_source_code && assignment.is_quoted && value.iter().all(u8::is_ascii_hexdigit)
+            }
+            _ => false,
+        };
+        let rule = if kind == Kind::Password { GENERIC_PASSWORD } else { GENERIC_SECRET };
+        Some(Match::new(rule, Rank::Assignment, if is_doubtful { Confidence::Low } else { confidence }, span, value))
+    }
+}
+
+/// The word as it is written, and in lower, upper and title case.
+fn spellings(word: &str) -> Vec<Vec<u8>> {
+    let mut title = word.to_ascii_lowercase().into_bytes();
+    title[0].make_ascii_uppercase();
+    let mut all = vec![word.into(), word.to_ascii_lowercase().into_bytes(), word.to_ascii_uppercase().into_bytes(), title];
+    all.sort();
+    all.dedup();
+    all
+}
+
+/// Whether the name is a flag, or the first or second word of its line, as in `requirepass VALUE` and `ENV NAME VALUE`.
+fn starts_setting(text: &[u8], assignment: &Assignment) -> bool {
+    let line = text[..assignment.name.start].iter().rev().take(80).take_while(|byte| **byte != b'\n');
+    let before: Vec<u8> = line.copied().collect();
+    text[assignment.name.start] == b'-'
+        || !before.iter().any(u8::is_ascii_lowercase)
+        || before.windows(7).any(|word| word == b" nigol ")
+}
+
+/// Whether a token can begin here: not within a word, and not within a long run of base64.
+fn starts_token(text: &[u8], at: usize) -> bool {
+    let Some(previous) = text[..at].last().filter(|_| text[at].is_ascii_alphanumeric()) else { return true };
+    let run = &text[at.saturating_sub(24)..at];
+    let is_blob = || {
+        run.len() == 24
+            && run.iter().all(|byte| decode::is_base64(*byte))
+            && run.iter().any(u8::is_ascii_uppercase)
+            && !randomness::is_wordy(run)
+    };
+    !previous.is_ascii_alphanumeric() && !is_blob()
+}
+
+fn ends_token(text: &[u8], end: usize) -> bool {
+    match text[end..] {
+        _ if end > 0 && !decode::is_base64(text[end - 1]) => true,
+        [b'_' | b'-' | b'+', next, ..] | [next, ..] => !next.is_ascii_alphanumeric(),
+        [] => true,
+    }
+}
+
+/// Tries a rule at its prefix. This and the next two functions return where the rule's next search may start.
+fn prefixed(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> usize {
+    let input = Input::new(text).span(at..text.len().min(at + CONTEXT_BYTES)).anchored(Anchored::Yes);
+    let Some(end) = rule.regex().search_half(&input).map(|half| half.offset()) else { return at + 1 };
+    found.extend(validated(rule, text, at..end));
+    end
+}
+
+fn containing(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> usize {
+    let input = Input::new(text).span(at.saturating_sub(NEARBY_BYTES)..text.len().min(at + 4 * NEARBY_BYTES));
+    let matches = rule.regex().find_iter(input).filter(|one| !one.is_empty() && starts_token(text, one.start()));
+    found.extend(matches.filter_map(|one| validated(rule, text, one.range())));
+    at + NEARBY_BYTES
+}
+
+/// Finds a value on the line of a provider's name, where there is no name such as `key`: `Provider("value")`.
+fn after_word(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> usize {
+    const IDENTIFIERS: &[&str] =
+        &["id", "sid", "sha", "commit", "hash", "rev", "version", "checksum", "digest", "uuid", "public", "trace", "request"];
+    let line = &text[at..text.len().min(at + NEARBY_BYTES)];
+    let line = &line[..memchr::memchr(b'\n', line).unwrap_or(line.len())];
+    let is_delimited =
+        |span: &Range<usize>| span.start > at && b"\"'`=: ".contains(&text[span.start - 1]) && ends_token(text, span.end);
+    let has_digit = line.iter().any(u8::is_ascii_digit) || rule.is_custom;
+    let matches = has_digit.then(|| rule.regex().find_iter(Input::new(text).span(at..at + line.len()))).into_iter().flatten();
+    if let Some(span) = matches.map(|one| one.range()).filter(is_delimited).last() {
+        let (gap, value) = (&text[at..span.start], &text[span.clone()]);
+        let words = names::words(gap);
+        let is_labelled = words.iter().rev().take(4).any(|word| word == "login" || names::classify(word.as_bytes()).is_some())
+            && !gap.contains(&b'=');
+        let is_argument = gap.iter().take(32).take_while(|byte| **byte != b' ').any(|byte| *byte == b'(')
+            && b"\"'".contains(&text[span.start - 1]);
+        let is_own_value = words.len() == 1 && gap.contains(&b'=');
+        let is_identifier = words.iter().any(|word| IDENTIFIERS.contains(&word.as_str()));
+        let is_secret =
+            if rule.is_custom { rule.check.judge(value).is_some() } else { credential::judge(Kind::Token, value).is_some() };
+        if (is_labelled || is_argument || is_own_value || rule.is_custom) && !is_identifier && is_secret {
+            found.push(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
+        }
+    }
+    at + line.len().min(NEARBY_BYTES / 4)
+}
+
+/// Applies the rule's check to a match of its expression. The value is the first group that took part, or else the whole match.
+fn validated(rule: &Rule, text: &[u8], whole: Range<usize>) -> Option<Match> {
+    let id = (rule.id.as_str(), rule.name.as_str());
+    if rule.check == Check::PrivateKey {
+        let body = private_key::read(&text[whole.end..])?;
+        return Some(Match::new(id, Rank::Format, body.confidence, whole.start..whole.end + body.end, &body.characters));
+    }
+    let mut span = whole.clone();
+    if rule.regex().captures_len() > 1 {
+        let mut groups = rule.regex().create_captures();
+        rule.regex().captures(Input::new(text).span(whole.clone()).anchored(Anchored::Yes), &mut groups);
+        span = groups.iter().skip(1).flatten().next().map_or(span, |group| group.range());
+    }
+    if span.end == whole.end && rule.check != Check::None && !ends_token(text, span.end) {
+        return None;
+    }
+    let value = &text[span.clone()];
+    let rank = if rule.check.is_generic() { Rank::Generic } else { Rank::Format };
+    let specificity = if rule.is_custom { usize::MAX } else { rule.prefixes.iter().map(Vec::len).min().unwrap_or(LITERAL_MAX) };
+    Some(Match { specificity, ..Match::new(id, rank, rule.check.judge(value)?, span, value) })
+}
+
+fn without_overlaps(mut matches: Vec<Match>) -> Vec<Match> {
+    matches.sort_by_key(|one| Reverse((one.rank, one.confidence, one.span.len(), one.specificity, Reverse(one.encodings.len()))));
+    let mut kept = BTreeMap::<usize, Match>::new();
+    for one in matches {
+        let previous = kept.range(..one.span.end.max(one.span.start + 1)).next_back();
+        if previous.is_none_or(|(_, previous)| previous.span.end <= one.span.start) {
+            kept.insert(one.span.start, one);
+        }
+    }
+    kept.into_values().collect()
+}

@@ -1,0 +1,68 @@
+//! Archives are read within limits, and whatever is left out is listed.
+
+use std::io::{Cursor, Write};
+
+use flate2::{Compression, write::GzEncoder};
+use zip::{ZipWriter, write::SimpleFileOptions};
+
+use crate::fixtures::{Repository, SCANNER, places, scan, token};
+
+pub(crate) fn zip(name: &str, content: &[u8]) -> Vec<u8> {
+    let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
+    writer.start_file(name, SimpleFileOptions::default()).unwrap();
+    writer.write_all(content).unwrap();
+    writer.finish().unwrap().into_inner()
+}
+
+pub(crate) fn tar(name: &str, content: &[u8]) -> Vec<u8> {
+    let (mut builder, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+    header.set_size(content.len() as u64);
+    builder.append_data(&mut header, name, content).unwrap();
+    builder.into_inner().unwrap()
+}
+
+pub(crate) fn gzip(content: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(content).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn nested_archives_are_read_whatever_they_are_called() {
+    let name = format!("{}a.env", "long/".repeat(30));
+    let report = scan("a", gzip(&tar("b", &zip("c", &tar(&name, format!("\n{}", token(1)).as_bytes())))));
+    assert_eq!((places(&report), report.complete), (vec![format!("a!b!c!{name}:2")], true));
+}
+
+#[test]
+fn a_zip_file_is_read_from_disk_and_from_history() {
+    let repository = Repository::new();
+    repository.commit("a.jar", zip("app.properties", token(1).as_bytes()));
+    assert_eq!(places(&repository.history()), ["a.jar!app.properties:1"]);
+    assert!(places(&SCANNER.scan(&repository.files()))[0].ends_with("/a.jar!app.properties:1"));
+}
+
+#[test]
+fn a_bomb_stops_at_the_limit_and_keeps_what_was_found() {
+    let repository = Repository::new();
+    // 20 GiB in two layers.
+    repository.write("bomb.gz", gzip(&[gzip(token(1).as_bytes()), gzip(&vec![b' '; 1 << 20]).repeat(1024)].concat()).repeat(20));
+    let report = SCANNER.scan(&repository.files());
+    assert!(report.skipped.iter().any(|skipped| skipped.incomplete && skipped.reason.contains("expands to more than 100 times")));
+    assert!(report.findings.len() == 1 && report.summary.bytes < 64 << 20, "{:?}", report.summary);
+}
+
+#[test]
+fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
+    let (packed, zipped) = (gzip(&[b'a'; 5000]), zip("a", b"text"));
+    for (content, reason) in [
+        ((0..9).fold(b"text".to_vec(), |inner, _| gzip(&inner)), "nested more than 6 deep"),
+        (packed[..packed.len() - 9].to_vec(), "not read to its end"),
+        (zipped[..zipped.len() - 30].to_vec(), "not read to its end"),
+        (tar("a", &[b'a'; 5000])[..2000].to_vec(), "damaged"),
+        (b"\xfd7zXZ\0\0\0".to_vec(), "xz archives are not supported"),
+    ] {
+        let report = scan("a", content);
+        assert!(!report.complete && report.skipped[0].reason.contains(reason), "{reason}: {:?}", report.skipped);
+    }
+}

@@ -1,0 +1,129 @@
+//! Passwords and keys that only their name reveals, and the values that merely look like them.
+
+use crate::fixtures::{scan, text};
+
+/// `@@` stands for the value.
+const FORMS: &[(&str, &str)] = &[
+    (".env", "DB_PASSWORD=@@"),
+    (".env", "export SMTP_PASS='@@' # mail"),
+    (".env", "JWT_SECRET_PROD=\"@@\""),
+    ("a.sh", "PGPASSWORD=@@ psql -h db"),
+    ("a.sh", "tool --password @@ --verbose"),
+    ("a.sh", ": \"${API_TOKEN:=@@}\""),
+    ("a.sh", "curl -H \"Authorization: Bearer @@\" https://api.internal"),
+    ("a.sh", "curl -H 'X-Api-Key: @@' https://api.internal"),
+    ("a.yml", "db:\n  password: @@\n"),
+    ("a.yml", "password: >-\n  @@\n"),
+    ("a.yml", "- name: DB_PASSWORD\n  value: \"@@\"\n"),
+    ("a.yml", "POSTGRES_PASSWORD: ${DB_PASSWORD:-@@}"),
+    ("a.json", "{\"clientSecret\":\"@@\",\"a\":1}"),
+    ("a.json", "{\"name\": \"API_KEY\", \"value\": \"@@\"}"),
+    ("a.json", "{\"body\": \"{\\\"password\\\": \\\"@@\\\"}\"}"),
+    ("a.json", "\"Default\": \"Server=db;User Id=app;Password=@@;Encrypt=true\""),
+    ("a.xml", "<password>@@</password>"),
+    ("a.config", "<add key=\"ApiKey\" value=\"@@\"/>"),
+    ("a.plist", "<key>AuthToken</key>\n<string>@@</string>"),
+    ("a.properties", "spring.datasource.password = @@"),
+    ("a.tf", "variable \"db_password\" {\n  type = string\n  default = \"@@\"\n}"),
+    ("Dockerfile", "ENV ADMIN_PASSWORD @@"),
+    ("redis.conf", "requirepass @@"),
+    (".netrc", "machine api.internal login app password @@"),
+    (".npmrc", "//registry.internal/:_authToken=@@"),
+    ("a.log", "GET /v1/orders?access_token=@@&page=2 200"),
+    ("a.md", "The password is `@@`."),
+    ("a.rs", "const API_KEY: &str = \"@@\";"),
+    ("a.go", "password := \"@@\""),
+    ("a.py", "SECRET_KEY = os.environ.get('SECRET_KEY', '@@')"),
+    ("a.py", "connect(user='app', password='@@')"),
+    ("a.py", "app.config['SECRET_KEY'] = '@@'"),
+    ("a.js", "const token = process.env.TOKEN || '@@';"),
+    ("a.js", "const apiKey =\n  '@@';"),
+    ("a.java", "source.setPassword(\"@@\");"),
+    ("a.php", "define('DB_PASSWORD', '@@');"),
+    ("a.php", "'secret' => '@@',"),
+    ("a.c", "#define WIFI_PASSWORD \"@@\""),
+    ("a.sql", "ALTER ROLE app WITH PASSWORD '@@';"),
+];
+
+const PLACEHOLDERS: &[&str] = &[
+    "changeme",
+    "password123",
+    "your-api-key-here",
+    "xxxxxxxxxxxxxxxxxxxxxxxx",
+    "************",
+    "REPLACE_WITH_YOUR_KEY",
+    "${DB_PASSWORD}",
+    "$DB_PASSWORD",
+    "{{db_password}}",
+    "%DB_PASSWORD%",
+    "/run/secrets/db_password",
+    "db-credentials-v2",
+    "0123456789abcdef0123456789abcdef",
+    "00000000-0000-0000-0000-000000000000",
+    "cGFzc3dvcmQ=",
+];
+
+fn count(path: &str, content: &str) -> usize {
+    scan(path, content).findings.len()
+}
+
+#[test]
+fn a_generated_value_is_found_once_in_every_form() {
+    let mut missed = Vec::new();
+    for (seed, (path, form)) in (0..).zip(FORMS) {
+        for value in ["<alnum:24>", "<hex:32>", "<lower:20>", "<url:43>", "<uuid>", "<alnum:9>!<alnum:4>#<digit:2>"] {
+            if count(path, &form.replace("@@", &text(value, seed))) != 1 {
+                missed.push((form, value));
+            }
+        }
+    }
+    assert!(missed.is_empty(), "{missed:#?}");
+}
+
+#[test]
+fn a_placeholder_is_found_in_no_form() {
+    let all = FORMS.iter().flat_map(|(path, form)| PLACEHOLDERS.iter().map(move |value| (path, form.replace("@@", value))));
+    let found: Vec<_> = all.filter(|(path, line)| count(path, line) > 0).collect();
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn nearly_all_generated_passwords_are_found() {
+    for value in ["<alnum:12>", "<alnum:16>", "<alpha:20>", "<lower:16>", "<base64:24>", "<base64:43>=", "<upper:20>"] {
+        let found: usize = (0..300).map(|seed| count("a.yml", &text(&format!("password: \"{value}\""), seed))).sum();
+        assert!(found >= 294, "{value}: {found} of 300");
+    }
+}
+
+#[test]
+fn a_password_that_a_person_chose_is_found() {
+    for parts in [["Harbor", "Lantern", "47!"], ["Wint3r", "-Orchard-", "2031"], ["maple-otter", "-violin", "-candle"]] {
+        assert_eq!(count("a.yml", &format!("password: {}", parts.concat())), 1, "{parts:?}");
+    }
+}
+
+#[test]
+fn ciphertext_digests_public_keys_and_code_are_not_secrets() {
+    for (path, template) in [
+        ("a.yml", "encryptedData:\n  password: AgB<base64:700>"),
+        ("a.yml", "password: ENC[AES256_GCM,data:<base64:24>,iv:<base64:43>=,tag:<base64:22>==,type:str]"),
+        ("a.yml", "password: $2b$12$<alnum:53>"),
+        ("a.yml", "password_hash: <hex:64>"),
+        ("a.yml", "token: vault:v1:<base64:60>"),
+        ("a.yml", "public_key: <base64:43>="),
+        ("a.yml", "deploy_key: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5<base64:48>"),
+        ("a.yml", "cache_key: <hex:40>"),
+        ("a.yml", "checksum/secret: <hex:64>"),
+        ("a.yml", "uses: acme/create-token@<hex:40>"),
+        ("a.json", "\"nextPageToken\": \"<alnum:40>\""),
+        ("a.json", "\"js-tokens\": {\"integrity\": \"sha512-<base64:86>==\"}"),
+        ("go.sum", "github.com/acme/token v1.2.0 h1:<base64:43>="),
+        ("a.env", "STRIPE_KEY=pk_live_<alnum:24>"),
+        ("a.py", "password = settings.database_password2"),
+        ("a.py", "token = base64.b64encode(raw_token_v2)"),
+        ("a.rs", "let key: Ed25519KeyPair2048 = load();"),
+        ("a.json", "\"password\": \"Passwort vergessen?\""),
+    ] {
+        assert_eq!(count(path, &text(template, 1)), 0, "{template}");
+    }
+}

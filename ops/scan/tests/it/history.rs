@@ -1,0 +1,117 @@
+//! Git history, ranges, the index, and working trees.
+
+use std::fs;
+
+use ops_scan::{RuleSet, Scanner, Source};
+
+use crate::fixtures::{Repository, SCANNER, places, token};
+
+#[test]
+fn history_includes_merges_deleted_files_other_branches_and_messages() {
+    let repository = Repository::new();
+    repository.write(".gitattributes", "*.dat -diff\n");
+    let first = repository.commit("deleted.dat", token(1));
+    repository.commit("deleted.dat", format!("moved down\n{}", token(1)));
+    repository.git("rm -q deleted.dat");
+    repository.git(&format!("commit -q -m {}", token(2)));
+    repository.git("checkout -q -b side");
+    repository.commit("side", "text");
+    repository.git("checkout -q main");
+    repository.commit("main", "text");
+    repository.git("merge -q --no-commit side");
+    let merge = repository.commit("merge", token(3));
+    repository.git("checkout -q side");
+    repository.write("copy ü", token(4));
+    repository.commit("unmerged", token(4));
+    repository.git("checkout -q main");
+    let report = repository.history();
+    assert_eq!(places(&report), ["(commit message):6", "copy ü:1", "deleted.dat:1", "merge:1", "unmerged:1"]);
+    assert_eq!([&report.findings[2].commit, &report.findings[3].commit], [&Some(first), &Some(merge)]);
+    assert!(report.complete);
+}
+
+#[test]
+fn staged_content_is_read_from_the_index() {
+    let repository = Repository::new();
+    repository.write("a", token(1));
+    repository.git("add a");
+    repository.write("a", "clean");
+    repository.write("unstaged", token(2));
+    assert_eq!(places(&SCANNER.scan(&Source::Staged(repository.path()))), ["a:1"]);
+}
+
+#[test]
+fn only_added_secrets_block_a_commit_or_a_range() {
+    let repository = Repository::new();
+    repository.write("moved", token(3));
+    repository.commit("a", format!("{}\n{}\n", token(1), token(2)));
+    repository.write("a", format!("edited\n{}\n", token(2)));
+    repository.git("mv moved renamed");
+    repository.git("add -A");
+    assert_eq!(places(&SCANNER.scan(&Source::Staged(repository.path()))), [""; 0]);
+    repository.git("commit -q -m edit");
+    repository.commit("a", format!("edited\n{}\n{}\n", token(2), token(4)));
+    repository.commit("a", "clean");
+    assert_eq!(places(&SCANNER.scan(&Source::Range(repository.path(), "HEAD~3..HEAD".to_owned()))), ["a:3"]);
+}
+
+#[test]
+fn a_scan_is_incomplete_when_git_fails() {
+    for object in ["HEAD:a", "HEAD^{tree}", "HEAD~1"] {
+        for damage in [None, Some("damaged")] {
+            let repository = Repository::new();
+            repository.commit("a", "one");
+            repository.commit("a", "two");
+            let id = repository.git(&format!("rev-parse {object}"));
+            let file = repository.path().join(format!(".git/objects/{}/{}", &id[..2], &id[2..]));
+            fs::remove_file(&file).unwrap();
+            damage.inspect(|text| fs::write(&file, text).unwrap());
+            assert!(!repository.history().complete, "{object} {damage:?}");
+        }
+    }
+    let (repository, plain) = (Repository::new(), tempfile::tempdir().unwrap());
+    assert!(repository.history().complete, "an empty repository has no secrets");
+    for range in ["nothing..HEAD", "--all", ""] {
+        assert!(!SCANNER.scan(&Source::Range(repository.path(), range.to_owned())).complete, "{range}");
+    }
+    assert!(!SCANNER.scan(&Source::History(plain.path().to_owned())).complete);
+    assert!(!SCANNER.scan(&Source::Staged(plain.path().to_owned())).complete);
+}
+
+#[test]
+fn a_shallow_clone_is_incomplete() {
+    let repository = Repository::new();
+    repository.commit("a", token(1));
+    repository.commit("a", "clean");
+    repository.git(&format!("clone -q --depth 1 file://{} clone", repository.path().display()));
+    let report = SCANNER.scan(&Source::History(repository.path().join("clone")));
+    assert!(!report.complete && report.skipped[0].reason.contains("--unshallow"));
+}
+
+#[test]
+fn ignored_files_are_scanned_and_all_that_is_skipped_is_listed() {
+    let repository = Repository::new();
+    repository.commit(".gitignore", ".env\nbuild/\n");
+    for path in ["config/.env", "build/a", "vendor/a"] {
+        repository.write(path, token(1));
+    }
+    std::os::unix::fs::symlink(".", repository.path().join("loop")).unwrap();
+    let scanner = Scanner::new(RuleSet::builtin()).excluding("/vendor").unwrap();
+    let (report, root) = (scanner.scan(&repository.files()), repository.path().display().to_string());
+    assert_eq!(places(&report), [format!("{root}/config/.env:1")]);
+    let skipped: Vec<&str> = report.skipped.iter().map(|skipped| &skipped.path[root.len() + 1..]).collect();
+    assert_eq!((skipped, report.complete), (vec![".git", "build", "loop", "vendor"], true));
+    assert_eq!(scanner.with_ignored_directories(true).scan(&repository.files()).findings.len(), 2);
+    assert!(!SCANNER.scan(&Source::Paths(vec![repository.path().join("missing")])).complete);
+}
+
+#[test]
+fn the_hook_is_installed_once_and_replaces_no_other() {
+    let repository = Repository::new();
+    repository.git("config core.hooksPath hooks");
+    let path = ops_scan::install_hook(&repository.path()).unwrap();
+    assert_eq!(ops_scan::install_hook(&repository.path()), Ok(repository.path().join("hooks/pre-commit")));
+    fs::write(&path, "other").unwrap();
+    assert!(ops_scan::install_hook(&repository.path()).is_err());
+    assert_eq!(fs::read_to_string(&path).unwrap(), "other");
+}
