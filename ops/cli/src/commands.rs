@@ -27,6 +27,7 @@ pub(crate) mod role;
 pub(crate) mod rotate;
 pub(crate) mod rule;
 pub(crate) mod run;
+pub(crate) mod scan;
 pub(crate) mod secret;
 pub(crate) mod session;
 pub(crate) mod snapshot;
@@ -84,6 +85,8 @@ pub(crate) enum Command {
     Import(import::Command),
     /// Export secrets to a dotenv, JSON or YAML file.
     Export(export::Export),
+    /// Find leaked secrets in files, archives and Git history.
+    Scan(scan::Scan),
     /// Show changes as they happen, without values.
     Watch(watch::Watch),
     /// Create, renew, look up and revoke tokens.
@@ -187,6 +190,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Environment(command) => command.run(session).await,
         Command::Import(command) => command.run(session).await,
         Command::Export(command) => command.run(session).await,
+        Command::Scan(command) => command.run(session).await,
         Command::Watch(command) => command.run(session).await,
         Command::Token(command) => command.run(session).await,
         Command::Login(command) => command.run(session).await,

@@ -19,6 +19,8 @@ pub(crate) enum Exit {
     Integrity = 8,
     Partial = 9,
     OverLimit = 10,
+    /// `scan` alone.
+    SecretsFound = 11,
     /// `run` alone: as shells say it.
     CannotStart = 126,
     /// `run` alone: as shells say it.
@@ -40,6 +42,7 @@ What the exit code of every command means:
   8  integrity failure: the journal or a bundle is damaged
   9  partial: some items were done and some failed
   10  over a limit: too many requests, or too much data or too many items
+  11  `holdfast scan` found secrets
 
 `holdfast run` exits with the code of the program that it started, or with
 
@@ -86,6 +89,7 @@ impl Exit {
             Exit::Usage => "`holdfast --help` lists the commands",
             Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
             Exit::OverLimit => "after a rate limit, wait and try again; otherwise reduce the request or delete unused items",
+            Exit::SecretsFound => "rotate each secret, then remove it",
             Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
                 "look for the request id in the journal: `holdfast audit query --request ID`"
             }
@@ -254,7 +258,7 @@ mod tests {
         for (code, number) in table {
             assert_eq!(Exit::of(code) as u8, number, "{code:?}");
         }
-        for number in 0..=10 {
+        for number in 0..=11 {
             assert!(TABLE.contains(&format!("\n  {number}  ")), "{number} is not in the table");
         }
         for exit in [Exit::CannotStart, Exit::NoProgram] {
