@@ -5,6 +5,7 @@
 //! # This crate never
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
 
+mod break_glass;
 mod feature;
 mod scan;
 mod ssh;
@@ -21,7 +22,8 @@ use node_services::health::{Indicator, IndicatorSource};
 use node_services::request::grpc::Routes;
 
 /// Every feature.
-const FEATURES: &[Registration] = &[register::<ssh::Ssh>(), register::<web::Web>(), register::<scan::Scan>()];
+const FEATURES: &[Registration] =
+    &[register::<ssh::Ssh>(), register::<web::Web>(), register::<scan::Scan>(), register::<break_glass::BreakGlass>()];
 
 /// The metrics of all features.
 pub fn metrics() -> Vec<&'static Metric> {

@@ -279,6 +279,7 @@ impl Event {
         match self {
             Event::Guard(event) => event.is_aside(),
             Event::Rotation(event) => event.is_aside(),
+            Event::Area(event) => event.recorded().is_aside(),
             _ => false,
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::batch::Decision;
 use crate::command::Command;
+use crate::decide::areas::break_glass;
 use crate::decide::guard::notice::Recent;
 use crate::decide::{Answer, Context, FOUNDER, authenticate, decide_as, guard, identity, is_a_use, refusal};
 use crate::event::Event;
@@ -83,11 +84,14 @@ impl Head {
         };
         // Whatever led here, a record quotes no token: neither of a part that was refused, nor of an alert somebody wrote.
         events.iter_mut().for_each(Event::make_quotable);
+        if let Some(token) = &token {
+            events.extend(break_glass::accompanying_records(&self.state, token, &events));
+        }
         let counted = token.as_deref().filter(|_| is_a_use(&quoted, answer.as_ref().err()));
         events.extend(counted.and_then(identity::login::used));
         events.extend(guard::notice::of_decision(&self.state, &context, token.as_deref(), &mut self.recent, &events));
         let actor = actor(&quoted, token.as_deref(), &events);
-        let mut source = limits::cut(ask.source, limits::SOURCE_BYTES_MAX);
+        let mut source = break_glass::tagged_source(&self.state, shown.as_deref(), ask.source);
         if self.state.members().level() >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
             source.insert(0, role_ids::FLAG);
         }

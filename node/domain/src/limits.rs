@@ -2,12 +2,14 @@
 //!
 //! A new area has its bounds in its own file, below `areas`. Those of earlier areas are beside this one.
 
+mod break_glass;
 mod entities;
 mod leases;
 mod pki;
 mod ssh;
 mod transit;
 
+pub use break_glass::*;
 pub use entities::*;
 pub use leases::*;
 pub use pki::*;

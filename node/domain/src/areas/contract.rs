@@ -59,6 +59,11 @@ pub trait Recorded {
         true
     }
 
+    /// Whether it goes along with a request instead of being what was asked.
+    fn is_aside(&self) -> bool {
+        false
+    }
+
     /// About how many bytes of varying size it takes in the log, never much less than it does.
     fn varying_bytes(&self) -> usize {
         0

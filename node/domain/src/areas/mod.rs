@@ -5,6 +5,7 @@
 //! were released with places of their own.
 
 pub mod archive;
+pub mod break_glass;
 mod contract;
 pub mod entities;
 pub mod leases;
@@ -33,6 +34,7 @@ macro_rules! each_area {
             Pki pki: pki::Pki;
             Entities entities: entities::Entities;
             Scan scan: scan::Scan;
+            BreakGlass break_glass: break_glass::BreakGlass;
         }
     };
 }

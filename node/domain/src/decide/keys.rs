@@ -134,7 +134,8 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &KeysUpkeep) -> 
         KeysUpkeep::MintRoot { token, ttl_ms } => {
             let token = Token::of_root(*token, context.stamp, (*ttl_ms > 0).then(|| context.stamp.plus_ms(*ttl_ms)))?;
             let mut events = vec![Event::Keys(KeysEvent::RootMinted { subject: token.accessor.to_string() })];
-            events.extend(admit(state, context, token)?);
+            events.extend(admit(state, context, token.clone())?);
+            events.extend(super::areas::break_glass::open_root_review(state, &token, events.len())?);
             Ok((events, Answer::Done))
         }
         KeysUpkeep::NodeSealedAlone { node, accessor, at_ms } => {

@@ -1,7 +1,7 @@
 //! What a request leads to: the one place where anything is allowed or refused.
 
 mod access;
-mod areas;
+pub(crate) mod areas;
 mod founding;
 pub(crate) mod guard;
 pub(crate) mod identity;
@@ -140,7 +140,9 @@ pub(crate) fn decide_as(
     if let Some(receipt) = state.receipts.find(&context.request) {
         return desk.answer_again(receipt, &command);
     }
+    areas::break_glass::check_report_has_room(&desk, &command)?;
     let (events, answer) = decide_first(&desk, command)?;
+    areas::break_glass::check_effects(&desk, &events)?;
     new_names::check(state, &events)?;
     Ok((events, answer))
 }

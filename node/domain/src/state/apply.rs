@@ -1,6 +1,8 @@
 //! Folding: what each event changes. Nothing here may refuse; an event that does not fit is a bug, and the node stops.
 
 use super::{Environment, EnvironmentAbout, Left, Receipt, State};
+use crate::areas::AreaEvent;
+use crate::areas::break_glass::BreakGlassEvent;
 use crate::batch::{Batch, Decision};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
@@ -392,6 +394,7 @@ impl State {
                 vec![(self.newest(environment, to.as_str()), None)]
             }
             Event::Guard(GuardEvent::PromotionPlanned { plan }) => vec![(plan.id, None)],
+            Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Requested { request, .. })) => vec![(request.id, None)],
             Event::Guard(GuardEvent::RulePut { rule }) => vec![(rule.version, None)],
             Event::PolicyPut { version, .. } | Event::RolePut { version, .. } => vec![(*version, None)],
             Event::Keys(KeysEvent::EnvironmentKeyAdded { version, .. } | KeysEvent::SystemKeyAdded { version, .. }) => {

@@ -28,9 +28,11 @@ impl State {
         known.into_iter().flatten().filter(|policy| !token.policies.contains(policy)).collect()
     }
 
-    /// Whether a token came of a login whose entity is disabled, by itself or by a token that led to it.
+    /// Whether a token came of a login whose entity is disabled, by itself or by a token that led to it, or of a break-glass grant that has
+    /// ended.
     pub(crate) fn is_disabled(&self, token: &Token) -> bool {
         let is_disabled = |token: &Token| self.entity_of(token).is_some_and(|(_, entity)| entity.disabled);
-        self.areas.entities.has_disabled() && self.lineage(token).any(is_disabled)
+        (self.areas.entities.has_disabled() && self.lineage(token).any(is_disabled))
+            || self.has_grant_ended(&token.accessor, self.stamp)
     }
 }

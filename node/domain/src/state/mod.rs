@@ -2,6 +2,7 @@
 
 mod apply;
 mod asking;
+mod break_glass;
 mod entities;
 mod keys;
 mod members;

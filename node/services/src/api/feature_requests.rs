@@ -4,6 +4,7 @@
 
 use crate::api::convert;
 use crate::request::Asked;
+use node_domain::areas::break_glass::{audit_tag, profile_path};
 use node_domain::areas::ssh::Part;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -29,4 +30,28 @@ impl Asked for v1::SignSshKeyRequest {
         let part = if self.new_key_type.is_empty() { Part::Sign } else { Part::Issue };
         format!("{}{}", part.folder(), self.role)
     }
+}
+
+convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
+
+/// `Message: field by function`, where the function turns the field into the subject of its records.
+macro_rules! asked_of_break_glass {
+    ($($message:ty: $field:ident by $subject:expr),* $(,)?) => {
+        $(impl Asked for $message {
+            fn recorded_subject(&self, _operation: Operation) -> String {
+                $subject(&self.$field)
+            }
+        })*
+    };
+}
+
+asked_of_break_glass! {
+    v1::PutBreakGlassProfileRequest: name by profile_path, v1::GetBreakGlassProfileRequest: name by profile_path,
+    v1::DeleteBreakGlassProfileRequest: name by profile_path, v1::CreateBreakGlassRequest: profile by profile_path,
+    v1::GetBreakGlassRequest: id by request_tag, v1::ApproveBreakGlassRequest: id by request_tag, v1::CloseBreakGlassRequest: id by request_tag,
+    v1::ActivateBreakGlassRequest: id by request_tag, v1::ReviewBreakGlassRequest: id by request_tag,
+}
+
+fn request_tag(id: &u64) -> String {
+    audit_tag(*id)
 }

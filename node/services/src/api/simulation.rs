@@ -53,7 +53,8 @@ fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Re
 
 /// The address in `node/address`.
 fn address_of(source: &str) -> Option<IpAddr> {
-    source.split_once('/').and_then(|(_, address)| address.parse().ok())
+    // The name of a break-glass grant may follow the address.
+    source.split_once('/')?.1.split(' ').next()?.parse().ok()
 }
 
 fn show(replay: &Replay, from_seq: u64, to_seq: u64) -> v1::SimulatePolicyResponse {

@@ -28,6 +28,11 @@ pub struct Call<T> {
 }
 
 impl<T> Call<T> {
+    /// The text of the caller's token, if it came in a header.
+    pub fn bearer_token(&self) -> Option<&str> {
+        Some(self.headers.get("authorization")?.to_str().ok()?.strip_prefix("Bearer ")?.trim())
+    }
+
     /// A call by the node itself for whoever shows this token, from there.
     pub fn by(shown: Shown, address: Option<IpAddr>, message: T) -> Call<T> {
         Call::handed_on(HeaderMap::new(), Some(shown), address, message)

@@ -1,6 +1,7 @@
 //! The rules of the areas in `crate::areas`: a file or folder each, with `decide` for callers and `upkeep` for the leader.
 
 mod archive;
+pub(crate) mod break_glass;
 mod entities;
 mod leases;
 mod pki;
@@ -42,6 +43,7 @@ each_area!(rules);
 pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(), Rejection> {
     match command {
         AreaCommand::Leases(command) => return leases::permit_again(desk, command),
+        AreaCommand::BreakGlass(command) => return break_glass::permit_again(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
         AreaCommand::Scan(command) => return scan::permit(desk, command),
         // Callers revoke their own passwords without any right, and learn at most their number.

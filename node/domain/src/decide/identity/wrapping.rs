@@ -5,7 +5,7 @@ use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityAnswer, IdentityEvent, WrapWish, Wrapped, WrappedOf};
-use crate::ids::{Accessor, TokenHash};
+use crate::ids::{Accessor, Stamp, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
 use crate::rejection::Rejection;
@@ -45,6 +45,7 @@ impl Desk<'_> {
             return Err(Rejection::Exists { what: "wrapping".into(), name: Accessor::of(&wish.hash).to_string() });
         }
         let mut events: Vec<Event> = ended.iter().map(|wrapped| ended_event(wrapped)).collect();
+        let grant_end = self.state.restricting_grant(&self.token.accessor).and_then(|incident| incident.grant.as_ref()?.ends);
         let wrapped = Wrapped {
             hash: wish.hash,
             accessor: Accessor::of(&wish.hash),
@@ -52,7 +53,7 @@ impl Desk<'_> {
             payload: wish.payload,
             about: wish.about,
             unwrapped: None,
-            expires: now.plus_ms(wish.ttl_ms),
+            expires: now.plus_ms(wish.ttl_ms).min(grant_end.unwrap_or(Stamp(u64::MAX))),
             created: now,
             created_by: self.token.principal.clone(),
         };
@@ -78,7 +79,8 @@ fn ended_event(wrapped: &Wrapped) -> Event {
 /// What is wrapped and counts still. Whoever comes second is told so, and the record of it is the sign of an interception.
 fn waiting<'a>(state: &'a State, context: &Context, hash: &TokenHash) -> Result<&'a Wrapped, Rejection> {
     let wrapped = state.identity.wrapped(hash);
-    let wrapped = wrapped.filter(|wrapped| context.stamp < wrapped.expires);
+    let wrapped =
+        wrapped.filter(|wrapped| context.stamp < wrapped.expires && !state.has_grant_ended(&wrapped.accessor, context.stamp));
     let wrapped =
         wrapped.ok_or_else(|| Rejection::NotLoggedIn("the wrapping token is unknown or has expired: ask for another".into()))?;
     if let Some(at) = wrapped.unwrapped {

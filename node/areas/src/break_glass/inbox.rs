@@ -1,0 +1,115 @@
+//! The gRPC service `Approvals`: one inbox for break-glass, promotions and emergency rotations.
+
+use super::service::break_glass;
+use super::views::texts;
+use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Status};
+use node_domain::guard::GuardCommand;
+use node_domain::operation::Operation;
+use node_domain::policy::Asking;
+use node_domain::rotation::RotationCommand;
+use node_domain::{Command, State};
+use node_services::request::{Call, Reply, ServiceContext, served};
+use proto::v1;
+use std::sync::Arc;
+
+pub(super) struct ApprovalsService(pub(super) Arc<ServiceContext>);
+
+served! {
+    approvals_server::Approvals for ApprovalsService {
+        list(v1::ListApprovalsRequest) -> v1::ListApprovalsResponse;
+    }
+}
+
+impl ApprovalsService {
+    async fn list(&self, call: Call<v1::ListApprovalsRequest>) -> Reply<v1::ListApprovalsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ApprovalList);
+        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::ListApprovals))).await?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        // The rules themselves say whether the caller could approve, so the inbox cannot drift from them.
+        let would_succeed = |command: Command| self.0.foresee(&caller, &command).is_none();
+        let incidents = state.areas().break_glass.incidents().filter(|incident| state.may_see_incident(&asking, incident));
+        let mut items: Vec<_> = incidents.filter_map(|incident| of_incident(state, &asking, incident)).collect();
+        items.extend(promotions(state, &asking, &would_succeed));
+        items.extend(emergency_rotations(state, &asking, &would_succeed));
+        items.retain(|item| item.actionable || !message.actionable_only);
+        items.sort_by_key(|item| item.id);
+        Ok(v1::ListApprovalsResponse { items, index: done.index })
+    }
+}
+
+fn of_incident(state: &State, asking: &Asking<'_>, incident: &Incident) -> Option<v1::ApprovalItem> {
+    let (request, now) = (&incident.request, asking.now);
+    let (kind, step, deadline) = match state.break_glass_status(incident, now) {
+        Status::Pending => ("break-glass", "approve", incident.expires()),
+        Status::Active | Status::Ended => ("break-glass-review", "review", state.break_glass_review_due(incident, now)?),
+        _ => return None,
+    };
+    let summary = match request.kind {
+        RequestKind::Access => {
+            format!("emergency access with profile {} for {} seconds", request.profile.name, request.ttl_ms / 1000)
+        }
+        RequestKind::Drill => format!("drill of profile {}", request.profile.name),
+        RequestKind::Root => "a root token from `operator root`".to_owned(),
+    };
+    Some(v1::ApprovalItem {
+        kind: kind.to_owned(),
+        id: request.id,
+        environment: String::new(),
+        requester: request.requester.to_string(),
+        summary,
+        reason: request.reason.clone(),
+        requested_at_ms: request.requested.as_ms(),
+        expires_at_ms: deadline.as_ms(),
+        approved_by: texts(&state.valid_approvals(incident, now)),
+        approvals_needed: request.profile.approvals,
+        actionable: state.break_glass_actions(asking, incident).contains(&step),
+        command: format!("holdfast break-glass {step} {}", request.id),
+    })
+}
+
+fn promotions(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
+    let open = state.guard().promotions.plans().filter(|plan| plan.is_open(asking.now) && state.may_see_promotion(asking, plan));
+    let items = open.map(|plan| v1::ApprovalItem {
+        kind: "promotion".to_owned(),
+        id: plan.id,
+        environment: plan.to.to_string(),
+        requester: plan.requested_by.to_string(),
+        summary: format!("promote {} from {} to {}", secrets(plan.items.len()), plan.from, plan.to),
+        reason: String::new(),
+        requested_at_ms: plan.created.as_ms(),
+        expires_at_ms: plan.expires().as_ms(),
+        approved_by: texts(&state.approvals(plan, asking.now).counting),
+        approvals_needed: state.approvals_needed(plan),
+        actionable: would_succeed(Command::Guard(Box::new(GuardCommand::ApprovePromotion { id: plan.id }))),
+        command: format!("holdfast promote approve {}", plan.id),
+    });
+    items.filter(|item| item.approved_by.len() < item.approvals_needed as usize).collect()
+}
+
+fn emergency_rotations(state: &State, asking: &Asking<'_>, would_succeed: &dyn Fn(Command) -> bool) -> Vec<v1::ApprovalItem> {
+    let mut items = Vec::new();
+    for (environment, home) in state.rotation().homes() {
+        for emergency in home.emergencies.values().filter(|emergency| state.may_see_emergency(asking, environment, emergency)) {
+            let approve = RotationCommand::Approve { environment: environment.clone(), emergency: emergency.id };
+            items.push(v1::ApprovalItem {
+                kind: "emergency-rotation".to_owned(),
+                id: emergency.id,
+                environment: environment.to_string(),
+                requester: emergency.asked_by.to_string(),
+                summary: format!("rotate {} in {environment} without a grace period", secrets(emergency.paths.len())),
+                reason: emergency.reason.clone(),
+                requested_at_ms: emergency.asked.as_ms(),
+                expires_at_ms: emergency.expires().as_ms(),
+                approved_by: texts(&state.approvals_of_emergency(environment, emergency, asking.now).counting),
+                approvals_needed: home.approvals,
+                actionable: would_succeed(Command::Rotation(Box::new(approve))),
+                command: format!("holdfast rotate approve {} -e {environment}", emergency.id),
+            });
+        }
+    }
+    items
+}
+
+fn secrets(count: usize) -> String {
+    if count == 1 { "1 secret".to_owned() } else { format!("{count} secrets") }
+}

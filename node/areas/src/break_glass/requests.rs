@@ -1,0 +1,164 @@
+//! Handlers for the life of a request.
+
+use super::profiles::parse_name;
+use super::service::{BreakGlassService, break_glass};
+use super::{signatures, views};
+use node_core::engine::sealing::new_token;
+use node_core::status::Refused;
+use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
+use node_domain::ids::Accessor;
+use node_domain::operation::Operation;
+use node_domain::{Answer, Rejection, State};
+use node_services::request::{Call, Caller, Reply};
+use proto::v1;
+use storage_crypto::entropy::{Entropy, random};
+use zeroize::Zeroizing;
+
+/// How many requests a listing shows if the caller names no limit.
+const LISTED_DEFAULT: usize = 100;
+
+impl BreakGlassService {
+    pub(super) async fn request(&self, call: Call<v1::CreateBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::BreakGlassRequest);
+        let (reason, nonce) = (message.reason.clone(), random(self.0.sealing.entropy()));
+        let command = parse_name(&message.profile).map(|profile| {
+            break_glass(BreakGlassCommand::Request { profile, reason, ttl_ms: message.ttl_ms, is_drill: message.drill, nonce })
+        });
+        let done = self.0.submit(&caller, &message, command).await?;
+        let Answer::Written { version: id, .. } = done.answer else {
+            return Err(Refused::failed_precondition("this request id was used for another request"));
+        };
+        Ok(views::answer(&caller, &done, id)?)
+    }
+
+    pub(super) async fn get(&self, call: Call<v1::GetBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        let (caller, message) = self.0.receive(call, Operation::BreakGlassRead);
+        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Read { id: message.id }))).await?;
+        Ok(views::answer(&caller, &done, message.id)?)
+    }
+
+    pub(super) async fn list(&self, call: Call<v1::ListBreakGlassRequest>) -> Reply<v1::ListBreakGlassResponse> {
+        let (caller, message) = self.0.receive(call, Operation::BreakGlassList);
+        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::List))).await?;
+        let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+        let mut wanted = state.areas().break_glass.incidents().rev().filter(|incident| {
+            let is_of_profile = message.profile.is_empty() || incident.request.profile.name.as_str() == message.profile;
+            is_of_profile && (!message.open_only || needs_attention(state, incident)) && state.may_see_incident(&asking, incident)
+        });
+        let limit = if message.limit == 0 { LISTED_DEFAULT } else { message.limit as usize };
+        let requests =
+            wanted.by_ref().take(limit).map(|incident| views::request(state, Some(&asking), incident, done.index)).collect();
+        Ok(v1::ListBreakGlassResponse { requests, more: wanted.next().is_some(), index: done.index })
+    }
+
+    pub(super) async fn approve(&self, call: Call<v1::ApproveBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::BreakGlassApprove);
+        let (id, comment) = (message.id, message.comment.clone());
+        let signature = self.verified_signature(&caller, &message).await;
+        let command = signature.map(|signature| break_glass(BreakGlassCommand::Approve { id, comment, signature }));
+        Ok(views::answer(&caller, &self.0.submit(&caller, &message, command).await?, id)?)
+    }
+
+    pub(super) async fn deny(&self, call: Call<v1::CloseBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        self.close(call, Operation::BreakGlassDeny, |id, reason| BreakGlassCommand::Deny { id, reason }).await
+    }
+
+    pub(super) async fn withdraw(&self, call: Call<v1::CloseBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        self.close(call, Operation::BreakGlassWithdraw, |id, reason| BreakGlassCommand::Withdraw { id, reason }).await
+    }
+
+    pub(super) async fn end(&self, call: Call<v1::CloseBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        self.close(call, Operation::BreakGlassEnd, |id, reason| BreakGlassCommand::End { id, reason }).await
+    }
+
+    pub(super) async fn activate(&self, call: Call<v1::ActivateBreakGlassRequest>) -> Reply<v1::ActivateBreakGlassResponse> {
+        let text = self.grant_token(&call);
+        let (caller, message) = self.0.receive_change(call, Operation::BreakGlassActivate);
+        let (id, token) = (message.id, self.0.sealing.token_hash(&text));
+        let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::Activate { id, token }))).await?;
+        let (incident, request) = (views::incident(&done, id)?, views::answer(&caller, &done, id)?);
+        if incident.request.kind == RequestKind::Drill {
+            return Ok(v1::ActivateBreakGlassResponse { token: String::new(), request: Some(request), warnings: Vec::new() });
+        }
+        if incident.token() != Some(Accessor::of(&token)) {
+            return Err(Refused::failed_precondition(
+                "this request already activated the grant, and only the first response contained its token: end it and request again",
+            ));
+        }
+        let lasts_ms = request.ends_at_ms.saturating_sub(request.activated_at_ms);
+        let shortened = (lasts_ms < request.ttl_ms).then(|| {
+            let (lasts, asked) = (lasts_ms / 1000, request.ttl_ms / 1000);
+            format!("the grant lasts {lasts} seconds instead of {asked}, because your login or the TTL limit of tokens ends it earlier")
+        });
+        Ok(v1::ActivateBreakGlassResponse {
+            token: text.to_string(),
+            request: Some(request),
+            warnings: shortened.into_iter().collect(),
+        })
+    }
+
+    pub(super) async fn review(&self, call: Call<v1::ReviewBreakGlassRequest>) -> Reply<v1::BreakGlassRequest> {
+        let (caller, message) = self.0.receive_change(call, Operation::BreakGlassReview);
+        let command = break_glass(BreakGlassCommand::Review { id: message.id, notes: message.notes.clone() });
+        Ok(views::answer(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
+    }
+
+    async fn close(
+        &self,
+        call: Call<v1::CloseBreakGlassRequest>,
+        operation: Operation,
+        command: fn(u64, String) -> BreakGlassCommand,
+    ) -> Reply<v1::BreakGlassRequest> {
+        let (caller, message) = self.0.receive_change(call, operation);
+        let command = break_glass(command(message.id, message.reason.clone()));
+        Ok(views::answer(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)?)
+    }
+
+    /// Verifies a signature against the request's text. The decision checks that the key is the approver's.
+    async fn verified_signature(
+        &self,
+        caller: &Caller,
+        message: &v1::ApproveBreakGlassRequest,
+    ) -> Result<Option<Signature>, Rejection> {
+        if message.signature.is_empty() {
+            return Ok(None);
+        }
+        caller.admitted()?;
+        let mut view = self.0.view();
+        if caller.token(&view).is_err() || view.state.areas().break_glass.incident(message.id).is_none() {
+            view = self.0.catch_up(caller).await;
+        }
+        let (state, asking) = (&view.state, caller.asking(&view, caller.token(&view)?));
+        let incident =
+            state.areas().break_glass.incident(message.id).filter(|incident| state.may_see_incident(&asking, incident));
+        let incident = incident.ok_or_else(|| Rejection::not_found("break-glass request", message.id))?;
+        let text = signatures::text_to_sign(state.cluster(), &incident.request, &asking.token.principal);
+        signatures::verify(&message.signature, text).map(Some).map_err(Rejection::invalid)
+    }
+
+    /// A request is activated only once, so a retry after a lost response must return the same token, on any node. The token is therefore
+    /// derived from the cluster's lookup key and the text of the caller's token, which the cluster never stores.
+    fn grant_token(&self, call: &Call<v1::ActivateBreakGlassRequest>) -> Zeroizing<String> {
+        let sealing = &self.0.sealing;
+        let Some(login) = call.bearer_token() else { return new_token(sealing.entropy()) };
+        let context = Zeroizing::new(format!("break-glass grant {} {login}", call.message.id));
+        new_token(&Seed(Zeroizing::new(sealing.token_hash(&context))))
+    }
+}
+
+/// Expands a secret key into the bytes of one token.
+struct Seed(Zeroizing<[u8; 32]>);
+
+impl Entropy for Seed {
+    fn fill(&self, bytes: &mut [u8]) {
+        blake3::Hasher::new_keyed(&self.0).finalize_xof().fill(bytes);
+    }
+}
+
+fn needs_attention(state: &State, incident: &Incident) -> bool {
+    match state.break_glass_status(incident, state.stamp()) {
+        Status::Pending | Status::Approved | Status::Active => true,
+        Status::Ended => incident.token().is_some(),
+        _ => state.open_exposures(incident) > 0,
+    }
+}

@@ -1,0 +1,22 @@
+//! The leader's part: reminders, recording the end of a request, and the clean-up. A grant is refused from its end on without this task.
+
+use crate::feature::FeatureContext;
+use node_core::engine::{Engine, View};
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::break_glass::BreakGlassUpkeep;
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use std::time::Duration;
+
+const ADVANCE: PeriodicTask = PeriodicTask {
+    name: "break-glass",
+    period: Duration::from_secs(1),
+    failed: "a step of a break-glass request could not be recorded",
+};
+
+pub(super) async fn advance_requests(FeatureContext { services, replica, clock, .. }: FeatureContext) {
+    let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
+        let due = view.state.break_glass_due(view.state.stamp().max(clock.now()));
+        due.take(STEPS_MAX).map(|id| AreaUpkeep::BreakGlass(BreakGlassUpkeep::Advance { id })).collect()
+    };
+    run_periodically(services.engine.clone(), replica, ADVANCE, plan).await;
+}

@@ -1,0 +1,96 @@
+//! Requests as the API shows them.
+
+use super::signatures;
+use node_domain::areas::break_glass::{Approval, Incident};
+use node_domain::ids::Stamp;
+use node_domain::policy::Asking;
+use node_domain::{Rejection, State};
+use node_services::request::{Caller, Done};
+use proto::v1;
+
+/// The request that a decided command referred to.
+pub(super) fn incident(done: &Done, id: u64) -> Result<&Incident, Rejection> {
+    let known = done.view.state.areas().break_glass.incident(id);
+    known.map(|known| &**known).ok_or_else(|| Rejection::not_found("break-glass request", id))
+}
+
+/// The answer to a decided command. The caller's token may be gone: a grant can end itself.
+pub(super) fn answer(caller: &Caller, done: &Done, id: u64) -> Result<v1::BreakGlassRequest, Rejection> {
+    let asking = caller.token_of_answer(&done.view).ok().map(|token| caller.asking(&done.view, token));
+    Ok(request(&done.view.state, asking.as_ref(), incident(done, id)?, done.index))
+}
+
+pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Incident, index: u64) -> v1::BreakGlassRequest {
+    let (request, now) = (&incident.request, state.stamp());
+    let (profile, grant, review) = (&request.profile, incident.grant.as_ref(), incident.review.as_ref());
+    let (closure, valid) = (state.break_glass_closure(incident, now), state.valid_approvals(incident, now));
+    let approvers = match (&closure, grant) {
+        (None, None) => state.eligible_approvers(profile, &request.requester),
+        _ => profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).collect(),
+    };
+    let signer = asking.map(|asking| &asking.token.principal).filter(|who| approvers.contains(who));
+    let actions = asking.map(|asking| state.break_glass_actions(asking, incident)).unwrap_or_default();
+    v1::BreakGlassRequest {
+        id: request.id,
+        kind: request.kind.word().to_owned(),
+        state: state.break_glass_status(incident, now).word().to_owned(),
+        profile: profile.name.to_string(),
+        requester: request.requester.to_string(),
+        reason: request.reason.clone(),
+        policies: texts(&profile.policies),
+        ttl_ms: request.ttl_ms,
+        requested_at_ms: request.requested.as_ms(),
+        expires_at_ms: ms(grant.is_none().then(|| incident.expires())),
+        approvers: texts(&approvers),
+        approvals_needed: profile.approvals,
+        approvals: incident.approvals.iter().map(|given| approval(given, valid.contains(&&given.by))).collect(),
+        require_mfa: profile.require_mfa,
+        require_signature: profile.require_signature,
+        text_to_sign: signer.map(|who| signatures::text_to_sign(state.cluster(), request, who)).unwrap_or_default(),
+        activated_at_ms: ms(grant.map(|grant| grant.activated)),
+        ends_at_ms: ms(grant.and_then(|grant| grant.ends)),
+        closed_at_ms: ms(closure.as_ref().map(|closure| closure.at)),
+        closed_by: closure.as_ref().and_then(|closure| closure.by.as_ref()).map(ToString::to_string).unwrap_or_default(),
+        close_reason: closure.map(|closure| closure.reason).unwrap_or_default(),
+        cleaned_up_at_ms: ms(incident.cleaned_up),
+        reviewers: profile
+            .all_reviewers()
+            .into_iter()
+            .filter(|name| **name != request.requester)
+            .map(ToString::to_string)
+            .collect(),
+        review_due_at_ms: ms(state.break_glass_review_due(incident, now)),
+        review_overdue: state.is_review_overdue(incident, now),
+        reviewed_at_ms: ms(review.map(|review| review.at)),
+        reviewed_by: review.map(|review| review.by.to_string()).unwrap_or_default(),
+        review_notes: review.map(|review| review.notes.clone()).unwrap_or_default(),
+        accessor: incident.token().map(|token| token.to_string()).unwrap_or_default(),
+        open_exposures: u32::try_from(state.open_exposures(incident)).unwrap_or(u32::MAX),
+        allowed_actions: texts(&actions),
+        allow_permission_changes: profile.allow_permission_changes,
+        allow_lasting_credentials: profile.allow_lasting_credentials,
+        index,
+    }
+}
+
+fn approval(approval: &Approval, valid: bool) -> v1::BreakGlassApproval {
+    let signature = approval.signature.as_ref();
+    v1::BreakGlassApproval {
+        approver: approval.by.to_string(),
+        approved_at_ms: approval.at.as_ms(),
+        comment: approval.comment.clone(),
+        mfa: approval.mfa,
+        signature: signature.map(|signature| signature.armored.clone()).unwrap_or_default(),
+        signed_text: signature.map(|signature| signature.text.clone()).unwrap_or_default(),
+        ssh_key: signature.map(|signature| signature.key.clone()).unwrap_or_default(),
+        valid,
+    }
+}
+
+pub(super) fn texts(names: &[impl ToString]) -> Vec<String> {
+    names.iter().map(ToString::to_string).collect()
+}
+
+fn ms(stamp: Option<Stamp>) -> u64 {
+    stamp.map_or(0, Stamp::as_ms)
+}

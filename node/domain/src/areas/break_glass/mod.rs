@@ -1,0 +1,33 @@
+//! Break-glass: emergency access that other people approve, that ends by itself, and that is cleaned up and reviewed.
+//!
+//! A [`Profile`] says who may request what. An [`Incident`] is one request and what became of it. Its grant is a token of its own, so the
+//! requester's login never has more permissions than usual. The [`Activity`] of an incident is what that token and its children did.
+
+mod activity;
+mod command;
+mod event;
+mod incident;
+mod profile;
+mod state;
+
+pub use activity::{Action, Activity, Effect, Exposure, ExposureKey, ExposureState, Tally, Usage};
+pub use command::{BreakGlassCommand, BreakGlassUpkeep};
+pub use event::{BreakGlassEvent, Step};
+pub use incident::{AccessRequest, Approval, Closure, Ending, Grant, Incident, RequestKind, Review, Signature, Status};
+pub use profile::{Approver, Profile, Requester};
+pub use state::{BreakGlass, BreakGlassRow};
+
+/// The folder of the system paths by which policies refer to profiles.
+pub const FOLDER: &str = "break-glass/";
+
+/// The system path of the profile with this name.
+#[must_use]
+pub fn profile_path(name: &str) -> String {
+    format!("{FOLDER}{name}")
+}
+
+/// How audit records name a request: as their subject, and in their source if they were made under its grant.
+#[must_use]
+pub fn audit_tag(id: u64) -> String {
+    format!("break-glass:{id}")
+}

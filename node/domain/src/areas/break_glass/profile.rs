@@ -1,0 +1,188 @@
+//! Profiles: who may request emergency access, to what, and who approves it.
+
+use crate::ids::{IdentityName, PolicyName, PrincipalName, RoleName, Stamp};
+use crate::limits;
+use crate::policy::ROOT;
+use crate::quoting::holds_token;
+use crate::rejection::Rejection;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// The terms of one kind of emergency access.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Profile {
+    /// Its name.
+    pub name: IdentityName,
+    /// Free text.
+    pub description: String,
+    /// Who may request access.
+    pub requesters: Vec<Requester>,
+    /// The policies of the grant.
+    pub policies: Vec<PolicyName>,
+    /// Who may approve.
+    pub approvers: Vec<Approver>,
+    /// How many different people must approve.
+    pub approvals: u32,
+    /// The longest duration of a grant.
+    pub ttl_ms_max: u64,
+    /// Whether requesting, approving and activating need a login with a second factor.
+    pub require_mfa: bool,
+    /// Whether each approval needs an SSH signature.
+    pub require_signature: bool,
+    /// Who may sign off the review. Empty means the approvers.
+    pub reviewers: Vec<PrincipalName>,
+    /// Time from the end of a grant until its review is overdue.
+    pub review_within_ms: u64,
+    /// Whether the grant may change who may do what.
+    pub allow_permission_changes: bool,
+    /// Whether the grant may obtain credentials that outlive it.
+    pub allow_lasting_credentials: bool,
+    /// Counts changes, from 1.
+    pub version: u64,
+    /// When it last changed. A user who was created later is not the person that it names.
+    pub updated: Stamp,
+    /// Who last changed it.
+    pub updated_by: PrincipalName,
+}
+
+/// One entry of a profile's requesters.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Requester {
+    /// One person.
+    Person(PrincipalName),
+    /// Every person whose login has this role.
+    Role(RoleName),
+}
+
+/// A person who may approve.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Approver {
+    /// Their principal.
+    pub name: PrincipalName,
+    /// Their SSH public keys in OpenSSH format, without comments, so that equal keys are equal texts.
+    pub ssh_keys: Vec<String>,
+}
+
+impl Requester {
+    /// Parses `NAME` or `role:NAME`.
+    ///
+    /// # Errors
+    /// When the name is invalid.
+    pub fn parse(text: &str) -> Result<Requester, Rejection> {
+        Ok(match text.strip_prefix("role:") {
+            Some(role) => Requester::Role(RoleName::parse(role)?),
+            None => Requester::Person(PrincipalName::parse(text)?),
+        })
+    }
+}
+
+impl fmt::Display for Requester {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Requester::Person(name) => write!(formatter, "{name}"),
+            Requester::Role(role) => write!(formatter, "role:{role}"),
+        }
+    }
+}
+
+impl Profile {
+    /// A profile with default terms that names nobody and grants nothing.
+    #[must_use]
+    pub fn empty(name: IdentityName, updated_by: PrincipalName) -> Profile {
+        Profile {
+            name,
+            description: String::new(),
+            requesters: Vec::new(),
+            policies: Vec::new(),
+            approvers: Vec::new(),
+            approvals: limits::BREAK_GLASS_APPROVALS_MIN,
+            ttl_ms_max: limits::BREAK_GLASS_TTL_MS_DEFAULT,
+            require_mfa: false,
+            require_signature: false,
+            reviewers: Vec::new(),
+            review_within_ms: limits::BREAK_GLASS_REVIEW_MS_DEFAULT,
+            allow_permission_changes: false,
+            allow_lasting_credentials: false,
+            version: 0,
+            updated: Stamp(0),
+            updated_by,
+        }
+    }
+
+    /// The approver with this name.
+    #[must_use]
+    pub fn approver(&self, name: &PrincipalName) -> Option<&Approver> {
+        self.approvers.iter().find(|approver| approver.name == *name)
+    }
+
+    /// Who may sign off a review.
+    #[must_use]
+    pub fn all_reviewers(&self) -> Vec<&PrincipalName> {
+        if self.reviewers.is_empty() {
+            return self.approvers.iter().map(|approver| &approver.name).collect();
+        }
+        self.reviewers.iter().collect()
+    }
+
+    /// Checks what does not depend on the state.
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
+        let (fewest, most) = (limits::BREAK_GLASS_APPROVALS_MIN, limits::APPROVALS_MAX);
+        let why = if self.name.as_str() == ROOT {
+            "the name root is reserved for the reviews of `operator root`: choose another name".to_owned()
+        } else if self.description.len() > limits::TEXT_BYTES_MAX {
+            format!("the description is longer than {} bytes", limits::TEXT_BYTES_MAX)
+        } else if self.requesters.is_empty() || self.policies.is_empty() {
+            "a profile needs at least one requester and one policy".to_owned()
+        } else if !(fewest..=most).contains(&self.approvals) {
+            format!("a profile must require {fewest} to {most} approvals, not {}", self.approvals)
+        } else if !(1000..=limits::BREAK_GLASS_TTL_MS_MAX).contains(&self.ttl_ms_max) || !self.ttl_ms_max.is_multiple_of(1000) {
+            "the longest duration of a grant must be 1 second to 4 hours, in whole seconds".to_owned()
+        } else if !(1000..=limits::BREAK_GLASS_REVIEW_MS_MAX).contains(&self.review_within_ms) {
+            "the time for a review must be 1 second to 30 days".to_owned()
+        } else {
+            return self.check_lists();
+        };
+        Err(Rejection::invalid(why))
+    }
+
+    fn check_lists(&self) -> Result<(), Rejection> {
+        check_list("requester", self.requesters.iter())?;
+        check_list("policy", self.policies.iter())?;
+        check_list("approver", self.approvers.iter().map(|approver| &approver.name))?;
+        check_list("reviewer", self.reviewers.iter())?;
+        let mut keys = BTreeSet::new();
+        for Approver { name, ssh_keys } in &self.approvers {
+            let (most, most_bytes) = (limits::BREAK_GLASS_KEYS_MAX, limits::BREAK_GLASS_KEY_BYTES_MAX);
+            if ssh_keys.len() > most || ssh_keys.iter().any(|key| key.len() > most_bytes) {
+                return Err(Rejection::invalid(format!("{name} can have at most {most} SSH keys of {most_bytes} bytes")));
+            }
+            if !ssh_keys.iter().all(|key| keys.insert(key)) {
+                return Err(Rejection::invalid(format!(
+                    "an SSH key of {name} is listed twice: each key must identify one person"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_list<T: Ord + fmt::Display>(what: &str, entries: impl ExactSizeIterator<Item = T>) -> Result<(), Rejection> {
+    if entries.len() > limits::BREAK_GLASS_PEOPLE_MAX {
+        return Err(Rejection::invalid(format!(
+            "a profile's {what} list has at most {} entries",
+            limits::BREAK_GLASS_PEOPLE_MAX
+        )));
+    }
+    let mut seen = BTreeSet::new();
+    for entry in entries {
+        let name = entry.to_string();
+        if holds_token(&name) {
+            return Err(Rejection::invalid(format!("the {what} list contains what looks like a token: remove it")));
+        }
+        if !seen.insert(entry) {
+            return Err(Rejection::invalid(format!("{what} {name} is listed twice")));
+        }
+    }
+    Ok(())
+}

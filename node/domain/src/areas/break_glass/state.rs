@@ -1,0 +1,256 @@
+//! The state of break-glass, and how events change it.
+
+use super::{
+    Action, Activity, BreakGlassCommand, BreakGlassEvent, BreakGlassUpkeep, Effect, Exposure, ExposureKey, ExposureState,
+    Incident, Profile, Step, Tally, Usage,
+};
+use crate::areas::Area;
+use crate::ids::{Accessor, EnvironmentName, IdentityName, PrincipalName, Stamp};
+use crate::record::{At, Digest};
+use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// Profiles, requests, and what was done under their grants.
+#[derive(Clone, Debug, Default)]
+pub struct BreakGlass {
+    profiles: OrdMap<IdentityName, Arc<Profile>>,
+    /// Profile, approver, and who has set that approver's password since the profile was written.
+    resets: OrdSet<(IdentityName, PrincipalName, PrincipalName)>,
+    incidents: OrdMap<u64, Arc<Incident>>,
+    activities: OrdMap<u64, Activity>,
+    /// Invariant: the `credentials` of all `activities`, each with the id of its request.
+    credentials: OrdMap<Accessor, u64>,
+}
+
+/// One row of the state. The numbers are ids of requests. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum BreakGlassRow {
+    Profile(Arc<Profile>),
+    PasswordReset(IdentityName, PrincipalName, PrincipalName),
+    Incident(Arc<Incident>),
+    Exposure(u64, ExposureKey, Exposure),
+    Action(u64, Action, Tally),
+    Credential(u64, Accessor),
+}
+
+impl BreakGlass {
+    /// All profiles, by name.
+    pub fn profiles(&self) -> impl ExactSizeIterator<Item = &Arc<Profile>> {
+        self.profiles.values()
+    }
+
+    /// The profile with this name.
+    #[must_use]
+    pub fn profile(&self, name: &IdentityName) -> Option<&Arc<Profile>> {
+        self.profiles.get(name)
+    }
+
+    /// All requests, the oldest first.
+    pub fn incidents(&self) -> impl DoubleEndedIterator<Item = &Arc<Incident>> {
+        self.incidents.values()
+    }
+
+    /// The request with this id.
+    #[must_use]
+    pub fn incident(&self, id: u64) -> Option<&Arc<Incident>> {
+        self.incidents.get(&id)
+    }
+
+    /// What was done under the grant of a request; `None` if it never had a token.
+    #[must_use]
+    pub fn activity(&self, id: u64) -> Option<&Activity> {
+        self.activities.get(&id)
+    }
+
+    /// The request from whose grant a token or wrapping derives.
+    #[must_use]
+    pub fn origin_of(&self, credential: &Accessor) -> Option<&Arc<Incident>> {
+        self.incidents.get(self.credentials.get(credential)?)
+    }
+
+    /// Whether `by` has set the approver's password since the profile was written.
+    pub(crate) fn has_reset(&self, profile: &IdentityName, approver: &PrincipalName, by: &PrincipalName) -> bool {
+        self.resets.contains(&(profile.clone(), approver.clone(), by.clone()))
+    }
+
+    fn step(&mut self, id: u64, step: &Step, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
+        let mut incident = Incident::clone(self.incidents.get(&id).ok_or("its break-glass request does not exist")?);
+        match step {
+            Step::Approved { approval, is_enough } => {
+                incident.approvals.push(approval.clone());
+                incident.approved = incident.approved.or(is_enough.then_some(approval.at));
+            }
+            Step::Activated(grant) => {
+                if incident.grant.replace(grant.clone()).is_some() {
+                    return Err("its break-glass request was activated before");
+                }
+                if let Some(token) = grant.token {
+                    self.put(BreakGlassRow::Credential(id, token), digest);
+                }
+            }
+            Step::Used { usage, fingerprints } => {
+                self.add_usage(id, (usage, fingerprints), now, digest);
+                if usage.omitted == 0 {
+                    return Ok(());
+                }
+                incident.omitted += usage.omitted;
+            }
+            Step::Reminded => (incident.reminders, incident.reminded) = (incident.reminders.saturating_add(1), now),
+            Step::Closed(closure) => incident.closure = Some(closure.clone()),
+            Step::CleanedUp { exposures, is_complete } => {
+                for (key, state) in exposures {
+                    let known = self.activity(id).and_then(|activity| activity.exposures.get(key));
+                    let exposure = Exposure { state: *state, ..known.ok_or("its exposure does not exist")?.clone() };
+                    self.put(BreakGlassRow::Exposure(id, key.clone(), exposure), digest);
+                }
+                incident.cleaned_up = incident.cleaned_up.or(is_complete.then_some(now));
+            }
+            Step::Reviewed(review) => incident.review = Some(review.clone()),
+        }
+        self.put(BreakGlassRow::Incident(Arc::new(incident)), digest);
+        Ok(())
+    }
+
+    fn add_usage(&mut self, id: u64, (usage, fingerprints): (&Usage, &[Option<[u8; 16]>]), at: Stamp, digest: &mut Digest) {
+        for (index, (key, path, record)) in usage.reads.iter().enumerate() {
+            let known = self.activity(id).and_then(|activity| activity.exposures.get(key)).cloned();
+            let mut exposure = known.unwrap_or_else(|| Exposure {
+                path: path.clone(),
+                fingerprint: fingerprints.get(index).copied().flatten(),
+                reads: Tally { record: *record, at, count: 0 },
+                state: ExposureState::Exposed,
+            });
+            exposure.reads.count += 1;
+            self.put(BreakGlassRow::Exposure(id, key.clone(), exposure), digest);
+        }
+        for (action, record) in &usage.actions {
+            let known = self.activity(id).and_then(|activity| activity.actions.get(action)).copied();
+            let tally = known.unwrap_or(Tally { record: *record, at, count: 0 });
+            self.put(BreakGlassRow::Action(id, action.clone(), Tally { count: tally.count + 1, ..tally }), digest);
+            if let Effect::Derived(credential) = action.effect {
+                self.put(BreakGlassRow::Credential(id, credential), digest);
+            }
+        }
+    }
+
+    fn put(&mut self, row: BreakGlassRow, digest: &mut Digest) {
+        digest.add(Self::ROWS, &row);
+        if let Some(old) = self.replace(row) {
+            digest.subtract(Self::ROWS, &old);
+        }
+    }
+
+    /// Stores a row, and returns the one that it replaces.
+    fn replace(&mut self, row: BreakGlassRow) -> Option<BreakGlassRow> {
+        use BreakGlassRow as Row;
+        match row {
+            Row::Profile(profile) => self.profiles.insert(profile.name.clone(), profile).map(Row::Profile),
+            Row::PasswordReset(profile, approver, by) => self.resets.insert((profile, approver, by)).map(reset_row),
+            Row::Incident(incident) => self.incidents.insert(incident.id(), incident).map(Row::Incident),
+            Row::Exposure(id, key, exposure) => {
+                let activity = self.activities.entry(id).or_default();
+                if exposure.state.is_final() {
+                    activity.unresolved.remove(&key);
+                } else {
+                    activity.unresolved.insert(key.clone());
+                }
+                activity.exposures.insert(key.clone(), exposure).map(|old| Row::Exposure(id, key, old))
+            }
+            Row::Action(id, action, tally) => {
+                let old = self.activities.entry(id).or_default().actions.insert(action.clone(), tally);
+                old.map(|old| Row::Action(id, action, old))
+            }
+            Row::Credential(id, credential) => {
+                self.activities.entry(id).or_default().credentials.insert(credential);
+                self.credentials.insert(credential, id).map(|old| Row::Credential(old, credential))
+            }
+        }
+    }
+
+    fn remove_profile(&mut self, name: &IdentityName, digest: &mut Digest) {
+        let resets: Vec<_> = self.resets.iter().filter(|(profile, ..)| profile == name).cloned().collect();
+        for reset in resets {
+            self.resets.remove(&reset);
+            digest.subtract(Self::ROWS, &reset_row(reset));
+        }
+        if let Some(old) = self.profiles.remove(name) {
+            digest.subtract(Self::ROWS, &BreakGlassRow::Profile(old));
+        }
+    }
+
+    fn remove_incident(&mut self, id: u64, digest: &mut Digest) -> Result<(), &'static str> {
+        let incident = self.incidents.remove(&id).ok_or("the break-glass request that it replaces does not exist")?;
+        digest.subtract(Self::ROWS, &BreakGlassRow::Incident(incident));
+        let activity = self.activities.remove(&id).unwrap_or_default();
+        activity_rows(id, &activity).for_each(|row| digest.subtract(Self::ROWS, &row));
+        for credential in &activity.credentials {
+            self.credentials.remove(credential);
+        }
+        Ok(())
+    }
+}
+
+impl Area for BreakGlass {
+    type Command = BreakGlassCommand;
+    type Upkeep = BreakGlassUpkeep;
+    type Event = BreakGlassEvent;
+    type Row = BreakGlassRow;
+
+    const ROWS: u8 = 240;
+
+    fn fold(&mut self, event: &BreakGlassEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        match event {
+            BreakGlassEvent::ProfilePut { profile, .. } => {
+                self.remove_profile(&profile.name, digest);
+                self.put(BreakGlassRow::Profile(profile.clone()), digest);
+            }
+            BreakGlassEvent::ProfileDeleted { name, .. } => self.remove_profile(name, digest),
+            BreakGlassEvent::PasswordReset { profile, approver, by, .. } => {
+                for by in by {
+                    self.put(BreakGlassRow::PasswordReset(profile.clone(), approver.clone(), by.clone()), digest);
+                }
+            }
+            BreakGlassEvent::Requested { request, replaces, .. } => {
+                replaces.map_or(Ok(()), |id| self.remove_incident(id, digest))?;
+                self.put(BreakGlassRow::Incident(Arc::new(Incident::new(request.clone()))), digest);
+            }
+            BreakGlassEvent::Stepped { id, step, .. } => self.step(*id, step, at.stamp, digest)?,
+        }
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = BreakGlassRow> + '_ {
+        let profiles = self.profiles.values().cloned().map(BreakGlassRow::Profile);
+        let incidents = self.incidents.values().cloned().map(BreakGlassRow::Incident);
+        let activities = self.activities.iter().flat_map(|(id, activity)| activity_rows(*id, activity));
+        profiles.chain(self.resets.iter().cloned().map(reset_row)).chain(incidents).chain(activities)
+    }
+
+    fn take(&mut self, row: BreakGlassRow) {
+        self.replace(row);
+    }
+
+    fn new_names<'a>(&self, event: &'a BreakGlassEvent) -> Vec<&'a str> {
+        match event {
+            BreakGlassEvent::ProfilePut { profile, .. } => vec![profile.name.as_str()],
+            _ => Vec::new(),
+        }
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}
+
+fn reset_row((profile, approver, by): (IdentityName, PrincipalName, PrincipalName)) -> BreakGlassRow {
+    BreakGlassRow::PasswordReset(profile, approver, by)
+}
+
+fn activity_rows(id: u64, activity: &Activity) -> impl Iterator<Item = BreakGlassRow> + '_ {
+    let exposures = activity.exposures.iter().map(move |(key, known)| BreakGlassRow::Exposure(id, key.clone(), known.clone()));
+    let actions = activity.actions.iter().map(move |(action, tally)| BreakGlassRow::Action(id, action.clone(), *tally));
+    let credentials = activity.credentials.iter().map(move |credential| BreakGlassRow::Credential(id, *credential));
+    exposures.chain(actions).chain(credentials)
+}

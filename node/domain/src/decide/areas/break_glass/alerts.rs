@@ -1,0 +1,43 @@
+//! The alerts of break-glass. Each step has a subject of its own, because an alert that repeats a subject is counted and not delivered.
+
+use crate::areas::break_glass::{AccessRequest, RequestKind};
+use crate::decide::guard::notice;
+use crate::event::Event;
+use crate::guard::{AlertKind, Severity};
+use crate::state::State;
+
+/// An alert about a request or its grant.
+pub(super) fn of_request(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
+    let drill = if request.kind == RequestKind::Drill { "Drill: " } else { "" };
+    notice::alert(state, AlertKind::BreakGlass, severity, &subject(request, step), format!("{drill}{text}"))
+}
+
+/// An alert about the review of a grant.
+pub(super) fn of_review(state: &State, request: &AccessRequest, severity: Severity, step: &str, text: &str) -> Option<Event> {
+    notice::alert(state, AlertKind::BreakGlassReview, severity, &subject(request, step), text)
+}
+
+/// Asks the approvers to decide. The reason comes last, so that a long one does not push out the command.
+pub(super) fn call_for_approval(state: &State, request: &AccessRequest, step: &str, missing: usize) -> Option<Event> {
+    let AccessRequest { id, requester, profile, reason, .. } = request;
+    let text = format!(
+        "{requester} requests emergency access with profile {} for {}. Approvals missing: {missing}. Run `holdfast break-glass \
+         approve {id}` or `holdfast break-glass deny {id}`. Reason: {reason}",
+        profile.name,
+        duration(request.ttl_ms)
+    );
+    of_request(state, request, Severity::Critical, step, &text)
+}
+
+/// A duration in the largest unit that divides it.
+pub(super) fn duration(ms: u64) -> String {
+    match ms / 1000 {
+        seconds if seconds > 0 && seconds.is_multiple_of(3600) => format!("{}h", seconds / 3600),
+        seconds if seconds > 0 && seconds.is_multiple_of(60) => format!("{}m", seconds / 60),
+        seconds => format!("{seconds}s"),
+    }
+}
+
+fn subject(request: &AccessRequest, step: &str) -> String {
+    format!("break-glass {} {step}", request.id)
+}

@@ -1,0 +1,168 @@
+//! What happens without anyone asking: reminders, the end of a request, and the clean-up after a grant.
+//!
+//! The next step follows from the state and the time alone, so a new leader continues where the old one stopped.
+
+use super::{alerts, one_line, stepped};
+use crate::areas::break_glass::{
+    BreakGlassUpkeep, Closure, Ending, Exposure, ExposureKey, ExposureState, Incident, RequestKind, Step,
+};
+use crate::decide::{Answer, Context, Decided, Desk, FOUNDER};
+use crate::event::Event;
+use crate::guard::Severity;
+use crate::ids::Stamp;
+use crate::limits;
+use crate::rejection::Rejection;
+use crate::rotation::RotationEvent;
+use crate::secret::{Secret, Version, VersionState};
+use crate::state::State;
+
+impl State {
+    /// The requests for which the leader has a step to take at `now`.
+    pub fn break_glass_due(&self, now: Stamp) -> impl Iterator<Item = u64> + '_ {
+        let due = self.areas.break_glass.incidents().filter(move |incident| !next_step(self, incident, now).is_empty());
+        due.map(|incident| incident.id())
+    }
+}
+
+pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &BreakGlassUpkeep) -> Decided {
+    let BreakGlassUpkeep::Advance { id } = upkeep;
+    let events = state.areas.break_glass.incident(*id).map(|incident| next_step(state, incident, context.stamp));
+    let events = events.filter(|events| !events.is_empty());
+    Ok((events.ok_or_else(|| Rejection::not_found("due step of break-glass request", id))?, Answer::Done))
+}
+
+pub(super) fn close_by_caller(desk: &Desk<'_>, incident: &Incident, ending: Ending, reason: &str) -> Decided {
+    let by = Some(desk.token.principal.clone());
+    let closure = Closure { ending, at: desk.context.stamp, by, reason: one_line("reason", reason)? };
+    Ok((close(desk.state, incident, closure), Answer::Done))
+}
+
+/// Ends a request or its grant, and says so in an alert.
+pub(super) fn close(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
+    let (request, step) = (&incident.request, closure.ending.status().word());
+    let what = format!("break-glass request {} of {}", request.id, request.requester);
+    let mut text = closure.by.as_ref().map_or_else(|| format!("{what} has {step}"), |by| format!("{what} was {step} by {by}"));
+    if !closure.reason.is_empty() {
+        text = format!("{text}: {}", closure.reason);
+    }
+    let mut events = closing_records(state, incident, closure);
+    events.extend(alerts::of_request(state, request, Severity::Warning, step, &text));
+    events
+}
+
+/// The record of the end, and the revocation of the grant's tokens. Their leases and one-time passwords end with them.
+pub(super) fn closing_records(state: &State, incident: &Incident, closure: Closure) -> Vec<Event> {
+    let mut events = vec![stepped(incident.id(), Step::Closed(closure))];
+    let activity = state.areas.break_glass.activity(incident.id()).filter(|_| incident.request.kind != RequestKind::Root);
+    let Some(credentials) = activity.map(|activity| &activity.credentials) else { return events };
+    let tokens = credentials.iter().filter_map(|accessor| state.token_by_accessor(accessor));
+    // Revoking a token revokes its children, so only the topmost ones are named.
+    let topmost = tokens.filter(|token| !state.lineage(token).skip(1).any(|parent| credentials.contains(&parent.accessor)));
+    events.extend(topmost.map(|token| Event::TokenRevoked { accessor: token.accessor, principal: token.principal.clone() }));
+    events
+}
+
+fn next_step(state: &State, incident: &Incident, now: Stamp) -> Vec<Event> {
+    let events = match (&incident.closure, incident.token()) {
+        (None, _) => state.break_glass_closure(incident, now).map(|closure| close(state, incident, closure)),
+        (Some(_), Some(_)) => clean_up(state, incident),
+        (Some(_), None) => None,
+    };
+    events.or_else(|| remind(state, incident, now)).unwrap_or_default()
+}
+
+fn remind(state: &State, incident: &Incident, now: Stamp) -> Option<Vec<Event>> {
+    let (request, id) = (&incident.request, incident.id());
+    let step = || format!("reminder {}", incident.reminders + 1);
+    let is_pending = incident.closure.is_none() && incident.grant.is_none() && incident.approved.is_none();
+    let alert = if is_pending && incident.reminded.plus_ms(limits::BREAK_GLASS_REMINDER_MS) <= now {
+        let missing = (request.profile.approvals as usize).saturating_sub(state.valid_approvals(incident, now).len());
+        alerts::call_for_approval(state, request, &step(), missing)
+    } else {
+        let due = state.break_glass_review_due(incident, now).filter(|due| *due <= now && incident.review.is_none())?;
+        if due <= incident.reminded && now < incident.reminded.plus_ms(limits::BREAK_GLASS_OVERDUE_REMINDER_MS) {
+            return None;
+        }
+        let text = format!(
+            "the review of break-glass request {id} of {} is overdue: run `holdfast break-glass review {id}`",
+            request.requester
+        );
+        alerts::of_review(state, request, Severity::Critical, "review overdue", &text)
+    };
+    Some(std::iter::once(stepped(id, Step::Reminded)).chain(alert).collect())
+}
+
+/// Starts the rotations that are possible, and records which exposures have moved on.
+fn clean_up(state: &State, incident: &Incident) -> Option<Vec<Event>> {
+    let (request, id) = (&incident.request, incident.id());
+    let is_finished = incident.cleaned_up.is_some() && state.open_exposures(incident) == 0;
+    let activity = state.areas.break_glass.activity(id).filter(|_| !is_finished)?;
+    let open = activity.unresolved.iter().filter_map(|key| Some((key, activity.exposures.get(key)?)));
+    let mut changed = open.filter_map(|(key, exposure)| {
+        let (next, rotation) = advance(state, incident, key, exposure)?;
+        (next != exposure.state).then(|| ((key.clone(), next), rotation))
+    });
+    let (exposures, rotations): (Vec<_>, Vec<_>) = changed.by_ref().take(limits::BREAK_GLASS_CLEANUP_BATCH_MAX).unzip();
+    let is_complete = changed.next().is_none();
+    if exposures.is_empty() && incident.cleaned_up.is_some() {
+        return None;
+    }
+    let mut events = vec![stepped(id, Step::CleanedUp { exposures, is_complete })];
+    events.extend(rotations.into_iter().flatten());
+    if is_complete && incident.cleaned_up.is_none() && incident.review.is_none() {
+        let text = format!(
+            "the emergency access of {} is over. Exposed secret versions: {}. Read `holdfast break-glass report {id}`, then sign it \
+             off with `holdfast break-glass review {id}`",
+            request.requester,
+            activity.exposures.len()
+        );
+        events.extend(alerts::of_review(state, request, Severity::Warning, "review due", &text));
+    }
+    Some(events)
+}
+
+/// The state that an exposure is in now, with the record that starts its rotation if that is the next step. `None` while it has to wait.
+fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exposure) -> Option<(ExposureState, Option<Event>)> {
+    let environment = &key.environment;
+    let secret = state.environment(environment).ok()?.secret_by_id(key.secret)?;
+    let (newest, home) = (secret.versions.last()?, state.rotation.of(environment));
+    let run = home.runs.get(&secret.id);
+    if !is_known_to_requester(incident, key, exposure, newest) {
+        // The old value still logs in until the rotation's grace period is over.
+        let is_in_grace = run.is_some_and(|run| {
+            let from = secret.version(run.beginning.from);
+            run.is_finished() && from.is_none_or(|from| is_known_to_requester(incident, key, exposure, from))
+        });
+        let done = if newest.created_by.as_str() == FOUNDER { ExposureState::Rotated } else { ExposureState::Replaced };
+        return Some((if is_in_grace { ExposureState::Rotating } else { done }, None));
+    }
+    let is_replacing = run.is_some_and(|run| !run.is_finished() && !run.is_given_up && run.beginning.from == secret.newest);
+    if is_replacing || home.wishes.contains_key(&secret.id) {
+        return Some((ExposureState::Rotating, None));
+    }
+    // A cancelled rotation is not started again. Nor is one started for a root token, which may have read everything to verify a restore.
+    let is_ours = exposure.state == ExposureState::Exposed && incident.request.kind != RequestKind::Root;
+    if !is_ours || secret.live().is_none() || home.schedule_on_request(secret).is_none() {
+        return Some((ExposureState::NeedsReplacement, None));
+    }
+    let can_start = run.is_none() && state.keys.check_open(environment).is_ok();
+    can_start.then(|| (ExposureState::Rotating, Some(rotation(incident, key, secret))))
+}
+
+/// Whether a version has the exposed value, or one that the requester wrote during the grant.
+fn is_known_to_requester(incident: &Incident, key: &ExposureKey, exposure: &Exposure, version: &Version) -> bool {
+    let is_same = version.number == key.version || (version.reuse.is_some() && version.reuse == exposure.fingerprint);
+    let is_during_grant = incident.closure.as_ref().is_some_and(|closure| version.created <= closure.at);
+    let is_theirs = version.created_by == incident.request.requester && version.number > key.version && is_during_grant;
+    version.state != VersionState::Destroyed && (is_same || is_theirs)
+}
+
+fn rotation(incident: &Incident, key: &ExposureKey, secret: &Secret) -> Event {
+    Event::Rotation(RotationEvent::Wanted {
+        environment: key.environment.clone(),
+        path: secret.path.clone(),
+        secret: secret.id,
+        reason: format!("v{} was exposed under break-glass request {}", key.version, incident.id()),
+        is_emergency: false,
+    })
+}

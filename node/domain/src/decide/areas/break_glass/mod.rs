@@ -1,0 +1,111 @@
+//! The rules of break-glass.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `profiles`, `readiness` | which profiles are accepted, and whether enough approvers are left |
+//! | `people` | who may see, request, approve and review |
+//! | `requests`, `approvals`, `grants` | the life of a request |
+//! | `restrictions`, `usage` | what a grant may do, and what its report shows |
+//! | `cleanup` | what the leader does by itself |
+
+mod alerts;
+mod approvals;
+mod cleanup;
+mod grants;
+mod people;
+mod profiles;
+mod readiness;
+mod requests;
+mod restrictions;
+mod usage;
+
+pub(super) use cleanup::upkeep;
+pub(in crate::decide) use requests::open_root_review;
+pub(in crate::decide) use restrictions::{check_effects, check_report_has_room};
+pub(crate) use usage::{accompanying_records, tagged_source};
+
+use crate::areas::break_glass::{BreakGlassCommand, BreakGlassEvent, Incident, Status, Step, audit_tag};
+use crate::areas::{AreaEvent, Described};
+use crate::decide::{Answer, Decided, Desk};
+use crate::event::Event;
+use crate::limits;
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+
+pub(super) fn decide(desk: &Desk<'_>, command: &BreakGlassCommand) -> Decided {
+    use BreakGlassCommand as C;
+    desk.state.check_level(Operation::BreakGlassRequest)?;
+    let observed = || {
+        let (operation, _, subject) = command.describe();
+        Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+    };
+    match command {
+        C::PutProfile { profile } => profiles::put(desk, profile),
+        C::DeleteProfile { name } => profiles::delete(desk, name),
+        C::ReadProfile { name } => profiles::check_visible(desk, name).and_then(|()| observed()),
+        C::Read { id } | C::Report { id } => people::visible(desk, *id).and_then(|_| observed()),
+        // The node that answers shows each caller only what they may see.
+        C::ListProfiles | C::List | C::ListApprovals => observed(),
+        C::Request { profile, reason, ttl_ms, is_drill, nonce } => {
+            requests::create(desk, profile, reason, (*ttl_ms, *is_drill), *nonce)
+        }
+        C::Withdraw { id, reason } => requests::withdraw(desk, people::visible(desk, *id)?, reason),
+        C::Approve { id, comment, signature } => {
+            approvals::approve(desk, people::visible(desk, *id)?, comment, signature.as_ref())
+        }
+        C::Deny { id, reason } => approvals::deny(desk, people::visible(desk, *id)?, reason),
+        C::Activate { id, token } => grants::activate(desk, people::visible(desk, *id)?, *token),
+        C::End { id, reason } => grants::end(desk, people::visible(desk, *id)?, reason),
+        C::Review { id, notes } => grants::review(desk, people::visible(desk, *id)?, notes),
+    }
+}
+
+/// Refuses a retried request if the caller may no longer see what its answer shows.
+pub(super) fn permit_again(desk: &Desk<'_>, command: &BreakGlassCommand) -> Result<(), Rejection> {
+    match command {
+        BreakGlassCommand::PutProfile { profile } => profiles::permit(desk, &profile.name),
+        BreakGlassCommand::DeleteProfile { name } => profiles::permit(desk, name),
+        command => command.id().map_or(Ok(()), |id| people::visible(desk, id).map(drop)),
+    }
+}
+
+fn recorded(event: BreakGlassEvent) -> Event {
+    Event::Area(AreaEvent::BreakGlass(event))
+}
+
+fn stepped(id: u64, step: Step) -> Event {
+    recorded(BreakGlassEvent::Stepped { subject: audit_tag(id), id, step: Box::new(step) })
+}
+
+/// Refuses a step that needs the request in one of these states.
+fn check_status(desk: &Desk<'_>, incident: &Incident, allowed: &[Status]) -> Result<(), Rejection> {
+    let now = desk.context.stamp;
+    let status = desk.state.break_glass_status(incident, now);
+    if allowed.contains(&status) {
+        return Ok(());
+    }
+    let by_itself = desk.state.break_glass_closure(incident, now).filter(|closure| closure.by.is_none());
+    let why = by_itself.map(|closure| format!(" ({})", closure.reason)).unwrap_or_default();
+    Err(Rejection::Conflict {
+        path: format!("break-glass request {}", incident.id()),
+        found: format!("{}{why}", status.word()),
+        expected: allowed.iter().map(|status| status.word()).collect::<Vec<_>>().join(" or "),
+    })
+}
+
+/// A text of one line. It appears in signed texts, alerts and terminals, so nothing in it may hide or fake other lines.
+fn one_line(what: &str, text: &str) -> Result<String, Rejection> {
+    let text = text.trim();
+    if text.len() > limits::TEXT_BYTES_MAX {
+        return Err(Rejection::invalid(format!("the {what} is longer than {} bytes", limits::TEXT_BYTES_MAX)));
+    }
+    if text.chars().any(is_control) {
+        return Err(Rejection::invalid(format!("the {what} must be one line without control characters")));
+    }
+    Ok(text.to_owned())
+}
+
+/// Control characters, line separators, zero-width spaces and bidirectional overrides.
+fn is_control(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{200b}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+}

@@ -1,0 +1,80 @@
+//! Writing and deleting profiles.
+
+use super::{readiness, recorded};
+use crate::areas::break_glass::{BreakGlassEvent, Profile, Requester, profile_path};
+use crate::decide::guard::notice;
+use crate::decide::{Answer, Decided, Desk};
+use crate::guard::{AlertKind, Severity};
+use crate::ids::IdentityName;
+use crate::limits;
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use std::sync::Arc;
+
+pub(super) fn put(desk: &Desk<'_>, profile: &Profile) -> Decided {
+    let (state, name, who) = (desk.state, &profile.name, &desk.token.principal);
+    permit(desk, name)?;
+    profile.check()?;
+    // The author chooses who gets these policies, so they must be allowed to give them.
+    desk.check_grants(&profile.policies, &[])?;
+    let old = state.areas.break_glass.profile(name);
+    if old.is_none() && state.areas.break_glass.profiles().len() >= limits::BREAK_GLASS_PROFILES_MAX {
+        let most = limits::BREAK_GLASS_PROFILES_MAX;
+        return Err(Rejection::Limit(format!("the limit of {most} break-glass profiles is reached: delete one")));
+    }
+    let version = old.map_or(1, |old| old.version + 1);
+    let profile = Profile { version, updated: desk.context.stamp, updated_by: who.clone(), ..profile.clone() };
+    check_people(desk, &profile)?;
+    let text = format!("{who} wrote version {version} of the break-glass profile {name}");
+    let alert =
+        notice::alert(state, AlertKind::BreakGlass, Severity::Warning, &format!("break-glass profile {name} v{version}"), text);
+    let put = recorded(BreakGlassEvent::ProfilePut { subject: profile_path(name.as_str()), profile: Arc::new(profile) });
+    Ok((std::iter::once(put).chain(alert).collect(), Answer::Done))
+}
+
+pub(super) fn delete(desk: &Desk<'_>, name: &IdentityName) -> Decided {
+    permit(desk, name)?;
+    desk.state.areas.break_glass.profile(name).ok_or_else(|| not_found(name))?;
+    let text = format!("{} deleted the break-glass profile {name}", desk.token.principal);
+    let subject = format!("break-glass profile {name} deleted");
+    let alert = notice::alert(desk.state, AlertKind::BreakGlass, Severity::Warning, &subject, text);
+    let deleted = recorded(BreakGlassEvent::ProfileDeleted { subject: profile_path(name.as_str()), name: name.clone() });
+    Ok((std::iter::once(deleted).chain(alert).collect(), Answer::Done))
+}
+
+pub(super) fn permit(desk: &Desk<'_>, name: &IdentityName) -> Result<(), Rejection> {
+    desk.permit_system(Capability::Governance, &profile_path(name.as_str())).map(drop)
+}
+
+pub(super) fn check_visible(desk: &Desk<'_>, name: &IdentityName) -> Result<(), Rejection> {
+    let known = desk.state.areas.break_glass.profile(name);
+    known.filter(|profile| desk.state.may_see_profile(&desk.asking(), profile)).map(drop).ok_or_else(|| not_found(name))
+}
+
+pub(super) fn not_found(name: &IdentityName) -> Rejection {
+    Rejection::not_found("break-glass profile", name)
+}
+
+/// Refuses a profile that names someone who cannot take part, or with which a request could not succeed.
+fn check_people(desk: &Desk<'_>, profile: &Profile) -> Result<(), Rejection> {
+    let state = desk.state;
+    let mut deciders = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers);
+    if let Some(name) = deciders.find(|name| !readiness::is_present(state, profile, name)) {
+        return Err(Rejection::invalid(format!(
+            "{name} cannot approve or review: that needs an enabled user or a directory (LDAP) login"
+        )));
+    }
+    readiness::check_threshold(state, profile, None)?;
+    for requester in &profile.requesters {
+        match requester {
+            Requester::Role(role) => state.role(role).map(drop).ok_or_else(|| Rejection::not_found("role", role))?,
+            Requester::Person(name) if !readiness::can_request(state, profile, name) => {
+                return Err(Rejection::invalid(format!(
+                    "{name} cannot request emergency access: that needs an enabled user, or a login through a directory or an issuer"
+                )));
+            }
+            Requester::Person(name) => readiness::check_threshold(state, profile, Some(name))?,
+        }
+    }
+    Ok(())
+}

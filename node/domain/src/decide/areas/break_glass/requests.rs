@@ -1,0 +1,172 @@
+//! Making and withdrawing requests.
+
+use super::{alerts, check_status, cleanup, one_line, people, profiles, readiness, recorded, stepped};
+use crate::areas::break_glass::{
+    AccessRequest, BreakGlassEvent, Ending, Grant, Incident, Profile, RequestKind, Status, Step, audit_tag,
+};
+use crate::decide::{Answer, Decided, Desk};
+use crate::event::Event;
+use crate::ids::{IdentityName, Stamp};
+use crate::limits;
+use crate::operation::Operation;
+use crate::policy::ROOT;
+use crate::rejection::Rejection;
+use crate::state::State;
+use crate::token::Token;
+use proto_record::codec::{self, Kind};
+use std::sync::Arc;
+
+pub(super) fn create(
+    desk: &Desk<'_>,
+    name: &IdentityName,
+    reason: &str,
+    (ttl_ms, is_drill): (u64, bool),
+    nonce: [u8; 16],
+) -> Decided {
+    let (state, now, who) = (desk.state, desk.context.stamp, &desk.token.principal);
+    let profile = state.areas.break_glass.profile(name).ok_or_else(|| profiles::not_found(name))?;
+    check_requester(desk, profile, is_drill)?;
+    let reason = one_line("reason", reason)?;
+    if reason.is_empty() {
+        return Err(Rejection::invalid("a request for emergency access needs a reason: say what is broken and what you will do"));
+    }
+    let ttl_ms = if ttl_ms == 0 { profile.ttl_ms_max } else { ttl_ms };
+    if ttl_ms > profile.ttl_ms_max || !ttl_ms.is_multiple_of(1000) {
+        let most = alerts::duration(profile.ttl_ms_max);
+        return Err(Rejection::invalid(format!("profile {name} allows a duration of 1s to {most}, in whole seconds")));
+    }
+    let kind = if is_drill { RequestKind::Drill } else { RequestKind::Access };
+    check_no_open_request(desk, name, kind)?;
+    readiness::check_threshold(state, profile, Some(who))?;
+    let replaces = replaceable(state, now);
+    if is_full(state) && replaces.is_none() {
+        let most = limits::BREAK_GLASS_INCIDENTS_MAX;
+        return Err(Rejection::Limit(format!(
+            "{most} break-glass requests are unfinished: review them and replace exposed values"
+        )));
+    }
+    let id = desk.seq(0).0;
+    let request = AccessRequest {
+        id,
+        kind,
+        profile: profile.clone(),
+        requester: who.clone(),
+        makers: desk.makers(),
+        reason,
+        ttl_ms,
+        nonce,
+        terms: terms_digest(state, profile)?,
+        epoch: state.epoch,
+        requested: now,
+    };
+    let alert = alerts::call_for_approval(state, &request, "requested", profile.approvals as usize);
+    let requested = recorded(BreakGlassEvent::Requested { subject: audit_tag(id), request: Arc::new(request), replaces });
+    Ok((std::iter::once(requested).chain(alert).collect(), Answer::Written { version: id, expires: None }))
+}
+
+pub(super) fn withdraw(desk: &Desk<'_>, incident: &Incident, reason: &str) -> Decided {
+    check_withdraw(desk, incident)?;
+    cleanup::close_by_caller(desk, incident, Ending::Withdrawn, reason)
+}
+
+pub(super) fn check_withdraw(desk: &Desk<'_>, incident: &Incident) -> Result<(), Rejection> {
+    if !people::is_own(desk.state, incident, desk.token) {
+        return Err(people::denied(desk, "withdraw", incident, "only the requester can, with the token of their own login"));
+    }
+    check_status(desk, incident, &[Status::Pending, Status::Approved])
+}
+
+/// The records that open the review of a root token from `operator root`. They follow `earlier` other records of the same decision.
+pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier: usize) -> Result<Vec<Event>, Rejection> {
+    // The last resort must also work during a rolling upgrade.
+    if state.check_level(Operation::BreakGlassRoot).is_err() {
+        return Ok(Vec::new());
+    }
+    let (id, now) = (state.revision.0 + 1 + earlier as u64, token.created);
+    let profile = Profile::empty(IdentityName::parse(ROOT)?, token.principal.clone());
+    let request = AccessRequest {
+        id,
+        kind: RequestKind::Root,
+        profile: Arc::new(Profile { policies: token.policies.clone(), approvals: 0, ..profile }),
+        requester: token.principal.clone(),
+        makers: Vec::new(),
+        reason: "a root token was generated with the unseal keys".to_owned(),
+        ttl_ms: token.expires.map_or(0, |end| end.as_ms().saturating_sub(now.as_ms())),
+        nonce: [0; 16],
+        terms: [0; 32],
+        epoch: state.epoch,
+        requested: now,
+    };
+    let opened =
+        BreakGlassEvent::Requested { subject: audit_tag(id), request: Arc::new(request), replaces: replaceable(state, now) };
+    let grant = Grant { token: Some(token.accessor), activated: now, ends: token.expires, approved_by: Vec::new() };
+    Ok(vec![recorded(opened), stepped(id, Step::Activated(grant))])
+}
+
+/// Refuses a caller who may not request or activate access with this profile now.
+pub(super) fn check_requester(desk: &Desk<'_>, profile: &Profile, is_drill: bool) -> Result<(), Rejection> {
+    let (state, who) = (desk.state, &desk.token.principal);
+    let logins = state.areas.entities.all_logins_of(who);
+    let is_overdue = |known: &&Arc<Incident>| {
+        let requester = &known.request.requester;
+        !is_drill && (requester == who || logins.contains(requester)) && state.is_review_overdue(known, desk.context.stamp)
+    };
+    let why = if let Some(why) = people::why_weak_login(desk.token, profile) {
+        why.to_owned()
+    } else if !people::is_requester(state, profile, desk.token) {
+        "the profile does not name you as a requester".to_owned()
+    } else if let Some(id) = state.areas.break_glass.incidents().find(is_overdue).map(|overdue| overdue.id()) {
+        format!("the review of your request {id} is overdue: ask a reviewer to run `holdfast break-glass review {id}`")
+    } else {
+        return Ok(());
+    };
+    Err(Rejection::Denied {
+        principal: who.to_string(),
+        capability: "request".to_owned(),
+        subject: "emergency access".to_owned(),
+        environment: format!("profile {}", profile.name),
+        why,
+    })
+}
+
+fn check_no_open_request(desk: &Desk<'_>, profile: &IdentityName, kind: RequestKind) -> Result<(), Rejection> {
+    let is_open = |known: &&Arc<Incident>| {
+        let request = &known.request;
+        let is_same = request.requester == desk.token.principal && request.profile.name == *profile && request.kind == kind;
+        is_same && known.grant.is_none() && desk.state.break_glass_closure(known, desk.context.stamp).is_none()
+    };
+    let Some(id) = desk.state.areas.break_glass.incidents().find(is_open).map(|open| open.id()) else { return Ok(()) };
+    Err(Rejection::Conflict {
+        path: format!("your break-glass request {id} for profile {profile}"),
+        found: "still open".to_owned(),
+        expected: format!("activated or withdrawn first (`holdfast break-glass withdraw {id}`)"),
+    })
+}
+
+/// Binds a signature to the profile and to the rules of its policies.
+fn terms_digest(state: &State, profile: &Profile) -> Result<[u8; 32], Rejection> {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&codec::encode(Kind::Event, profile));
+    for name in &profile.policies {
+        let policy = state.policy(name).ok_or_else(|| Rejection::not_found("policy", name))?;
+        hasher.update(&codec::encode(Kind::Event, &policy.rules));
+    }
+    Ok(*hasher.finalize().as_bytes())
+}
+
+fn is_full(state: &State) -> bool {
+    state.areas.break_glass.incidents().count() >= limits::BREAK_GLASS_INCIDENTS_MAX
+}
+
+/// The finished request that makes room for a new one. Those without a grant go first, so that nobody pushes out a report by asking often.
+fn replaceable(state: &State, now: Stamp) -> Option<u64> {
+    let is_finished = |known: &&Arc<Incident>| {
+        // Its wrappings last until the planned end of the grant, and are refused only as long as the request is known.
+        let has_wrappings =
+            known.request.kind == RequestKind::Access && known.grant.as_ref().is_some_and(|grant| grant.ends > Some(now));
+        let is_settled = known.review.is_some() && state.open_exposures(known) == 0 && !has_wrappings;
+        known.closure.is_some() && (known.token().is_none() || is_settled)
+    };
+    let finished = state.areas.break_glass.incidents().filter(is_finished);
+    finished.min_by_key(|known| (known.token().is_some(), known.id())).filter(|_| is_full(state)).map(|known| known.id())
+}

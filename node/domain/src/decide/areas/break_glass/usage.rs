@@ -1,0 +1,199 @@
+//! The records that go along with other requests: what a grant did, and who set an approver's password.
+
+use super::{people, recorded, stepped};
+use crate::areas::break_glass::{
+    Action, BreakGlassEvent, Effect, ExposureKey, Incident, RequestKind, Step, Usage, audit_tag, profile_path,
+};
+use crate::event::{Cause, Event};
+use crate::identity::IdentityEvent;
+use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath};
+use crate::limits;
+use crate::operation::Operation;
+use crate::quoting::without_tokens;
+use crate::secret::{About, AboutChange, Secret};
+use crate::state::State;
+use crate::token::Token;
+use proto_record::leaf::Outcome;
+
+/// The source of a decision's records. It names the grant from which the presented token derives, even after the grant has ended.
+pub(crate) fn tagged_source(state: &State, token: Option<&Token>, source: String) -> String {
+    let Some(incident) = token.and_then(|token| observed_by(state, token)) else {
+        return limits::cut(source, limits::SOURCE_BYTES_MAX);
+    };
+    let tag = audit_tag(incident.id());
+    format!("{} {tag}", limits::cut(source, limits::SOURCE_BYTES_MAX - tag.len() - 1))
+}
+
+/// What break-glass records in addition to `events`, which the holder of this valid token caused.
+pub(crate) fn accompanying_records(state: &State, token: &Token, events: &[Event]) -> Vec<Event> {
+    let used = observed_by(state, token).and_then(|incident| usage(state, incident, events));
+    let resets = events.iter().filter(|event| event.operation() == Operation::UserPassword && event.is_change());
+    used.into_iter().chain(resets.flat_map(|event| password_resets(state, token, event.about_what().subject))).collect()
+}
+
+/// The request whose report shows what this token does. A root token may stay in use after its review.
+fn observed_by<'a>(state: &'a State, token: &Token) -> Option<&'a Incident> {
+    let incident = state.areas.break_glass.origin_of(&token.accessor)?;
+    (incident.request.kind != RequestKind::Root || incident.closure.is_none()).then_some(&**incident)
+}
+
+fn usage(state: &State, incident: &Incident, events: &[Event]) -> Option<Event> {
+    let activity = state.areas.break_glass.activity(incident.id())?;
+    // A grant is refused once its report is full. A root token never is, so its report may omit records.
+    let has_room = incident.request.kind != RequestKind::Root || activity.entries() < limits::BREAK_GLASS_ENTRIES_MAX;
+    let has_room_for_refusals = activity.entries() < limits::BREAK_GLASS_ENTRIES_FOR_REFUSALS_MAX;
+    let sweeps_tokens = events.iter().any(|event| event.new_token().is_some() || event.operation() == Operation::BreakGlassEnd);
+    let (mut usage, mut fingerprints) = (Usage::default(), Vec::new());
+    for (index, event) in events.iter().enumerate().filter(|(_, event)| is_reported(event, sweeps_tokens)) {
+        let record = Revision(state.revision.0 + 1 + index as u64);
+        for (key, path, fingerprint) in exposed(state, event) {
+            if has_room || activity.exposures.contains_key(&key) {
+                usage.reads.push((key, path, record));
+                fingerprints.push(fingerprint);
+            } else {
+                usage.omitted += 1;
+            }
+        }
+        if matches!(event, Event::SecretRead { .. }) {
+            continue;
+        }
+        let action = action(state, incident, event);
+        let fits = if action.outcome == Outcome::Done { has_room } else { has_room_for_refusals };
+        if fits || activity.actions.contains_key(&action) {
+            usage.actions.push((action, record));
+        } else {
+            usage.omitted += 1;
+        }
+    }
+    (usage != Usage::default()).then(|| stepped(incident.id(), Step::Used { usage, fingerprints }))
+}
+
+/// Leaves out housekeeping that the caller did not ask for, such as the removal of expired tokens, and looks at the request itself.
+fn is_reported(event: &Event, sweeps_tokens: bool) -> bool {
+    use Operation as O;
+    let is_sweep = sweeps_tokens && matches!(event, Event::TokenRevoked { .. });
+    let is_noise = matches!(event.operation(), O::CatchUp | O::TokenUse | O::WrapEnd | O::BreakGlassRead | O::BreakGlassReport);
+    !is_sweep && !is_noise && !event.is_aside()
+}
+
+/// The versions that the requester may know after this event. A copy or a move can put a value where their own login reads it.
+fn exposed(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option<[u8; 16]>)> {
+    let key = |environment: &EnvironmentName, secret, version| ExposureKey { environment: environment.clone(), secret, version };
+    let stored = |environment: &EnvironmentName, path: &SecretPath, secret: SecretId, version: u64| {
+        let fingerprint = state.held_version(environment, secret, version).and_then(|version| version.reuse);
+        (key(environment, secret, version), path.clone(), fingerprint)
+    };
+    match event {
+        Event::SecretRead { environment, path, secret, version } => vec![stored(environment, path, *secret, *version)],
+        Event::SecretVersionAdded {
+            environment,
+            path,
+            secret,
+            version,
+            sealed,
+            cause: Cause::Copy { .. } | Cause::Promotion(_),
+            ..
+        } => {
+            let copy = (key(environment, *secret, *version), path.clone(), sealed.reuse);
+            // The source of a copy has a record of its own.
+            let source = promoted_from(state, event).map(|(from, path, secret, version)| stored(from, path, secret, version));
+            std::iter::once(copy).chain(source).collect()
+        }
+        Event::SecretRenamed { environment, from, secret, .. } => {
+            let moved = secret_by_id(state, environment, *secret);
+            moved.map(|moved| stored(environment, from, *secret, moved.newest)).into_iter().collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn promoted_from<'a>(state: &State, event: &'a Event) -> Option<(&'a EnvironmentName, &'a SecretPath, SecretId, u64)> {
+    let Event::SecretVersionAdded { cause: Cause::Promotion(from), .. } = event else { return None };
+    let secret = state.environment(&from.environment).ok()?.secret(&from.path).ok()?;
+    Some((&from.environment, &from.path, secret.id, from.version))
+}
+
+fn action(state: &State, incident: &Incident, event: &Event) -> Action {
+    let outcome = match event {
+        Event::Refused { rejection, .. } if rejection.is_denial() => Outcome::Denied,
+        Event::Refused { .. } => Outcome::Refused,
+        _ => Outcome::Done,
+    };
+    let (what, operation) = (event.about_what(), event.operation() as u16);
+    let (environment, subject) = (what.environment.to_owned(), what.subject.to_owned());
+    Action { operation, environment, subject, version: what.version, outcome, effect: effect(state, incident, event) }
+}
+
+fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
+    use Operation as O;
+    if let Some(token) = event.new_token() {
+        // A root token often creates the tokens of other people, whose work does not belong in its report.
+        let is_of_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
+        let outlives = token.terms.parent.is_none() || is_of_others;
+        return if outlives { Effect::LastingToken(token.accessor) } else { Effect::Derived(token.accessor) };
+    }
+    match event {
+        Event::Identity(IdentityEvent::Wrapped { wrapped } | IdentityEvent::SecretWrapped { wrapped, .. }) => {
+            Effect::Derived(wrapped.accessor)
+        }
+        Event::SecretVersionAdded { environment, secret, .. } => {
+            let before = secret_by_id(state, environment, *secret).and_then(Secret::live);
+            before.map_or(Effect::Created, |before| Effect::Overwrote(before.number))
+        }
+        Event::SecretVersionsDeleted { versions, .. }
+        | Event::SecretVersionsUndeleted { versions, .. }
+        | Event::SecretVersionsDestroyed { versions, .. } => Effect::Versions(versions.clone()),
+        Event::SecretRenamed { to, .. } => Effect::MovedTo(to.clone()),
+        Event::SecretMetadataChanged { environment, secret, about, .. } => {
+            let before = secret_by_id(state, environment, *secret).and_then(|secret| previous_metadata(&secret.about, about));
+            before.map_or(Effect::Changed, Effect::Metadata)
+        }
+        Event::PolicyPut { version: 1, .. } | Event::RolePut { version: 1, .. } => Effect::Created,
+        // These records change no state, but nodes act on them.
+        Event::Observed { operation, .. }
+            if operation.is_of_cluster() || operation.is_of_keys() || operation.is_of_snapshots() =>
+        {
+            if matches!(operation, O::ClusterStatus | O::KeyStatus | O::SnapshotList) {
+                Effect::Unchanged
+            } else {
+                Effect::Changed
+            }
+        }
+        event if event.is_change() => Effect::Changed,
+        _ => Effect::Unchanged,
+    }
+}
+
+/// The values that a change of metadata replaces; `None` if it also changes fields that only the audit log keeps.
+fn previous_metadata(before: &About, change: &AboutChange) -> Option<Vec<(String, String)>> {
+    let mut fields = Vec::new();
+    fields.extend(change.description.as_ref().map(|_| ("description", before.description.as_str())));
+    fields.extend(change.owner.as_ref().map(|_| ("owner", before.owner.as_str())));
+    fields.extend(change.kind.map(|_| ("type", before.kind.word())));
+    if change.tags.is_some() {
+        let tags = before.tags.iter().map(String::as_str).chain(before.tags.is_empty().then_some(""));
+        fields.extend(tags.map(|tag| ("tag", tag)));
+    }
+    let is_complete = change.custom.is_none() && change.max_versions.is_none() && change.ttl_ms.is_none();
+    is_complete.then(|| fields.into_iter().map(|(field, value)| (field.to_owned(), without_tokens(value.to_owned()))).collect())
+}
+
+fn secret_by_id<'a>(state: &'a State, environment: &EnvironmentName, secret: SecretId) -> Option<&'a Secret> {
+    state.environments.get(environment)?.secret_by_id(secret).map(|secret| &**secret)
+}
+
+/// Someone who sets an approver's password can log in as that approver, and could then approve their own request.
+fn password_resets(state: &State, token: &Token, user: &str) -> Vec<Event> {
+    let Ok(approver) = PrincipalName::parse(user) else { return Vec::new() };
+    if token.principal == approver && people::is_login(token) {
+        return Vec::new();
+    }
+    let profiles = state.areas.break_glass.profiles();
+    let naming = profiles.filter(|profile| profile.approver(&approver).is_some() || profile.reviewers.contains(&approver));
+    naming
+        .map(|profile| {
+            let (subject, by) = (profile_path(profile.name.as_str()), state.leading_to(token).into_iter().collect());
+            recorded(BreakGlassEvent::PasswordReset { subject, profile: profile.name.clone(), approver: approver.clone(), by })
+        })
+        .collect()
+}
