@@ -1,0 +1,109 @@
+import { useEffect, useRef } from "preact/hooks";
+import { rejections } from "./api/client";
+import { expire, session, ViewerContext } from "./api/session";
+import { closeDialog } from "./components/Dialog";
+import { Empty, Page } from "./components/Layout";
+import { Shell } from "./components/Shell";
+import { Toast } from "./components/Toast";
+import { route, type Route } from "./lib/router";
+import { Access } from "./pages/access/Access";
+import { PolicyEditor } from "./pages/access/PolicyEditor";
+import { Alerts } from "./pages/Alerts";
+import { ApiReference } from "./pages/ApiReference";
+import { Approvals } from "./pages/approvals/Approvals";
+import { BreakGlass } from "./pages/approvals/BreakGlass";
+import { PromotionPage } from "./pages/approvals/Promotion";
+import { Audit } from "./pages/audit/Audit";
+import { Cluster } from "./pages/Cluster";
+import { Leases } from "./pages/Leases";
+import { Entrance } from "./pages/login/Entrance";
+import { Overview } from "./pages/overview/Overview";
+import { RotationPage } from "./pages/rotation/Rotation";
+import { SecretPage } from "./pages/secret/Secret";
+import { Compare } from "./pages/secrets/Compare";
+import { Secrets } from "./pages/secrets/Secrets";
+import { Snapshots } from "./pages/Snapshots";
+
+function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
+  const name = rest.join("/");
+  switch (page) {
+    case "":
+    case "login":
+      return <Overview />;
+    case "secrets":
+      if (second && name) return <SecretPage environment={second} path={name} tab={query.get("tab") ?? "value"} />;
+      return <Secrets named={second} folder={query.get("folder") ?? ""} />;
+    case "compare":
+      return <Compare />;
+    case "rotation":
+      return <RotationPage named={second} />;
+    case "leases":
+      return <Leases named={second} />;
+    case "approvals":
+      if (!name) return <Approvals tab={second ?? "inbox"} />;
+      return second === "promotions" ? <PromotionPage id={name} /> : <BreakGlass id={name} />;
+    case "access":
+      return second === "policies" && name ? (
+        <PolicyEditor name={name} isNew={query.has("new")} />
+      ) : (
+        <Access tab={second ?? "users"} />
+      );
+    case "audit":
+      return <Audit filters={query} />;
+    case "alerts":
+      return <Alerts />;
+    case "cluster":
+      return <Cluster />;
+    case "snapshots":
+      return <Snapshots />;
+    case "api":
+      return <ApiReference />;
+    default:
+      return (
+        <Page title="Page not found" command="holdfast --help">
+          <Empty icon="warning" title="There is no page at this address">
+            <a href="#/">Go to the overview</a>
+          </Empty>
+        </Page>
+      );
+  }
+}
+
+function Workspace() {
+  const current = route.use();
+  const path = current.segments.join("/");
+  const rejected = rejections.use();
+  const rejectedBefore = useRef(rejected);
+  // As after loading a page, a screen reader continues at its heading.
+  useEffect(() => {
+    closeDialog();
+    scrollTo(0, 0);
+    document.querySelector("h1")?.focus();
+  }, [path]);
+  useEffect(() => {
+    if (rejected === rejectedBefore.current) return;
+    rejectedBefore.current = rejected;
+    void expire();
+  }, [rejected]);
+  return (
+    <Shell>
+      <CurrentPage key={path} {...current} />
+    </Shell>
+  );
+}
+
+export function App() {
+  const current = session.use();
+  return (
+    <>
+      {current.phase === "active" ? (
+        <ViewerContext.Provider value={current.viewer}>
+          <Workspace />
+        </ViewerContext.Provider>
+      ) : (
+        <Entrance />
+      )}
+      <Toast />
+    </>
+  );
+}

@@ -1,0 +1,125 @@
+// The REST client. The session cookie authenticates it; the page never sees that cookie.
+import { parseExact } from "../lib/json";
+import { createStore } from "../lib/store";
+import type { Value } from "../lib/values";
+
+/** A node honours the cookie only with this header, which protects against cross-site request forgery. */
+export const UI_HEADER = { "x-holdfast-ui": "1" };
+/** Covers a leader election. */
+const RETRY_DELAYS_MS = [250, 750, 1500, 3000];
+
+/** Counts changes. Queries load again when it moves. */
+export const changes = createStore(0);
+export const refresh = (): void => changes.set(changes.get() + 1);
+/** Counts responses that refused the session's token. */
+export const rejections = createStore(0);
+/** A break-glass grant that this tab uses instead of the session. It is kept only in memory. */
+export const grant = createStore<{ id: number; token: string; endsAt: string } | null>(null);
+
+interface ProblemBody {
+  status?: number;
+  reason?: string;
+  detail?: string;
+  hint?: string;
+  outcome?: string;
+  /** The Vault API's form. */
+  errors?: string[];
+}
+
+export class ApiError extends Error {
+  /** 0 if the node did not answer. */
+  readonly status: number;
+  readonly problem: ProblemBody;
+
+  constructor(status: number, problem: ProblemBody) {
+    super(problem.detail ?? problem.errors?.[0] ?? `The server answered with status ${status}.`);
+    this.status = status;
+    this.problem = problem;
+  }
+}
+
+/** An API path, with each interpolated name encoded. */
+export function api(parts: TemplateStringsArray, ...names: (string | number)[]): string {
+  // A browser would resolve `.` and `..`, even when encoded, and so call another endpoint.
+  const encode = (name: string | number) => encodeURIComponent(name).replace(/^\.\.?$/, "$&%2F");
+  return String.raw({ raw: parts }, ...names.map(encode));
+}
+
+interface Options {
+  body?: unknown;
+  token?: string;
+  signal?: AbortSignal;
+  /** Use the session even while a break-glass grant is in use. */
+  asSelf?: boolean;
+  /** Send no credentials and do not retry: for logins, where a wrong password is no expired session. */
+  isLogin?: boolean;
+}
+
+/** Sends a request to this node. It is retried with one idempotency key while the cluster is unavailable. */
+export async function request(method: string, url: string, options: Options = {}): Promise<Response> {
+  const granted = options.asSelf || options.isLogin ? undefined : grant.get()?.token;
+  const token = options.token ?? granted;
+  const headers = new Headers(options.isLogin ? {} : UI_HEADER);
+  if (token) headers.set("authorization", `Bearer ${token}`);
+  if (method !== "GET") headers.set("idempotency-key", crypto.randomUUID());
+  if (options.body !== undefined) headers.set("content-type", "application/json");
+  const init = { method, headers, body: JSON.stringify(options.body), signal: options.signal };
+  let mayBeApplied = false;
+  for (let attempt = 0; ; attempt++) {
+    const response = await fetch(url, init).catch(() => null);
+    options.signal?.throwIfAborted();
+    if (response?.ok) return response;
+    const status = response?.status ?? 0;
+    const problem: ProblemBody = response ? await response.json().catch(() => ({})) : { detail: "This node does not answer." };
+    const isTransient = [0, 502, 503, 504].includes(status) && problem.reason !== "sealed";
+    mayBeApplied ||= method !== "GET" && (problem.outcome === "unknown" || (isTransient && !problem.reason));
+    const delay = RETRY_DELAYS_MS[attempt];
+    if (!isTransient || options.isLogin || delay === undefined) {
+      if (status === 401 && granted) grant.set(null);
+      else if (status === 401 && !options.token && !options.isLogin) rejections.set(rejections.get() + 1);
+      throw new ApiError(status, isTransient && mayBeApplied && !options.isLogin ? { ...problem, outcome: "unknown" } : problem);
+    }
+    await new Promise((resolve) => setTimeout(resolve, delay));
+  }
+}
+
+export async function call<T>(method: string, path: string, options?: Options): Promise<T> {
+  return (await request(method, `/api/v1${path}`, options)).json() as Promise<T>;
+}
+
+export const get = <T>(path: string): Promise<T> => call<T>("GET", path);
+export const getAsSelf = <T>(path: string): Promise<T> => call<T>("GET", path, { asSelf: true });
+
+/** Makes a change, and then reloads what the page shows. */
+export async function change<T>(method: string, path: string, body?: unknown, options?: Options): Promise<T> {
+  const result = await call<T>(method, path, { ...options, body: body ?? (method === "DELETE" ? undefined : {}) });
+  refresh();
+  return result;
+}
+
+/** Reads a secret's value, which the audit log records. Call this only when the user asks for the value. */
+export async function readValue(environment: string, path: string, version: number): Promise<Value> {
+  const response = await request("GET", api`/api/v1/environments/${environment}/secrets/${path}?version=${version}`);
+  return (parseExact(await response.text()) as { value: Value }).value;
+}
+
+/** Reads a stream of JSON lines, in batches as they arrive. */
+export async function stream<T>(path: string, onBatch: (items: T[]) => void, signal?: AbortSignal): Promise<void> {
+  const response = await request("GET", `/api/v1${path}`, { signal });
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
+    const lines = (rest + chunk.value).split("\n");
+    rest = lines.pop() ?? "";
+    const items = lines.filter(Boolean).map((line) => JSON.parse(line) as T & { problem?: ProblemBody });
+    onBatch(items.filter((item) => !item.problem));
+    const problem = items.at(-1)?.problem;
+    if (problem) throw new ApiError(problem.status ?? 500, problem);
+  }
+}
+
+export async function collect<T>(path: string): Promise<T[]> {
+  const all: T[] = [];
+  await stream<T>(path, (items) => all.push(...items));
+  return all;
+}

@@ -1,0 +1,58 @@
+// The ways to obtain a token. LDAP and OIDC are configured and served through the Vault API.
+import { api, call, request } from "./client";
+import { logIn } from "./session";
+
+const PENDING_SSO = "holdfast.sso";
+
+async function vault<T>(method: string, path: string, body?: unknown): Promise<T> {
+  return (await request(method, path, { body, isLogin: true })).json() as Promise<T>;
+}
+
+/** A mount may be nested, such as `corp/ldap`. */
+const mountPath = (mount: string) =>
+  `/v1/auth/${mount
+    .split("/")
+    .filter(Boolean)
+    .map((part) => api`${part}`)
+    .join("/")}`;
+
+export async function withPassword(user: string, password: string, code: string): Promise<void> {
+  const { token } = await call<{ token: string }>("POST", "/login/password", { body: { user, password, code }, isLogin: true });
+  await logIn(token, { isOwned: true });
+}
+
+export async function withLdap(mount: string, user: string, password: string): Promise<void> {
+  const { auth } = await vault<{ auth: { client_token: string } }>("POST", mountPath(mount) + api`/login/${user}`, { password });
+  await logIn(auth.client_token, { isOwned: true });
+}
+
+/** The link of `holdfastd dev` is a wrapping token around a token. */
+export async function withLink(link: string): Promise<void> {
+  const { given } = await call<{ given?: unknown }>("POST", "/wrappings/unwrap", { body: { token: link }, isLogin: true });
+  if (typeof given !== "string") throw new Error("This link contains no login.");
+  await logIn(given, { isOwned: false });
+}
+
+/** Leaves for the identity provider, which sends the browser back to `/ui/`. */
+export async function startSso(mount: string, role: string): Promise<void> {
+  const [nonce, redirect] = [crypto.randomUUID(), location.origin + location.pathname];
+  const body = { role, redirect_uri: redirect, client_nonce: nonce };
+  const { data } = await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body);
+  if (!/^https?:\/\//.test(data.auth_url))
+    throw new Error(`Single sign-on is not set up: add ${redirect} to the role's allowed_redirect_uris.`);
+  sessionStorage.setItem(PENDING_SSO, JSON.stringify({ mount, nonce, page: location.hash }));
+  location.assign(data.auth_url);
+}
+
+/** Completes a single sign-on that this tab started, and returns the page on which it started. */
+export async function finishSso(response: URLSearchParams): Promise<string> {
+  const pending = sessionStorage.getItem(PENDING_SSO);
+  sessionStorage.removeItem(PENDING_SSO);
+  if (!pending) throw new Error("This single sign-on was not started in this tab. Start it again.");
+  const { mount, nonce, page } = JSON.parse(pending) as { mount: string; nonce: string; page: string };
+  const query = new URLSearchParams({ client_nonce: nonce });
+  for (const name of ["state", "code", "error"]) query.set(name, response.get(name) ?? "");
+  const { auth } = await vault<{ auth: { client_token: string } }>("GET", `${mountPath(mount)}/oidc/callback?${query}`);
+  await logIn(auth.client_token, { isOwned: true });
+  return page;
+}

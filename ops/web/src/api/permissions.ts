@@ -1,0 +1,34 @@
+// Denied requests raise alerts, so pages do not probe. They read the caller's own rules, and skip what no rule could allow.
+// This is only a hint: the cluster decides every request, and the user can always try anyway.
+import { api, get } from "./client";
+import type { Environment, Policy, Role, Rule, Token } from "./types";
+
+export interface Viewer {
+  token: Token;
+  environments: Environment[];
+  /** Whether some rule allows the capability: in an environment, or else in the system scope. */
+  may(capability: string, environment?: string): boolean;
+}
+
+async function rulesOf(token: Token): Promise<Rule[] | "all"> {
+  const roles = await Promise.all(token.roles.map((name) => get<Role>(api`/roles/${name}`).catch(() => null)));
+  const names = new Set([...token.policies, ...roles.flatMap((role) => role?.policies ?? [])]);
+  if (names.has("root")) return "all";
+  const policies = await Promise.all([...names].map((name) => get<Policy>(api`/policies/${name}`).catch(() => null)));
+  return policies.flatMap((policy) => policy?.rules ?? []).filter((rule) => !rule.deny);
+}
+
+/** The usual stages come first, in the order in which values are promoted. */
+function stage(environment: Environment): number {
+  const index = ["development", "staging", "production"].indexOf(environment.name);
+  return index < 0 ? 3 : index;
+}
+
+export async function loadViewer(): Promise<Viewer> {
+  const [token, list] = await Promise.all([get<Token>("/tokens/self"), get<{ environments: Environment[] }>("/environments")]);
+  const rules = await rulesOf(token);
+  const may = (capability: string, environment = "*") =>
+    rules === "all" ||
+    rules.some((rule) => rule.capabilities.includes(capability) && ["*", environment].includes(rule.environment));
+  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may };
+}

@@ -1,0 +1,219 @@
+// The fields of the REST API that the pages use. Times are RFC 3339, and absent where there is none.
+
+export interface Environment {
+  name: string;
+  description: string;
+  secrets: number;
+  key_version: number;
+  approvals: number;
+  emergency_approvals: number;
+}
+export interface Secret {
+  path: string;
+  newest_version: number;
+  description: string;
+  owner: string;
+  type: string;
+  tags: string[];
+  custom: Record<string, string>;
+  created_at?: string;
+  updated_at?: string;
+  deleted: boolean;
+  expires_at?: string;
+  rotation_due_at?: string;
+}
+export interface Version {
+  version: number;
+  state: string;
+  created_at?: string;
+  created_by: string;
+  size_bytes: number;
+  structured: boolean;
+}
+export interface History {
+  secret: Secret;
+  versions: Version[];
+}
+export interface Token {
+  accessor: string;
+  principal: string;
+  policies: string[];
+  roles: string[];
+  login: string;
+  expires_at?: string;
+  last_used_at?: string;
+}
+export interface Grants {
+  policies: string[];
+  roles: string[];
+  environments: string[];
+}
+export interface User {
+  name: string;
+  grants: Grants;
+  disabled: boolean;
+  has_totp: boolean;
+  locked_until?: string;
+  last_used_at?: string;
+}
+export interface Machine {
+  name: string;
+  role_id: string;
+  grants: Grants;
+  last_used_at?: string;
+}
+export interface Role {
+  name: string;
+  description: string;
+  policies: string[];
+}
+export interface Conditions {
+  addresses?: string[];
+  hours?: string;
+  mfa?: boolean;
+  token_age_ms_max?: number;
+}
+export interface Rule {
+  environment: string;
+  path: string;
+  capabilities: string[];
+  deny: boolean;
+  conditions?: Conditions;
+}
+export interface Policy {
+  name: string;
+  rules: Rule[];
+  version: number;
+  updated_at?: string;
+}
+export interface Judgement {
+  allowed: boolean;
+  why: string;
+  decided_by?: { policy: string; number: number; roles: string[] };
+}
+export interface AuditRecord {
+  seq: number;
+  stamp: string;
+  actor: string;
+  source: string;
+  operation: string;
+  environment: string;
+  subject: string;
+  version: number;
+  outcome: string;
+  reason: string;
+  request_id: string;
+  accessor: string;
+  detail: string;
+}
+export interface Alert {
+  id: number;
+  kind: string;
+  severity: string;
+  text: string;
+  last_at?: string;
+  count: number;
+  acknowledged_by: string;
+}
+export interface Health {
+  node_id: number;
+  role: string;
+  status: string;
+  ready: boolean;
+  version: string;
+  indicators: { name: string; status: string; says: string }[];
+}
+export interface Rotation {
+  environment: string;
+  path: string;
+  state: string;
+  is_late: boolean;
+  schedule: string;
+  due_at?: string;
+  connection: string;
+  last_failure: string;
+  old_version: number;
+  grace_ends_at?: string;
+  waits_for: string[];
+}
+export interface RotationStatus {
+  rotations: Rotation[];
+  next_cursor: string;
+}
+export interface ApprovalItem {
+  kind: string;
+  id: number;
+  environment: string;
+  requester: string;
+  summary: string;
+  reason: string;
+  requested_at?: string;
+  expires_at?: string;
+  approved_by: string[];
+  approvals_needed: number;
+  actionable: boolean;
+}
+export interface Promotion {
+  id: number;
+  from: string;
+  to: string;
+  requested_by: string;
+  created_at?: string;
+  expires_at?: string;
+  approved_by: string[];
+  approvals_needed: number;
+  state: string;
+  reason: string;
+  items: PromotionItem[];
+}
+export interface PromotionItem {
+  from: string;
+  from_version: number;
+  to: string;
+  to_version: number;
+  kind: string;
+  fields_added: string[];
+  fields_removed: string[];
+  fields_changed: string[];
+  warning?: string;
+}
+export interface BreakGlassProfile {
+  name: string;
+  description: string;
+  requesters: string[];
+  policies: string[];
+  approvers: { name: string }[];
+  approvals: number;
+  ttl_ms_max: number;
+  warnings: string[];
+}
+export interface BreakGlassRequest {
+  id: number;
+  kind: string;
+  state: string;
+  profile: string;
+  requester: string;
+  reason: string;
+  policies: string[];
+  ttl_ms: number;
+  requested_at?: string;
+  expires_at?: string;
+  ends_at?: string;
+  approvers: string[];
+  approvals_needed: number;
+  approvals: { approver: string; approved_at?: string; comment: string; valid: boolean }[];
+  require_signature: boolean;
+  text_to_sign: string;
+  activated_at?: string;
+  closed_at?: string;
+  closed_by: string;
+  close_reason: string;
+  review_due_at?: string;
+  review_overdue: boolean;
+  reviewed_at?: string;
+  reviewed_by: string;
+  review_notes: string;
+  allowed_actions: string[];
+  allow_permission_changes: boolean;
+  allow_lasting_credentials: boolean;
+}

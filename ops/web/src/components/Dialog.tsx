@@ -1,0 +1,200 @@
+import type { ComponentChildren } from "preact";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { asError, useAction, useRevealed } from "../lib/hooks";
+import { createStore } from "../lib/store";
+import { formValues, type FormValues } from "./Form";
+import { Icon, type IconName } from "./Icon";
+import { ProductionStrip } from "./Layout";
+import { Problem } from "./Problem";
+import { CopyButton } from "./Text";
+import { toast } from "./Toast";
+
+// The dialog lives outside the page, so that a reload of the page's data cannot discard what was typed.
+const current = createStore<{ key: number; content: ComponentChildren } | null>(null);
+let opened = 0;
+
+export const openDialog = (content: ComponentChildren): void => current.set({ key: ++opened, content });
+export const closeDialog = (): void => current.set(null);
+
+export function DialogHost() {
+  const dialog = current.use();
+  useLayoutEffect(() => closeDialog, []);
+  return dialog && <div key={dialog.key}>{dialog.content}</div>;
+}
+
+export function Dialog({ title, environment, children }: { title: string; environment?: string; children: ComponentChildren }) {
+  const [id, element, key] = [useId(), useRef<HTMLDialogElement>(null), useRef(opened).current];
+  useLayoutEffect(() => {
+    const [dialog, opener] = [element.current, document.activeElement];
+    dialog?.showModal();
+    return () => {
+      dialog?.close();
+      if (opener instanceof HTMLElement) opener.focus();
+    };
+  }, []);
+  return (
+    <dialog ref={element} aria-labelledby={id} onClose={() => current.get()?.key === key && closeDialog()}>
+      <ProductionStrip environment={environment} />
+      <div class="dialog-body">
+        <h2 id={id}>{title}</h2>
+        {children}
+      </div>
+    </dialog>
+  );
+}
+
+interface FormDialogProps {
+  title: string;
+  submit: string;
+  environment?: string;
+  isDangerous?: boolean;
+  /** Returns a confirmation, which closes the dialog, or nothing to keep it open. */
+  onSubmit: (values: FormValues) => Promise<string | undefined>;
+  children?: ComponentChildren;
+}
+
+export function FormDialog({ title, submit, environment, isDangerous, onSubmit, children }: FormDialogProps) {
+  const action = useAction();
+  const key = useRef(opened).current;
+  async function send(form: HTMLFormElement) {
+    const confirmation = await onSubmit(formValues(form));
+    if (confirmation === undefined) return;
+    if (current.get()?.key === key) closeDialog();
+    toast(confirmation);
+  }
+  return (
+    <Dialog title={title} environment={environment}>
+      <form
+        class="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          const form = event.currentTarget;
+          void action.run(() => send(form));
+        }}
+      >
+        {children}
+        <Problem error={action.error} />
+        <div class="actions">
+          <button type="button" onClick={closeDialog}>
+            Cancel
+          </button>
+          <button class={isDangerous ? "danger" : "primary"} aria-busy={action.isBusy}>
+            {submit}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+/** A button that opens a dialog. `about` tells screen readers which row it belongs to. */
+export function DialogButton({
+  label,
+  about,
+  icon,
+  kind,
+  children,
+}: {
+  label: string;
+  about?: string;
+  icon?: IconName;
+  kind?: "primary" | "danger";
+  children: ComponentChildren;
+}) {
+  return (
+    <button type="button" class={kind} aria-label={about && `${label} ${about}`} onClick={() => openDialog(children)}>
+      {icon && <Icon name={icon} />}
+      {label}
+    </button>
+  );
+}
+
+/** A button that acts at once. `run` returns the confirmation. */
+export function ActionButton({
+  label,
+  about,
+  kind,
+  run,
+}: {
+  label: string;
+  about?: string;
+  kind?: "primary";
+  run: () => Promise<string>;
+}) {
+  const action = useAction();
+  const fail = (error: unknown) =>
+    openDialog(
+      <Dialog title={label}>
+        <Problem error={asError(error)} />
+        <CloseButton />
+      </Dialog>,
+    );
+  return (
+    <button
+      type="button"
+      class={kind}
+      aria-label={about && `${label} ${about}`}
+      aria-busy={action.isBusy}
+      onClick={() => action.run(() => run().then(toast, fail))}
+    >
+      {label}
+    </button>
+  );
+}
+
+export function CloseButton({ children }: { children?: ComponentChildren }) {
+  return (
+    <div class="actions">
+      <button type="button" onClick={closeDialog}>
+        Close
+      </button>
+      {children}
+    </div>
+  );
+}
+
+/** A credential that the cluster returns only once. It is masked until the user asks. */
+export function CredentialDialog({
+  title,
+  value,
+  warnings,
+  actions,
+  children,
+}: {
+  title: string;
+  value: string;
+  warnings: string[];
+  actions?: ComponentChildren;
+  children?: ComponentChildren;
+}) {
+  const [shown, setShown] = useRevealed<string>();
+  return (
+    <Dialog title={title}>
+      <p>Copy it now. It cannot be shown again after you close this dialog.</p>
+      {warnings.map((warning) => (
+        <p class="notice warn" key={warning}>
+          {warning}
+        </p>
+      ))}
+      {children}
+      <div class="value-row">
+        <code class="value">{shown ?? <Mask />}</code>
+        <button type="button" onClick={() => setShown(shown ? undefined : value)}>
+          {shown ? "Hide" : "Reveal"}
+        </button>
+        <CopyButton text={value} label="Copy it">
+          Copy
+        </CopyButton>
+      </div>
+      <CloseButton>{actions}</CloseButton>
+    </Dialog>
+  );
+}
+
+export function Mask() {
+  return (
+    <span class="mask" role="img" aria-label="hidden value">
+      ••••••••••••••••
+    </span>
+  );
+}

@@ -1,0 +1,57 @@
+import { get } from "../api/client";
+import type { Health } from "../api/types";
+import { useQuery } from "../lib/hooks";
+import { Card } from "./Layout";
+import { Loaded } from "./Problem";
+import { Badge } from "./Text";
+
+const ORDER = ["fail", "warn", "unknown", "pass"];
+const SHOWN_AT_LEAST = 5;
+
+function Indicators({ indicators }: Pick<Health, "indicators">) {
+  return (
+    <ul class="rows">
+      {indicators.map(({ name, status, says }) => (
+        <li key={name}>
+          <Badge>{status}</Badge>
+          <span>
+            <strong>{name}</strong>
+            <small class="muted">{says}</small>
+          </span>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+export function HealthCard() {
+  const health = useQuery<Health>("/cluster/health", get, 15_000);
+  const indicators = health.data?.indicators.toSorted((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status)) ?? [];
+  const shown = Math.max(SHOWN_AT_LEAST, indicators.filter(({ status }) => status !== "pass").length);
+  return (
+    <Card
+      title="Health"
+      actions={
+        health.data && (
+          <span class="muted">
+            node {health.data.node_id}, {health.data.role}
+          </span>
+        )
+      }
+    >
+      <Loaded query={health}>
+        {() => (
+          <>
+            <Indicators indicators={indicators.slice(0, shown)} />
+            {indicators.length > shown && (
+              <details>
+                <summary>{indicators.length - shown} more checks pass</summary>
+                <Indicators indicators={indicators.slice(shown)} />
+              </details>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,123 @@
+import { useState } from "preact/hooks";
+import { api, change } from "../api/client";
+import type { Alert } from "../api/types";
+import { ActionButton } from "../components/Dialog";
+import { Choice } from "../components/Form";
+import { Card, Empty, Page } from "../components/Layout";
+import { Loaded, Requires } from "../components/Problem";
+import { Table } from "../components/Table";
+import { Badge, Time } from "../components/Text";
+import { useQuery } from "../lib/hooks";
+
+interface Sink {
+  name: string;
+  kind: string;
+  place: string;
+  least: string;
+  delivered: number;
+  waiting: number;
+  failures: number;
+  last_error: string;
+}
+
+function AlertList() {
+  const [shown, setShown] = useState<"Open" | "All">("Open");
+  const query = useQuery<{ alerts: Alert[] }>(`/alerts?limit=1000&open_only=${shown === "Open"}`);
+  const acknowledge = (id: number) => change("POST", api`/alerts/${id}/acknowledge`).then(() => "Acknowledged.");
+  return (
+    <Card title={`${shown} alerts`} actions={<Choice label="Show" options={["Open", "All"]} value={shown} onChange={setShown} />}>
+      <Loaded query={query}>
+        {({ alerts }) => (
+          <Table
+            label="Alerts"
+            rows={alerts.toReversed()}
+            rowKey={({ id }) => id}
+            empty={
+              <Empty icon="check" title="No alerts">
+                Lockouts, failed rotations, break-glass requests and policy violations appear here.
+              </Empty>
+            }
+            columns={{
+              Severity: ({ severity }) => <Badge>{severity}</Badge>,
+              Alert: ({ text, kind, count }) => (
+                <>
+                  {text}
+                  <small class="muted">
+                    {kind}
+                    {count > 1 && `, ${count} times`}
+                  </small>
+                </>
+              ),
+              Last: ({ last_at }) => <Time at={last_at} />,
+              Actions: ({ id, acknowledged_by }) =>
+                acknowledged_by ? (
+                  <span class="muted">acknowledged by {acknowledged_by}</span>
+                ) : (
+                  <ActionButton label="Acknowledge" about={`alert ${id}`} run={() => acknowledge(id)} />
+                ),
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function Sinks() {
+  const query = useQuery<{ sinks: Sink[] }>("/alert-sinks");
+  return (
+    <Card
+      title="Destinations"
+      actions={
+        <ActionButton label="Send a test alert" run={() => change("POST", "/alerts/test").then(() => "Raised a test alert.")} />
+      }
+    >
+      <Loaded query={query}>
+        {({ sinks }) => (
+          <Table
+            label="Alert sinks"
+            rows={sinks}
+            empty={
+              <Empty icon="bell" title="Nobody is notified" command="holdfast alert sink put --help">
+                Add a sink to have alerts delivered.
+              </Empty>
+            }
+            columns={{
+              Sink: ({ name, kind }) => (
+                <>
+                  <strong>{name}</strong>
+                  <small class="muted">{kind}</small>
+                </>
+              ),
+              Address: ({ place }) => place,
+              "From severity": ({ least }) => least,
+              Delivered: ({ delivered }) => delivered,
+              Queue: ({ waiting, failures, last_error }) => (
+                <>
+                  {waiting}{" "}
+                  {failures > 0 && (
+                    <>
+                      <Badge>failed</Badge>
+                      <small>{last_error}</small>
+                    </>
+                  )}
+                </>
+              ),
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function Alerts() {
+  return (
+    <Page title="Alerts" command="holdfast alert list">
+      <Requires capability="alerts">
+        <AlertList />
+        <Sinks />
+      </Requires>
+    </Page>
+  );
+}

@@ -1,0 +1,86 @@
+import { ApiError, change } from "../api/client";
+import { ActionButton } from "../components/Dialog";
+import { Card, Empty, Facts, Notice, Page } from "../components/Layout";
+import { Loaded, Requires } from "../components/Problem";
+import { Table } from "../components/Table";
+import { Badge } from "../components/Text";
+import { bytes, dateTime, duration, number } from "../lib/format";
+import { useQuery } from "../lib/hooks";
+
+interface Backups {
+  entries: { file: string; kind: string; bytes: number; revision: number; stamp_us: number }[];
+  place: string;
+  bad: string[];
+  saved_age_ms?: number;
+  drill_age_ms?: number;
+  drill_passed: boolean;
+  failing: boolean;
+}
+
+const age = (ms?: number) => (ms === undefined ? <Badge tone="warn">never</Badge> : `${duration(ms)} ago`);
+
+function NoLocation() {
+  return (
+    <Card title="Backups">
+      <Empty icon="archive" title="No backup location is set" command="holdfast snapshot save --to ./backups">
+        Set <code>backup.to</code> on every node to a directory or an S3 bucket, and the leader saves snapshots there. Until then,
+        save one yourself.
+      </Empty>
+    </Card>
+  );
+}
+
+function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_passed, failing }: Backups) {
+  const save = () => change("POST", "/snapshots").then(() => "Saved a snapshot.");
+  const drill = (
+    <>
+      {age(drill_age_ms)} {drill_age_ms !== undefined && <Badge>{drill_passed ? "pass" : "fail"}</Badge>}
+    </>
+  );
+  return (
+    <>
+      {failing && <Notice tone="bad" title="The last scheduled snapshot failed. The alerts give the cause." />}
+      {bad.map((text) => (
+        <Notice key={text} tone="bad" title="A snapshot failed verification">
+          <p>{text}</p>
+        </Notice>
+      ))}
+      <Card title="Backups" actions={<ActionButton label="Save a snapshot now" kind="primary" run={save} />}>
+        <Facts items={{ Location: <code>{place}</code>, "Last snapshot": age(saved_age_ms), "Last restore drill": drill }} />
+        <Table
+          label="Snapshots"
+          rows={entries.toReversed()}
+          empty={
+            <Empty icon="archive" title="No snapshots yet">
+              Snapshots are encrypted and signed. Restoring one needs the seal key.
+            </Empty>
+          }
+          columns={{
+            File: ({ file }) => <code>{file}</code>,
+            Kind: ({ kind }) => <Badge>{kind}</Badge>,
+            "State as of": ({ stamp_us }) => dateTime(stamp_us / 1000),
+            "Audit record": ({ revision }) => number(revision),
+            Size: (entry) => bytes(entry.bytes),
+          }}
+        />
+      </Card>
+    </>
+  );
+}
+
+function Contents() {
+  const query = useQuery<Backups>("/snapshots");
+  if (query.data?.place === "" || (query.error instanceof ApiError && query.error.message.includes("backup.to")))
+    return <NoLocation />;
+  return <Loaded query={query}>{(backups) => <SnapshotList {...backups} />}</Loaded>;
+}
+
+export function Snapshots() {
+  return (
+    <Page title="Snapshots" command="holdfast snapshot list">
+      <Requires capability="cluster">
+        <Contents />
+      </Requires>
+    </Page>
+  );
+}

@@ -1,0 +1,69 @@
+// What users, machines, tokens and roles have in common.
+import { api, change } from "../../api/client";
+import type { Grants } from "../../api/types";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import { Field, type FormValues } from "../../components/Form";
+import { href } from "../../lib/router";
+
+type Held = Pick<Grants, "policies" | "roles">;
+
+export const grantsOf = (form: FormValues): Held => ({ policies: form.list("policies"), roles: form.list("roles") });
+
+export function GrantFields({ held }: { held?: Held }) {
+  return (
+    <div class="fields">
+      <Field label="Roles" name="roles" initial={held?.roles.join(", ")} hint="Separate names with commas." />
+      <Field label="Policies" name="policies" initial={held?.policies.join(", ")} hint="You can grant only what you hold." />
+    </div>
+  );
+}
+
+export function GrantList({ policies, roles }: Held) {
+  return (
+    <span class="tags">
+      {roles.map((name) => (
+        <span class="tag" key={`role ${name}`}>
+          role: {name}
+        </span>
+      ))}
+      {policies.map((name) =>
+        name === "root" ? (
+          <span class="badge bad" key={name}>
+            root
+          </span>
+        ) : (
+          <a class="tag" key={name} href={href(`access/policies/${name}`)}>
+            {name}
+          </a>
+        ),
+      )}
+    </span>
+  );
+}
+
+/** The API replaces all grants, so the limits that this form lacks are sent back as they are. */
+export function EditGrants({ collection, name, grants }: { collection: string; name: string; grants: Grants }) {
+  const submit = (form: FormValues) =>
+    change("PUT", api`/${collection}/${name}/grants`, { ...grants, ...grantsOf(form) }).then(
+      () => `Changed the access of ${name}.`,
+    );
+  return (
+    <DialogButton label="Edit" about={name}>
+      <FormDialog title={`Access of ${name}`} submit="Save" onSubmit={submit}>
+        <GrantFields held={grants} />
+        <p class="muted">Saving revokes the tokens of its current logins.</p>
+      </FormDialog>
+    </DialogButton>
+  );
+}
+
+export function DeleteButton({ collection, name, effect }: { collection: string; name: string; effect: string }) {
+  const submit = () => change("DELETE", api`/${collection}/${name}`).then(() => `Deleted ${name}.`);
+  return (
+    <DialogButton label="Delete" about={name}>
+      <FormDialog title={`Delete ${name}?`} submit="Delete" isDangerous onSubmit={submit}>
+        <p>{effect}</p>
+      </FormDialog>
+    </DialogButton>
+  );
+}

@@ -1,0 +1,116 @@
+import { useEffect, useState } from "preact/hooks";
+import { api, ApiError, change, get } from "../../api/client";
+import { useViewer } from "../../api/session";
+import type { Policy, Rule } from "../../api/types";
+import { Icon } from "../../components/Icon";
+import { Notice, Page } from "../../components/Layout";
+import { Loaded, Problem } from "../../components/Problem";
+import { toast } from "../../components/Toast";
+import { shell } from "../../lib/format";
+import { useAction, useQuery } from "../../lib/hooks";
+import { href, navigate } from "../../lib/router";
+import { PolicyImpact, PolicyTest } from "./PolicyTest";
+import { RuleEditor } from "./RuleEditor";
+
+let rowsCreated = 0;
+const row = (rule: Rule) => ({ key: rowsCreated++, rule });
+const newRule = (): Rule => ({ environment: "development", path: "*", capabilities: ["read", "list"], deny: false });
+
+/** The saved policy, or version 0 if there is none. */
+async function load(name: string): Promise<Policy> {
+  try {
+    return await get<Policy>(api`/policies/${name}`);
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return { name, version: 0, rules: [] };
+    throw error;
+  }
+}
+
+function Editor({ initial }: { initial: Policy }) {
+  const { name } = initial;
+  const [saved, setSaved] = useState(initial);
+  const [rows, setRows] = useState(() => (initial.version > 0 ? initial.rules : [newRule()]).map(row));
+  const [hasConflict, setConflict] = useState(false);
+  const [action, viewer, rules] = [useAction(), useViewer(), rows.map(({ rule }) => rule)];
+  const isEdited = JSON.stringify(rules) !== JSON.stringify(saved.rules);
+  useEffect(() => {
+    const warn = (event: Event) => isEdited && event.preventDefault();
+    addEventListener("beforeunload", warn);
+    return () => removeEventListener("beforeunload", warn);
+  }, [isEdited]);
+  async function save() {
+    // The API has no conditional write for policies, so this narrows the race but does not close it.
+    const current = await load(name);
+    setConflict(current.version !== saved.version);
+    if (current.version !== saved.version) return setSaved(current);
+    const policy = await change<Policy>("PUT", api`/policies/${name}`, { rules });
+    setSaved(policy);
+    setRows(policy.rules.map(row));
+    navigate(href(`access/policies/${name}`), { replace: true });
+    toast(`Saved ${name} as v${policy.version}.`);
+  }
+  return (
+    <div class="two-columns">
+      <div class="stack">
+        {rows.map(({ key, rule }, index) => (
+          <RuleEditor
+            key={key}
+            number={index + 1}
+            rule={rule}
+            onChange={(edited) => setRows(rows.with(index, { key, rule: edited }))}
+            onRemove={() => setRows(rows.toSpliced(index, 1))}
+          />
+        ))}
+        <Problem error={action.error} />
+        {hasConflict && (
+          <Notice tone="warn" title={`Someone saved v${saved.version} while you were editing`}>
+            <p>Your rules are not saved yet. Saving again replaces theirs:</p>
+            {saved.rules.map((rule, index) => (
+              <code key={index}>
+                {rule.deny ? "deny" : "allow"} {rule.environment}:{rule.path}:{rule.capabilities.join()}{" "}
+                {JSON.stringify(rule.conditions)}
+              </code>
+            ))}
+          </Notice>
+        )}
+        <div class="spread">
+          <button type="button" onClick={() => setRows([...rows, row(newRule())])}>
+            <Icon name="plus" />
+            Add rule
+          </button>
+          <div class="actions">
+            <span class="muted">{isEdited ? "Unsaved changes" : `Version ${saved.version}`}</span>
+            <button type="button" class="primary" disabled={!isEdited} aria-busy={action.isBusy} onClick={() => action.run(save)}>
+              Save policy
+            </button>
+          </div>
+        </div>
+      </div>
+      <div class="stack">
+        {saved.version > 0 && viewer.may("policies") && <PolicyTest name={name} first={saved.rules[0]} isEdited={isEdited} />}
+        {isEdited && viewer.may("policies") && viewer.may("audit") && <PolicyImpact name={name} rules={rules} />}
+      </div>
+    </div>
+  );
+}
+
+export function PolicyEditor({ name, isNew }: { name: string; isNew: boolean }) {
+  // Loaded once: a later reload that failed would discard the draft.
+  const [loading] = useState(() =>
+    isNew ? Promise.resolve({ name, version: 0, rules: [] }) : get<Policy>(api`/policies/${name}`),
+  );
+  const query = useQuery<Policy>(name, () => loading.catch(() => get<Policy>(api`/policies/${name}`)));
+  return (
+    <Page
+      title={name}
+      summary="A deny rule overrides every allow rule. The order of the rules does not matter."
+      crumbs={[
+        ["Access", "#/access"],
+        ["Policies", "#/access/policies"],
+      ]}
+      command={shell`holdfast policy get ${name} -o yaml`}
+    >
+      <Loaded query={query}>{(policy) => <Editor initial={policy} />}</Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,85 @@
+import { useState } from "preact/hooks";
+import { api, change } from "../../api/client";
+import { useViewer } from "../../api/session";
+import type { Token } from "../../api/types";
+import { CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
+import { Field, Filter, type FormValues } from "../../components/Form";
+import { Card, Empty } from "../../components/Layout";
+import { Loaded } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { Badge, Time } from "../../components/Text";
+import { useQuery } from "../../lib/hooks";
+import { GrantFields, GrantList, grantsOf } from "./Grants";
+
+async function create(form: FormValues) {
+  const body = { principal: form.text("principal"), ...grantsOf(form), ttl_ms: form.duration("ttl") };
+  const { token, warnings } = await change<{ token: string; warnings: string[] }>("POST", "/tokens", body);
+  openDialog(<CredentialDialog title={`Token of ${body.principal}`} value={token} warnings={warnings} />);
+  return "Created the token.";
+}
+
+function RevokeButton({ accessor, principal }: Token) {
+  const revoke = async () =>
+    `Revoked the token. ${(await change<{ warning?: string }>("DELETE", api`/tokens/${accessor}`)).warning ?? ""}`;
+  return (
+    <DialogButton label="Revoke" about={`token of ${principal}`}>
+      <FormDialog title={`Revoke this token of ${principal}?`} submit="Revoke" isDangerous onSubmit={revoke}>
+        <p>Tokens that were created with it are revoked too.</p>
+      </FormDialog>
+    </DialogButton>
+  );
+}
+
+export function Tokens() {
+  const query = useQuery<{ tokens: Token[] }>("/tokens");
+  const [search, setSearch] = useState("");
+  const own = useViewer().token.accessor;
+  const actions = (
+    <>
+      <Filter label="Search principals" value={search} onInput={setSearch} />
+      <DialogButton label="New token" icon="plus" kind="primary">
+        <FormDialog title="New token" submit="Create" onSubmit={create}>
+          <div class="fields">
+            <Field label="Principal" name="principal" required hint="The name in the audit log." />
+            <Field label="Lifetime" name="ttl" initial="8h" hint="Empty means until it is revoked." />
+          </div>
+          <GrantFields />
+          <p class="muted">
+            It is revoked together with your own token. After a password, LDAP or SSO login, that is when you log out.
+          </p>
+        </FormDialog>
+      </DialogButton>
+    </>
+  );
+  return (
+    <Card title="Tokens" actions={actions}>
+      <Loaded query={query}>
+        {({ tokens }) => (
+          <Table
+            label="List of tokens"
+            rows={tokens
+              .filter(({ principal, accessor }) => `${principal} ${accessor}`.includes(search.trim()))
+              .sort((a, b) => a.principal.localeCompare(b.principal))}
+            empty={<Empty icon="key" title="No token matches" />}
+            columns={{
+              Principal: ({ principal, accessor }) => (
+                <>
+                  <strong>{principal}</strong>
+                  <small class="muted">
+                    <code>{accessor}</code>
+                  </small>
+                </>
+              ),
+              Login: ({ login }) => login,
+              Access: (token) => <GrantList {...token} />,
+              Expires: ({ expires_at }) => <Time at={expires_at} />,
+              "Last used": ({ last_used_at }) => <Time at={last_used_at} />,
+              Actions: (token) =>
+                token.accessor === own ? <Badge tone="info">this session</Badge> : <RevokeButton {...token} />,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

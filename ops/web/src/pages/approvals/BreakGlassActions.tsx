@@ -1,0 +1,117 @@
+// The cluster says which steps the caller can take. They always use the caller's own login, never a grant.
+import { api, change, grant } from "../../api/client";
+import type { BreakGlassRequest } from "../../api/types";
+import { ActionButton, closeDialog, CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
+import { Field, type FormValues } from "../../components/Form";
+import { Command, CopyButton, Tags } from "../../components/Text";
+import { duration } from "../../lib/format";
+
+const send = <T,>(id: number, verb: string, body?: object) =>
+  change<T>("POST", api`/break-glass/requests/${id}/${verb}`, body, { asSelf: true });
+
+function ApproveDialog({ id, kind, requester, reason, policies, ttl_ms, require_signature, text_to_sign }: BreakGlassRequest) {
+  const approve = (form: FormValues) =>
+    send(id, "approve", { comment: form.text("comment"), signature: form.text("signature") }).then(() => "Approved.");
+  return (
+    <FormDialog title={kind === "drill" ? "Approve the drill?" : "Approve emergency access?"} submit="Approve" onSubmit={approve}>
+      <p>
+        <strong>{requester}</strong> asks for <Tags items={policies} /> for {duration(ttl_ms)}: {reason}
+      </p>
+      <Field label="Comment" name="comment" />
+      {require_signature && (
+        <>
+          <p>This profile requires your SSH signature. Save this text as approval.txt, and sign it.</p>
+          <div class="value-row">
+            <code class="value">{text_to_sign}</code>
+            <CopyButton text={text_to_sign} label="Copy the text to sign" />
+          </div>
+          <Command>{"ssh-keygen -Y sign -n approval@holdfast -f ~/.ssh/id_ed25519 < approval.txt"}</Command>
+          <Field label="Signature" name="signature" rows={4} required />
+        </>
+      )}
+    </FormDialog>
+  );
+}
+
+async function activate(id: number): Promise<string> {
+  const { token, request, warnings } = await send<{ token: string; request: BreakGlassRequest; warnings: string[] }>(
+    id,
+    "activate",
+  );
+  if (!token) return "The drill is complete.";
+  function use() {
+    closeDialog();
+    grant.set({ id, token, endsAt: request.ends_at ?? "" });
+  }
+  openDialog(
+    <CredentialDialog
+      title="Your emergency token"
+      value={token}
+      warnings={warnings}
+      actions={
+        <button type="button" class="danger" onClick={use}>
+          Use it in this tab
+        </button>
+      }
+    >
+      <p>
+        In a terminal, set it as <code>HOLDFAST_TOKEN</code>. This tab forgets it when you reload the page. Logging out ends the
+        access.
+      </p>
+    </CredentialDialog>,
+  );
+  return "Emergency access is active.";
+}
+
+const CLOSINGS = [
+  ["deny", "Deny", "Denied the request."],
+  ["withdraw", "Withdraw", "Withdrew the request."],
+  ["end", "End access", "The access has ended."],
+] as const;
+
+export function BreakGlassActions(request: BreakGlassRequest) {
+  const { id, allowed_actions: allowed } = request;
+  async function close(verb: string, reason: string) {
+    await send(id, verb, { reason });
+    if (grant.get()?.id === id) grant.set(null);
+  }
+  return (
+    <>
+      {CLOSINGS.filter(([verb]) => allowed.includes(verb)).map(([verb, label, confirmation]) => (
+        <DialogButton key={verb} label={label}>
+          <FormDialog
+            title={`${label}: request ${id}`}
+            submit={label}
+            isDangerous
+            onSubmit={(form) => close(verb, form.text("reason")).then(() => confirmation)}
+          >
+            <Field label="Reason" name="reason" />
+          </FormDialog>
+        </DialogButton>
+      ))}
+      {allowed.includes("approve") && (
+        <DialogButton label="Approve" kind="primary">
+          <ApproveDialog {...request} />
+        </DialogButton>
+      )}
+      {allowed.includes("activate") && <ActionButton label="Activate" kind="primary" run={() => activate(id)} />}
+      {allowed.includes("review") && (
+        <DialogButton label="Sign off the review" kind="primary">
+          <FormDialog
+            title="Sign off the review"
+            submit="Sign off"
+            onSubmit={(form) => send(id, "review", { notes: form.text("notes") }).then(() => "The review is signed off.")}
+          >
+            <Field
+              label="Findings"
+              name="notes"
+              rows={5}
+              required
+              hint="Was the access justified, and was it used only for its reason?"
+            />
+          </FormDialog>
+        </DialogButton>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,154 @@
+import { api, change, getAsSelf } from "../../api/client";
+import { useViewer } from "../../api/session";
+import type { BreakGlassProfile, BreakGlassRequest } from "../../api/types";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import { Checkbox, Field, type FormValues } from "../../components/Form";
+import { Card, Empty } from "../../components/Layout";
+import { Loaded } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { Badge, Tags, Time } from "../../components/Text";
+import { duration } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
+import { href, navigate } from "../../lib/router";
+
+function RequestDialog({ name, policies, approvals, ttl_ms_max }: BreakGlassProfile) {
+  async function submit(form: FormValues) {
+    const body = { profile: name, reason: form.text("reason"), ttl_ms: form.duration("ttl"), drill: form.has("drill") };
+    const { id } = await change<BreakGlassRequest>("POST", "/break-glass/requests", body, { asSelf: true });
+    navigate(href(`approvals/break-glass/${id}`));
+    return "The request waits for approval.";
+  }
+  return (
+    <FormDialog title={`Request emergency access: ${name}`} submit="Request" isDangerous onSubmit={submit}>
+      <p>
+        After {approvals} approvals you get the policies <Tags items={policies} />. Everything you do is reviewed, and the secrets
+        that you read must be rotated.
+      </p>
+      <Field label="Reason" name="reason" required hint="The approvers and the incident report show it." />
+      <Field label="Duration" name="ttl" initial={duration(ttl_ms_max)} hint={`At most ${duration(ttl_ms_max)}.`} />
+      <Checkbox name="drill">This is a drill, which grants nothing</Checkbox>
+    </FormDialog>
+  );
+}
+
+function ProfileDialog({ taken }: { taken: string[] }) {
+  async function submit(form: FormValues) {
+    const name = form.text("name");
+    if (taken.includes(name)) throw new Error(`The profile ${name} exists. Change it on the command line.`);
+    const approvers = form.list("approvers").map((approver) => ({ name: approver }));
+    const body = {
+      description: form.text("description"),
+      requesters: form.list("requesters"),
+      policies: form.list("policies"),
+      approvers,
+      ttl_ms_max: form.duration("ttl"),
+      require_mfa: form.has("mfa"),
+    };
+    await change("PUT", api`/break-glass/profiles/${name}`, body);
+    return `Created the profile ${name}.`;
+  }
+  return (
+    <FormDialog title="New break-glass profile" submit="Create" onSubmit={submit}>
+      <div class="fields">
+        <Field label="Name" name="name" required />
+        <Field label="Longest duration" name="ttl" initial="1h" />
+      </div>
+      <Field label="Description" name="description" />
+      <Field label="Policies" name="policies" required hint="What the emergency access allows. Separate names with commas." />
+      <Field label="Requesters" name="requesters" required hint="Users, or role:NAME." />
+      <Field label="Approvers" name="approvers" required hint="Users. Two of them must approve each request." />
+      <Checkbox name="mfa">Require a login with a second factor</Checkbox>
+    </FormDialog>
+  );
+}
+
+function Profiles() {
+  const query = useQuery<{ profiles: BreakGlassProfile[] }>("/break-glass/profiles", getAsSelf);
+  const add = (
+    <DialogButton label="New profile" icon="plus">
+      <ProfileDialog taken={query.data?.profiles.map(({ name }) => name) ?? []} />
+    </DialogButton>
+  );
+  return (
+    <Card title="Profiles" actions={useViewer().may("governance") && query.data && add}>
+      <Loaded query={query}>
+        {({ profiles }) => (
+          <Table
+            label="Break-glass profiles"
+            rows={profiles}
+            empty={
+              <Empty icon="approvals" title="No profile names you">
+                A profile says who may request emergency access, what it allows, and who approves it.
+              </Empty>
+            }
+            columns={{
+              Profile: ({ name, description, warnings }) => (
+                <>
+                  <strong>{name}</strong>
+                  <small class="muted">{description}</small>
+                  {warnings.map((text) => (
+                    <small key={text} class="notice warn">
+                      {text}
+                    </small>
+                  ))}
+                </>
+              ),
+              Grants: ({ policies, ttl_ms_max }) => (
+                <>
+                  <Tags items={policies} />
+                  <small class="muted">for up to {duration(ttl_ms_max)}</small>
+                </>
+              ),
+              Requesters: ({ requesters }) => requesters.join(", "),
+              Approvers: ({ approvals, approvers }) => `${approvals} of ${approvers.map(({ name }) => name).join(", ")}`,
+              Actions: (profile) => (
+                <DialogButton label="Request access" about={profile.name} kind="danger">
+                  <RequestDialog {...profile} />
+                </DialogButton>
+              ),
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function BreakGlassList() {
+  const query = useQuery<{ requests: BreakGlassRequest[] }>("/break-glass/requests", getAsSelf);
+  return (
+    <>
+      <Profiles />
+      <Card title="Recent requests">
+        <Loaded query={query}>
+          {({ requests }) => (
+            <Table
+              label="Break-glass requests"
+              rows={requests}
+              empty={<Empty icon="check" title="Nobody has requested emergency access" />}
+              columns={{
+                Request: ({ id, profile, reason, kind }) => (
+                  <>
+                    <a href={href(`approvals/break-glass/${id}`)}>
+                      #{id}, {profile}
+                      {kind === "drill" && " (drill)"}
+                    </a>
+                    <small class="muted">{reason}</small>
+                  </>
+                ),
+                State: ({ state, review_overdue }) => (
+                  <>
+                    <Badge tone={state === "active" ? "bad" : undefined}>{state}</Badge>{" "}
+                    {review_overdue && <Badge tone="bad">review overdue</Badge>}
+                  </>
+                ),
+                By: ({ requester }) => requester,
+                Requested: ({ requested_at }) => <Time at={requested_at} />,
+              }}
+            />
+          )}
+        </Loaded>
+      </Card>
+    </>
+  );
+}

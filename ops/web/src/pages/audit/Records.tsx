@@ -1,0 +1,66 @@
+import type { AuditRecord } from "../../api/types";
+import { CloseButton, Dialog, openDialog } from "../../components/Dialog";
+import { Empty, Facts } from "../../components/Layout";
+import { Table } from "../../components/Table";
+import { Badge, EnvironmentBadge } from "../../components/Text";
+import { dateTime } from "../../lib/format";
+
+function RecordDialog(record: AuditRecord) {
+  return (
+    <Dialog title={`Audit record ${record.seq}`}>
+      <Facts
+        items={{
+          Time: record.stamp,
+          Actor: record.actor,
+          Source: record.source,
+          Operation: record.operation,
+          Environment: record.environment,
+          Subject: record.subject,
+          Version: record.version,
+          Outcome: <Badge>{record.outcome}</Badge>,
+          Reason: record.reason,
+          "Token accessor": record.accessor && <code>{record.accessor}</code>,
+          "Request id": <code>{record.request_id}</code>,
+        }}
+      />
+      {record.detail && <code class="value">{record.detail}</code>}
+      <CloseButton />
+    </Dialog>
+  );
+}
+
+export function Records({ records }: { records: AuditRecord[] }) {
+  return (
+    <Table
+      label="Audit records"
+      rows={records}
+      rowKey={({ seq }) => seq}
+      empty={
+        <Empty icon="audit" title="No record matches">
+          Filters match exactly. To cover a folder, end the subject with a slash.
+        </Empty>
+      }
+      columns={{
+        Record: (record) => (
+          <button
+            type="button"
+            class="link"
+            aria-label={`Show record ${record.seq}`}
+            onClick={() => openDialog(<RecordDialog {...record} />)}
+          >
+            {record.seq}
+          </button>
+        ),
+        Time: ({ stamp }) => <time dateTime={stamp}>{dateTime(stamp)}</time>,
+        Actor: ({ actor }) => actor,
+        Operation: ({ operation }) => <code>{operation}</code>,
+        Subject: ({ environment, subject }) => (
+          <>
+            <EnvironmentBadge name={environment} /> {subject}
+          </>
+        ),
+        Outcome: ({ outcome }) => <Badge>{outcome}</Badge>,
+      }}
+    />
+  );
+}

@@ -1,0 +1,98 @@
+import { api, get, getAsSelf } from "../../api/client";
+import type { Viewer } from "../../api/permissions";
+import { useViewer } from "../../api/session";
+import type { Alert, ApprovalItem, BreakGlassRequest, RotationStatus } from "../../api/types";
+import { Card, Empty } from "../../components/Layout";
+import { Loaded } from "../../components/Problem";
+import { Badge, type Tone } from "../../components/Text";
+import { count } from "../../lib/format";
+import { asError, useQuery } from "../../lib/hooks";
+import { href } from "../../lib/router";
+import { approvalHref } from "../approvals/Inbox";
+
+interface Item {
+  label: string;
+  tone: Tone;
+  text: string;
+  href: string;
+}
+
+const ITEMS_MAX = 7;
+
+async function grants(): Promise<Item[]> {
+  const { requests } = await getAsSelf<{ requests: BreakGlassRequest[] }>("/break-glass/requests?open_only=true");
+  return requests
+    .filter(({ state }) => state === "active")
+    .map(({ id, requester, reason }) => ({
+      label: "break-glass",
+      tone: "bad",
+      text: `${requester} has emergency access: ${reason}`,
+      href: href(`approvals/break-glass/${id}`),
+    }));
+}
+
+async function approvals(): Promise<Item[]> {
+  const { items } = await getAsSelf<{ items: ApprovalItem[] }>("/approvals");
+  return items.map((item) => ({
+    label: "approval",
+    tone: "info",
+    text: `${item.requester}: ${item.summary}`,
+    href: approvalHref(item),
+  }));
+}
+
+async function rotations(environment: string): Promise<Item[]> {
+  const status = await get<RotationStatus>(api`/environments/${environment}/rotations?within_ms=1`);
+  const troubled = status.rotations.filter(({ state, is_late }) => is_late || state === "failed");
+  const text = `${count(troubled.length, "rotation")} in ${environment} failed or overdue`;
+  return troubled.length > 0 ? [{ label: "rotation", tone: "bad", text, href: href(`rotation/${environment}`) }] : [];
+}
+
+async function alerts(): Promise<Item[]> {
+  const open = (await get<{ alerts: Alert[] }>("/alerts?open_only=true")).alerts.filter(({ severity }) => severity !== "note");
+  const critical = open.filter(({ severity }) => severity === "critical").length;
+  const text = `${count(open.length, "alert")} not acknowledged${critical > 0 ? `, ${critical} critical` : ""}`;
+  return open.length > 0 ? [{ label: "alerts", tone: critical > 0 ? "bad" : "warn", text, href: href("alerts") }] : [];
+}
+
+/** A source that fails is listed, so that an empty list means that nothing needs attention. */
+async function load({ environments, may }: Viewer): Promise<Item[]> {
+  const listable = environments.filter(({ name }) => may("list", name));
+  const sources = [grants(), ...listable.map(({ name }) => rotations(name)), ...(may("alerts") ? [alerts()] : []), approvals()];
+  const unknown = (error: unknown): Item[] => [
+    { label: "not checked", tone: "plain", text: asError(error).message, href: href("cluster") },
+  ];
+  return (await Promise.all(sources.map((source) => source.catch(unknown)))).flat();
+}
+
+export function Attention() {
+  const viewer = useViewer();
+  const query = useQuery("attention", () => load(viewer));
+  return (
+    <Card title="Needs attention">
+      <Loaded query={query}>
+        {(items) =>
+          items.length === 0 ? (
+            <Empty icon="check" title="Nothing needs your attention">
+              Approvals, failed rotations and open alerts appear here.
+            </Empty>
+          ) : (
+            <ul class="rows">
+              {items.slice(0, ITEMS_MAX).map((item, index) => (
+                <li key={index}>
+                  <Badge tone={item.tone}>{item.label}</Badge>
+                  <a href={item.href}>{item.text}</a>
+                </li>
+              ))}
+              {items.length > ITEMS_MAX && (
+                <li>
+                  <a href="#/approvals">and {items.length - ITEMS_MAX} more</a>
+                </li>
+              )}
+            </ul>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}

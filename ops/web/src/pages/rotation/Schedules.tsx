@@ -1,0 +1,105 @@
+import { api, call, change } from "../../api/client";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import { Field, type FormValues } from "../../components/Form";
+import { Card, Empty } from "../../components/Layout";
+import { Loaded } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { duration } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
+import { queryString } from "../../lib/router";
+
+interface Schedule {
+  path: string;
+  folder: string;
+  type: string;
+  every?: string;
+  every_ms?: number;
+  cron?: string;
+  before_expiry_days?: number;
+  after_read_ms?: number;
+  strategy: string;
+  connection: string;
+}
+
+const targetOf = ({ path, folder, type }: Schedule) => path || folder || `type ${type}`;
+
+function when({ every, every_ms, cron, before_expiry_days, after_read_ms }: Schedule): string {
+  if (every_ms) return `every ${duration(every_ms)}`;
+  if (after_read_ms !== undefined) return `${duration(after_read_ms)} after a read`;
+  return every ?? cron ?? `${before_expiry_days} days before expiry`;
+}
+
+export function ScheduleDialog({ environment, target }: { environment: string; target?: string }) {
+  async function submit(form: FormValues) {
+    const [name, url] = [form.text("target"), api`/environments/${environment}/schedules`];
+    // A put would replace the whole schedule, with the settings that this form does not have.
+    const { schedules } = await call<{ schedules: Schedule[] }>("GET", url);
+    if (schedules.some((schedule) => targetOf(schedule) === name))
+      throw new Error(`${name} has a schedule. Remove it first, or change it with holdfast rotate schedule.`);
+    const body = {
+      [name.endsWith("/") ? "folder" : "path"]: name,
+      every: form.text("every"),
+      connection: form.text("connection"),
+    };
+    const { warning } = await change<{ warning?: string }>("PUT", url, body);
+    return `Added the schedule. ${warning ?? ""}`;
+  }
+  return (
+    <FormDialog title="Add a rotation schedule" submit="Add" environment={environment} onSubmit={submit}>
+      <Field
+        label="Secret or folder"
+        name="target"
+        initial={target}
+        required
+        hint="End a folder with a slash. Holdfast will replace these values with ones that it generates."
+      />
+      <Field label="Interval" name="every" options={["hourly", "daily", "weekly", "monthly", "never"]} initial="monthly" />
+      <Field
+        label="Connection"
+        name="connection"
+        hint="Optional: the database or webhook that must accept the new value first."
+      />
+    </FormDialog>
+  );
+}
+
+export function Schedules({ environment }: { environment: string }) {
+  const url = api`/environments/${environment}/schedules`;
+  const query = useQuery<{ schedules: Schedule[] }>(url);
+  const remove = ({ path, folder, type }: Schedule) =>
+    change("DELETE", url + queryString({ path, folder, type })).then(() => "Removed the schedule.");
+  return (
+    <Card title="Schedules">
+      <Loaded query={query}>
+        {({ schedules }) => (
+          <Table
+            label="List of schedules"
+            rows={schedules}
+            empty={
+              <Empty icon="clock" title="No schedules">
+                A schedule covers one secret, a folder, or all secrets of a type.
+              </Empty>
+            }
+            columns={{
+              Covers: (schedule) => <span class="path">{targetOf(schedule)}</span>,
+              When: when,
+              Strategy: ({ strategy }) => strategy,
+              Connection: ({ connection }) => connection || <span class="muted">none</span>,
+              Actions: (schedule) => (
+                <DialogButton label="Remove" about={targetOf(schedule)}>
+                  <FormDialog
+                    title={`Stop rotating ${targetOf(schedule)}?`}
+                    submit="Remove"
+                    environment={environment}
+                    isDangerous
+                    onSubmit={() => remove(schedule)}
+                  />
+                </DialogButton>
+              ),
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

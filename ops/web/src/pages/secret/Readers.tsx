@@ -1,0 +1,55 @@
+import { api } from "../../api/client";
+import { Card, Empty } from "../../components/Layout";
+import { Loaded } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { Badge, Time } from "../../components/Text";
+import { dateTime, number } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
+import { href } from "../../lib/router";
+
+interface Reader {
+  principal: string;
+  /** Absent for callers that were refused. */
+  version?: number;
+  count: number;
+  last_at?: string;
+}
+
+export function Readers({ environment, path }: { environment: string; path: string }) {
+  const query = useQuery<{ readers: Reader[]; refused: Reader[]; newest_version: number; counted_from?: string }>(
+    api`/environments/${environment}/readers/${path}`,
+  );
+  return (
+    <Card title="Who has read it" actions={<a href={href("audit", { environment, subject: path })}>All its audit records</a>}>
+      <Loaded query={query}>
+        {({ readers, refused, newest_version, counted_from }) => (
+          <>
+            <Table
+              label="Readers"
+              rows={[...readers, ...refused]}
+              empty={
+                <Empty icon="eye" title="Nobody has read this secret">
+                  Every read is recorded before the value leaves the cluster.
+                </Empty>
+              }
+              columns={{
+                Principal: ({ principal }) => principal,
+                Version: ({ version }) =>
+                  version ? (
+                    <>
+                      v{version} {version < newest_version && <Badge tone="warn">outdated</Badge>}
+                    </>
+                  ) : (
+                    <Badge>denied</Badge>
+                  ),
+                Requests: ({ count }) => number(count),
+                Last: ({ last_at }) => <Time at={last_at} />,
+              }}
+            />
+            {counted_from && <p class="muted">Requests before {dateTime(counted_from)} are archived and not counted.</p>}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,134 @@
+import { api, change, readValue } from "../../api/client";
+import type { History, Version } from "../../api/types";
+import { ActionButton, CloseButton, Dialog, DialogButton, FormDialog } from "../../components/Dialog";
+import { Field, formValues } from "../../components/Form";
+import { Card } from "../../components/Layout";
+import { Problem } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { Badge, Time } from "../../components/Text";
+import { bytes } from "../../lib/format";
+import { useAction, useRevealed } from "../../lib/hooks";
+import { fieldsOf } from "../../lib/values";
+
+interface Difference {
+  field: string;
+  before?: string;
+  after?: string;
+}
+
+const kindOf = ({ before, after }: Difference) =>
+  before === after ? "same" : before === undefined ? "added" : after === undefined ? "removed" : "changed";
+
+function DiffDialog({ environment, path, versions }: { environment: string; path: string; versions: string[] }) {
+  const [differences, setDifferences] = useRevealed<Difference[]>();
+  const action = useAction();
+  async function compare(element: HTMLFormElement) {
+    const read = async (name: string) =>
+      fieldsOf(await readValue(environment, path, Number(formValues(element).text(name).slice(1))));
+    const [before, after] = await Promise.all([read("from"), read("to")]);
+    setDifferences(
+      Array.from(new Set([...before.keys(), ...after.keys()]), (field) => ({
+        field,
+        before: before.get(field),
+        after: after.get(field),
+      })),
+    );
+  }
+  const side = (difference: Difference, text?: string) =>
+    kindOf(difference) === "same" ? <span class="muted">not shown</span> : <code translate={false}>{text}</code>;
+  return (
+    <Dialog title="Compare versions" environment={environment}>
+      <form
+        class="fields"
+        onChange={() => setDifferences(undefined)}
+        onSubmit={(event) => {
+          event.preventDefault();
+          const form = event.currentTarget;
+          void action.run(() => compare(form));
+        }}
+      >
+        <Field label="From" name="from" options={versions} initial={versions[1]} />
+        <Field label="To" name="to" options={versions} />
+        <button class="primary" aria-busy={action.isBusy}>
+          Reveal the changes
+        </button>
+      </form>
+      <Problem error={action.error} />
+      <Table
+        label="Changes"
+        rows={differences ?? []}
+        empty={<p class="muted">This reads both versions, which is recorded in the audit log.</p>}
+        columns={{
+          Field: ({ field }) => field || "value",
+          Change: (row) => <Badge>{kindOf(row)}</Badge>,
+          Before: (row) => side(row, row.before),
+          After: (row) => side(row, row.after),
+        }}
+      />
+      <CloseButton />
+    </Dialog>
+  );
+}
+
+export function Versions({ environment, history: { secret, versions } }: { environment: string; history: History }) {
+  const { path, newest_version: newest } = secret;
+  const rows = versions.toSorted((a, b) => b.version - a.version);
+  const live = rows.filter(({ state }) => state === "live").map(({ version }) => `v${version}`);
+  async function rollBack(version: number) {
+    const body = { to_version: version, expect: { version: newest } };
+    const saved = await change<{ version: number; warning?: string }>(
+      "POST",
+      api`/environments/${environment}/rollback/${path}`,
+      body,
+    );
+    return `v${saved.version} now has the value of v${version}. ${saved.warning ?? ""}`;
+  }
+  function actionsOf({ version, state }: Version) {
+    if (state === "deleted") {
+      const restore = () => change("POST", api`/environments/${environment}/undelete/${path}`, { versions: [version] });
+      return <ActionButton label="Restore" about={`v${version}`} run={() => restore().then(() => `Restored v${version}.`)} />;
+    }
+    return (
+      state === "live" &&
+      version !== newest && (
+        <DialogButton label="Roll back" about={`to v${version}`}>
+          <FormDialog
+            title={`Roll back to v${version}?`}
+            submit="Roll back"
+            environment={environment}
+            onSubmit={() => rollBack(version)}
+          >
+            <p>Its value is written as v{newest + 1}, which programs get from their next read on.</p>
+          </FormDialog>
+        </DialogButton>
+      )
+    );
+  }
+  return (
+    <Card
+      title="Versions"
+      actions={
+        live.length > 1 && (
+          <DialogButton label="Compare versions">
+            <DiffDialog environment={environment} path={path} versions={live} />
+          </DialogButton>
+        )
+      }
+    >
+      <Table
+        label="List of versions"
+        rows={rows}
+        rowKey={({ version }) => version}
+        empty={null}
+        columns={{
+          Version: ({ version }) => <strong>v{version}</strong>,
+          State: ({ version, state }) => <Badge>{state === "live" && version === newest ? "current" : state}</Badge>,
+          Written: ({ created_at }) => <Time at={created_at} />,
+          By: ({ created_by }) => created_by,
+          Size: ({ size_bytes }) => bytes(size_bytes),
+          Actions: actionsOf,
+        }}
+      />
+    </Card>
+  );
+}

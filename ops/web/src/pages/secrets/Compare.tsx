@@ -1,0 +1,127 @@
+// Which secrets exist in which environment. It reads no values; a promotion's plan compares those.
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { useViewer } from "../../api/session";
+import type { Secret } from "../../api/types";
+import { DialogButton } from "../../components/Dialog";
+import { Checkbox, Filter } from "../../components/Form";
+import { Empty, Page } from "../../components/Layout";
+import { Loaded, Problem } from "../../components/Problem";
+import { VirtualTable, type Columns } from "../../components/Table";
+import { Badge, Time } from "../../components/Text";
+import { count } from "../../lib/format";
+import { href } from "../../lib/router";
+import { PlanDialog } from "../approvals/Promotion";
+import { loadListing, matcher, type Listing } from "./listing";
+
+interface Row {
+  path: string;
+  searchText: string;
+  secrets: Map<string, Secret>;
+}
+
+interface Matrix {
+  rows: Row[];
+  listings: Map<string, Listing>;
+}
+
+function useMatrix(environments: string[]): Matrix | undefined {
+  const [matrix, setMatrix] = useState<Matrix | undefined>(undefined);
+  useEffect(() => {
+    const [loading, rows, listings] = [new AbortController(), new Map<string, Row>(), new Map<string, Listing>()];
+    const loads = environments.map((environment) => {
+      let merged = 0;
+      return loadListing(environment, false, loading.signal, (listing) => {
+        for (const { secret } of listing.entries.slice(merged)) {
+          const row = rows.get(secret.path) ?? { path: secret.path, searchText: secret.path.toLowerCase(), secrets: new Map() };
+          rows.set(secret.path, row);
+          row.secrets.set(environment, secret);
+        }
+        merged = listing.entries.length;
+        listings.set(environment, listing);
+      });
+    });
+    void Promise.all(loads).then(() =>
+      setMatrix({ rows: [...rows.values()].sort((a, b) => (a.path < b.path ? -1 : 1)), listings }),
+    );
+    return () => loading.abort();
+  }, [environments.join()]);
+  return matrix;
+}
+
+function Cell({ environment, secret, listing }: { environment: string; secret?: Secret; listing?: Listing }) {
+  if (!secret) return listing?.state === "complete" ? <Badge tone="warn">missing</Badge> : <Badge>unknown</Badge>;
+  return (
+    <>
+      <a
+        href={href(`secrets/${environment}/${secret.path}`)}
+        aria-label={`v${secret.newest_version} of ${secret.path} in ${environment}`}
+      >
+        v{secret.newest_version}
+      </a>
+      <small class="muted">
+        <Time at={secret.updated_at} />
+      </small>
+    </>
+  );
+}
+
+export function Compare() {
+  const viewer = useViewer();
+  // `vault` holds the settings of the Vault API, and is no stage.
+  const environments = viewer.environments.map(({ name }) => name).filter((name) => name !== "vault" && viewer.may("list", name));
+  const matrix = useMatrix(environments);
+  const [search, setSearch] = useState("");
+  const [onlyMissing, setOnlyMissing] = useState(false);
+  const rows = useMemo(() => {
+    const matches = matcher(search);
+    return (
+      matrix?.rows.filter((row) => matches(row.searchText) && !(onlyMissing && row.secrets.size === environments.length)) ?? []
+    );
+  }, [matrix, search, onlyMissing]);
+  const columns: Columns<Row> = { Secret: ({ path }) => <span class="path">{path}</span> };
+  for (const name of environments)
+    columns[name] = (row) => <Cell environment={name} secret={row.secrets.get(name)} listing={matrix?.listings.get(name)} />;
+  return (
+    <Page
+      title="Compare environments"
+      summary="Where each secret that you may list exists. To compare values without seeing them, request a promotion."
+      actions={
+        <DialogButton label="Request promotion" kind="primary">
+          <PlanDialog />
+        </DialogButton>
+      }
+      command="holdfast promote plan --from staging --to production --prefix app"
+    >
+      {environments.map((name) => (
+        <Problem key={name} error={matrix?.listings.get(name)?.error} />
+      ))}
+      <div class="card matrix">
+        <header>
+          <Filter label="Search paths" value={search} onInput={setSearch} />
+          <Checkbox checked={onlyMissing} onChange={setOnlyMissing}>
+            Only those missing somewhere
+          </Checkbox>
+          <span class="muted" role="status">
+            {count(rows.length, "path")}
+          </span>
+        </header>
+        <Loaded query={{ data: matrix }}>
+          {() => (
+            <VirtualTable
+              label="Secrets by environment"
+              rows={rows}
+              rowKey={({ path }) => path}
+              resetKey={`${search}${onlyMissing}`}
+              columns={columns}
+              empty={
+                <Empty icon="columns" title="Nothing to compare">
+                  Secrets with the same path in several environments share a row.
+                </Empty>
+              }
+            />
+          )}
+        </Loaded>
+      </div>
+    </Page>
+  );
+}

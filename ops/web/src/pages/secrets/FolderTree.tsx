@@ -1,0 +1,43 @@
+import { Icon } from "../../components/Icon";
+import { number } from "../../lib/format";
+import { href } from "../../lib/router";
+import type { Folder } from "./listing";
+
+const CHILDREN_MAX = 100;
+
+interface Props {
+  environment: string;
+  folder: Folder;
+  /** Empty, or with a trailing slash, as is `selected`. */
+  path: string;
+  selected: string;
+}
+
+/** A folder, and its children if the selected folder is this one or below it. */
+export function FolderTree({ environment, folder, path, selected }: Props) {
+  const children: [string, Folder][] = [];
+  for (const child of selected.startsWith(path) ? folder.children : []) if (children.push(child) === CHILDREN_MAX) break;
+  return (
+    <>
+      <a href={href(`secrets/${environment}`, { folder: path })} aria-current={path === selected ? "true" : undefined}>
+        <Icon name="folder" />
+        <span>{path.split("/").at(-2) ?? "All secrets"}</span>
+        <small>{number(folder.secrets)}</small>
+      </a>
+      {children.length > 0 && (
+        <ul>
+          {children.map(([name, child]) => (
+            <li key={name}>
+              <FolderTree environment={environment} folder={child} path={`${path}${name}/`} selected={selected} />
+            </li>
+          ))}
+          {folder.children.size > CHILDREN_MAX && (
+            <li>
+              <small class="muted">Search to find {number(folder.children.size - CHILDREN_MAX)} more</small>
+            </li>
+          )}
+        </ul>
+      )}
+    </>
+  );
+}

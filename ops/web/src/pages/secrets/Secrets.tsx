@@ -1,0 +1,115 @@
+import { useMemo, useState } from "preact/hooks";
+import type { Secret } from "../../api/types";
+import { DialogButton } from "../../components/Dialog";
+import { EnvironmentSwitch, useEnvironment } from "../../components/Environments";
+import { Checkbox, Filter } from "../../components/Form";
+import { Empty, Page } from "../../components/Layout";
+import { Loaded, Requires } from "../../components/Problem";
+import { VirtualTable } from "../../components/Table";
+import { Badge, Time } from "../../components/Text";
+import { count, shell } from "../../lib/format";
+import { href } from "../../lib/router";
+import { WriteDialog } from "../secret/WriteDialog";
+import { FolderTree } from "./FolderTree";
+import { ImportDialog } from "./ImportDialog";
+import { matcher, useListing } from "./listing";
+
+function Name({ environment, secret }: { environment: string; secret: Secret }) {
+  const split = secret.path.lastIndexOf("/") + 1;
+  return (
+    <>
+      <a class="path" href={href(`secrets/${environment}/${secret.path}`)}>
+        <span class="muted">{secret.path.slice(0, split)}</span>
+        {secret.path.slice(split)}
+      </a>
+      <small class="muted">{secret.description}</small>
+    </>
+  );
+}
+
+function Browser({ environment, folder }: { environment: string; folder: string }) {
+  const [search, setSearch] = useState("");
+  const [withDeleted, setWithDeleted] = useState(false);
+  const listing = useListing(environment, withDeleted);
+  const rows = useMemo(() => {
+    const matches = matcher(search);
+    if (!listing || (!search && !folder)) return listing?.entries ?? [];
+    return listing.entries.filter((entry) => entry.secret.path.startsWith(folder) && matches(entry.searchText));
+  }, [listing, search, folder]);
+  const empty = search ? (
+    <Empty icon="key" title="No secret matches">
+      The search covers paths, descriptions, owners, types and tags, but never values.
+    </Empty>
+  ) : (
+    <Empty
+      icon="key"
+      title="No secrets here yet"
+      command={shell`holdfast secret put ${`${folder}db/password`} -e ${environment} --generate 32`}
+    >
+      Create one or import a .env file. Slashes in a name make folders.
+    </Empty>
+  );
+  return (
+    <Loaded query={{ data: listing, error: listing?.error }}>
+      {({ root, state }) => (
+        <div class="browser">
+          <nav class="tree" aria-label="Folders">
+            <FolderTree environment={environment} folder={root} path="" selected={folder} />
+          </nav>
+          <div class="card">
+            <header>
+              <Filter label="Search secrets" value={search} onInput={setSearch} />
+              <Checkbox checked={withDeleted} onChange={setWithDeleted}>
+                Show deleted
+              </Checkbox>
+              <span class="muted" role="status">
+                {count(rows.length, "secret")}
+                {{ loading: ", loading more", truncated: "; holdfast ls lists the rest", complete: "" }[state]}
+              </span>
+            </header>
+            <VirtualTable
+              label="Secrets"
+              rows={rows}
+              rowKey={({ secret }) => secret.path}
+              resetKey={`${folder}\n${search}`}
+              empty={empty}
+              columns={{
+                Name: ({ secret }) => <Name environment={environment} secret={secret} />,
+                Type: ({ secret }) => <Badge>{secret.deleted ? "deleted" : secret.type || "generic"}</Badge>,
+                Version: ({ secret }) => `v${secret.newest_version}`,
+                Changed: ({ secret }) => <Time at={secret.updated_at} />,
+              }}
+            />
+          </div>
+        </div>
+      )}
+    </Loaded>
+  );
+}
+
+export function Secrets({ named, folder }: { named?: string; folder: string }) {
+  const environment = useEnvironment(named);
+  const actions = (
+    <>
+      <DialogButton label="Import">
+        <ImportDialog environment={environment} folder={folder} />
+      </DialogButton>
+      <DialogButton label="New secret" icon="plus" kind="primary">
+        <WriteDialog environment={environment} path={folder} />
+      </DialogButton>
+    </>
+  );
+  return (
+    <Page
+      title="Secrets"
+      environment={environment}
+      actions={actions}
+      command={shell`holdfast secret list -r -e ${environment}` + (folder && shell` ${folder}`)}
+    >
+      <EnvironmentSwitch page="secrets" current={environment} />
+      <Requires capability="list" environment={environment}>
+        <Browser environment={environment} folder={folder} />
+      </Requires>
+    </Page>
+  );
+}

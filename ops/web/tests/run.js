@@ -1,0 +1,11 @@
+// The browser tests. Those whose name starts with "quick" run in CI. The last suite stops nodes.
+import "./suites/accessibility.js";
+import "./suites/session.js";
+import "./suites/logins.js";
+import "./suites/secrets.js";
+import "./suites/secrecy.js";
+import "./suites/approvals.js";
+import "./suites/access.js";
+import "./suites/operations.js";
+import "./suites/speed.js";
+import "./suites/outages.js";

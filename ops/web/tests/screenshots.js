@@ -1,0 +1,48 @@
+// Saves a picture of every page in light, in dark and on a phone to target/web-screenshots, and updates those of the manual.
+// Usage: npm run screenshots [-- NAME…]
+import { copyFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { launchBrowser, openTab } from "./support/browser.js";
+import { Cluster, ROOT } from "./support/cluster.js";
+import { show, views } from "./support/views.js";
+
+const MANUAL = ["secrets-light", "break-glass-dark", "policy-light"];
+const [DESKTOP, PHONE] = [
+  { width: 1280, height: 800 },
+  { width: 390, height: 800 },
+];
+const LOOKS = [
+  ["light", "light", DESKTOP],
+  ["dark", "dark", DESKTOP],
+  ["phone", "light", PHONE],
+];
+
+const [wanted, directory] = [process.argv.slice(2), join(ROOT, "target/web-screenshots")];
+const [cluster, browser] = await Promise.all([Cluster.start(), launchBrowser()]);
+mkdirSync(directory, { recursive: true });
+mkdirSync(join(ROOT, "ops/docs/images"), { recursive: true });
+try {
+  const tab = await openTab(browser, cluster.url());
+  async function capture(name) {
+    for (const [look, colorScheme, viewport] of LOOKS) {
+      await Promise.all([tab.page.emulateMedia({ colorScheme }), tab.page.setViewportSize(viewport)]);
+      const path = join(directory, `${name}-${look}.png`);
+      await tab.page.screenshot({ path });
+      if (MANUAL.includes(`${name}-${look}`)) copyFileSync(path, join(ROOT, `ops/docs/images/web-${name}.png`));
+    }
+    await tab.page.setViewportSize(DESKTOP);
+  }
+  await cluster.api("POST /snapshots", {});
+  await tab.go("");
+  await capture("login");
+  await tab.logIn({ Token: cluster.root });
+  for (const view of await views(cluster)) {
+    if (wanted.length > 0 && !wanted.includes(view[0])) continue;
+    await show(tab, view);
+    await tab.page.mouse.move(0, 0);
+    await capture(view[0]);
+  }
+  console.log(`The pictures are in ${directory}`);
+} finally {
+  await Promise.all([browser.close(), cluster.stop()]);
+}

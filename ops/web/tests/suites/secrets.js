@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { cluster, scenario } from "../support/harness.js";
+
+scenario("quick: a secret is created, revealed and edited, and a conflict loses nothing", async (open) => {
+  const tab = await open("developer");
+  await tab.go("secrets/development");
+  await tab.click("New secret");
+  await tab.submit("Save", { Path: "shop/token", Value: "first value" });
+  await tab.click("Reveal");
+  await tab.sees("first value");
+  await tab.click("New version");
+  await tab.fill({ Value: "my edit" });
+  await cluster.put("development", "shop/token", "their edit");
+  await tab.click("Save");
+  await tab.sees("This secret changed while you were editing");
+  assert.equal(await cluster.read("development", "shop/token"), "their edit");
+  await tab.submit("Save on top of v2");
+  assert.equal(await cluster.read("development", "shop/token"), "my edit");
+});
+
+scenario("versions are compared, rolled back, deleted and restored", async (open) => {
+  await cluster.put("development", "shop/login", { user: "unchanged-user", password: "old-password" });
+  await cluster.put("development", "shop/login", { user: "unchanged-user", password: "new-password" });
+  const tab = await open();
+  await tab.go("secrets/development/shop/login?tab=versions");
+  await tab.click("Compare versions");
+  await tab.click("Reveal the changes");
+  await Promise.all([tab.sees("old-password"), tab.sees("new-password"), tab.gone("unchanged-user")]);
+  await tab.submit("Close");
+  await tab.click("Roll back to v1");
+  await tab.submit("Roll back");
+  assert.equal((await cluster.read("development", "shop/login")).password, "old-password");
+  await tab.sees(/^v3$/);
+  await tab.click("Delete");
+  await tab.submit("Delete");
+  await assert.rejects(cluster.read("development", "shop/login"), /410/);
+  await tab.click("Restore v3");
+  await tab.sees("Restored v3");
+  await tab.click("Value");
+  await tab.click("Edit details");
+  await tab.submit("Save", { Owner: "shop team", Tags: "eu, tier-1" });
+  await Promise.all([tab.sees("shop team"), tab.sees("tier-1")]);
+});
+
+scenario("editing keeps every digit of a number, and a file keeps its bytes", async (open) => {
+  const numbers = '{"account":12345678901234567890123,"rate":1.10}';
+  await cluster.api("PUT /environments/development/secrets/shop/numbers", `{"value":${numbers}}`);
+  const tab = await open();
+  await tab.go("secrets/development/shop/numbers");
+  await tab.click("New version");
+  await tab.click("Reveal and edit the current value");
+  await tab.gone("Reveal and edit the current value");
+  await tab.submit("Save");
+  assert((await cluster.send("GET /api/v1/environments/development/secrets/shop/numbers?version=2")).data.includes(numbers));
+  const buffer = Buffer.from([0, 255, 13, 10, 128]);
+  await tab.sees(/^v2, written/);
+  await tab.click("New version");
+  await tab.click("File");
+  await tab.page.locator("input[type=file]").setInputFiles({ name: "key.der", mimeType: "application/octet-stream", buffer });
+  await tab.submit("Save");
+  assert.deepEqual(await cluster.read("development", "shop/numbers"), { $base64: buffer.toString("base64") });
+});
+
+scenario("a path with dots reaches no other environment", async (open) => {
+  const tab = await open();
+  await tab.go("secrets/development");
+  await tab.click("New secret");
+  await tab.fill({ Path: "../../production/secrets/escaped", Value: "kept" });
+  await tab.click("Save");
+  await tab.sees("The request was refused");
+  assert.equal(await tab.page.getByLabel("Value", { exact: true }).inputValue(), "kept");
+  await assert.rejects(cluster.read("production", "escaped"), /404/);
+});
+
+scenario("the tree, the search and the comparison find secrets", async (open) => {
+  const tab = await open();
+  await tab.go("secrets/production");
+  await tab.sees("Changes here affect live systems");
+  await tab.page.getByRole("navigation", { name: "Folders" }).getByText("payments").click();
+  await tab.sees(/^2 secrets$/);
+  await tab.fill({ "Search secrets": "PCI provider" });
+  await tab.sees(/^1 secret$/);
+  await tab.go("compare");
+  await tab.page.getByLabel("Only those missing somewhere").check();
+  await tab.gone("orders/database");
+  await tab.fill({ "Search paths": "smtp" });
+  await tab.sees(/^1 path$/);
+  assert.match(await tab.page.getByRole("row").nth(1).innerText(), /shared\/smtp\/password\s+v1[^]*missing\s+v1/);
+});
+
+scenario("files are imported as people save them, or refused with the cause", async (open) => {
+  const tab = await open();
+  const text = "# comment\r\nexport PLAIN = a=b c \r\n\r\nQUOTED=\"Köln\\n#1\" # note\r\nLINES='one\r\ntwo'\r\nEMPTY=";
+  const expected = { PLAIN: "a=b c", QUOTED: "Köln\n#1", LINES: "one\ntwo", EMPTY: "" };
+  const files = {
+    utf8: Buffer.from(`\uFEFF${text}`),
+    utf16: Buffer.from(`\uFEFF${text}`, "utf16le"),
+    json: Buffer.from(JSON.stringify(expected)),
+  };
+  const choose = (buffer) => tab.page.locator("input[type=file]").setInputFiles({ name: ".env", mimeType: "text/plain", buffer });
+  await tab.go("secrets/development");
+  for (const [folder, buffer] of Object.entries(files)) {
+    await tab.click("Import");
+    await choose(buffer);
+    await tab.submit("Import", { Folder: folder });
+    for (const [name, value] of Object.entries(expected))
+      assert.equal(await cluster.read("development", `${folder}/${name}`), value);
+  }
+  await tab.click("Import");
+  await tab.fill({ Folder: "utf8" });
+  const refusals = [
+    ["A=1\nA=2", "Line 2: A appears twice"],
+    ["A=pass#word", "may be a comment"],
+    ['A="open', "unbalanced"],
+    ["A=“curly”", "not plain quotes"],
+    ['A="C:\\data"', "unknown escape"],
+    ["a: 1", "For YAML and CSV"],
+    ['{"A": 1, "A": 2}', 'The name "A" appears twice'],
+    [Buffer.from("A=Köln", "latin1"), "is not UTF-8"],
+    [Array.from({ length: 129 }, (_, index) => `A${index}=1`).join("\n"), "These are 129 secrets"],
+    ["NEW=1\nPLAIN=other", "already exists"],
+  ];
+  for (const [contents, message] of refusals) {
+    await choose(Buffer.from(contents));
+    await tab.click("Import");
+    await tab.sees(message);
+  }
+  await assert.rejects(cluster.read("development", "utf8/NEW"), /404/);
+});
+
+scenario("a secret shows who has read it, and who may read it and why", async (open) => {
+  const tab = await open();
+  await tab.go("secrets/production/orders/database?tab=readers");
+  await tab.page.getByRole("row", { name: /orders-api v2 2/ }).waitFor();
+  await tab.go("secrets/development/orders/database?tab=access");
+  await tab.page
+    .getByRole("row", { name: "developer user allowed rule 1 of developer, through the role developers" })
+    .first()
+    .waitFor();
+  await tab.page.getByRole("row", { name: /^security user denied/ }).waitFor();
+});
+
+scenario("a user without a permission is told so, and browsing causes no denial", async (open) => {
+  const tab = await open("developer");
+  const denials = [];
+  tab.page.on("response", (response) => response.status() === 403 && denials.push(response.url()));
+  for (const route of [
+    "secrets",
+    "compare",
+    "rotation",
+    "leases",
+    "approvals",
+    "",
+    "access",
+    "audit",
+    "alerts",
+    "cluster",
+    "snapshots",
+  ])
+    await tab.go(route);
+  await tab.sees("None of your policies allows");
+  assert.deepEqual(denials, []);
+  await tab.go("secrets/production/orders/database");
+  await tab.click("Reveal");
+  await tab.sees("Permission denied");
+});

@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { basePort, BIN, eventually, kill, launch } from "../support/cluster.js";
+import { cluster, IDLE_NODE, IDLE_SECONDS, scenario } from "../support/harness.js";
+
+const UI = { "x-holdfast-ui": "1" };
+const statusWith = async (headers, node = 1) =>
+  (await cluster.send("GET /api/v1/tokens/self", { token: null, headers, node })).status;
+const cookieOf = async ({ context }) => (await context.cookies()).map(({ name, value }) => `${name}=${value}`).join("; ");
+
+scenario("quick: the cookie works on every node, but only for the UI's own requests", async () => {
+  const [header] = (await cluster.send("POST /ui/session", { headers: UI })).headers["set-cookie"];
+  const [cookie] = header.split(";");
+  assert.match(header, /^__Host-holdfast-\w+=[\w-]+; Path=\/; Max-Age=900; Secure; HttpOnly; SameSite=Strict$/);
+  assert(!Buffer.from(cookie.split("=")[1], "base64url").includes(cluster.root.slice(-16)), "the token is encrypted");
+  for (const node of [1, 2, 3]) assert.equal(await statusWith({ cookie, ...UI }, node), 200);
+  assert.equal(await statusWith({ cookie }), 401);
+  assert.equal(await statusWith({ cookie, ...UI, "sec-fetch-site": "same-site" }), 401);
+  assert.equal(await statusWith({ cookie: cookie.slice(0, -8) + "AAAAAAAA", ...UI }), 401);
+  for (const method of ["POST", "DELETE"])
+    assert.equal((await cluster.send(`${method} /ui/session`, { headers: { cookie } })).status, 403);
+  const own = await cluster.api("GET /tokens/self", undefined, {
+    token: cluster.tokens.get("developer"),
+    headers: { cookie, ...UI },
+  });
+  assert.equal(own.principal, "developer", "a token in the request takes precedence");
+});
+
+scenario("quick: pages have a strict content security policy, and other clients see no change", async () => {
+  const { headers } = await cluster.send("GET /ui/", { token: null });
+  assert.match(headers["content-security-policy"], /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/);
+  assert.doesNotMatch(headers["content-security-policy"], /unsafe/);
+  assert.equal((await cluster.send("GET /ui/", { headers: { "if-none-match": headers.etag } })).status, 304);
+  assert.equal((await cluster.send("GET /", { headers: { accept: "text/html" } })).headers.location, "/ui/");
+  assert.equal((await cluster.send("GET /")).json().reason, "not-found");
+});
+
+scenario("a page of another origin cannot use the session", async (open) => {
+  const tab = await open();
+  // Another node is the same site, so the browser does send the cookie from there.
+  await tab.page.goto(`${cluster.url(2)}/healthz`);
+  const url = `${cluster.url()}/api/v1/alerts/test`;
+  const tests = async () =>
+    (await cluster.api("GET /alerts")).alerts.filter(({ kind }) => kind === "test").map(({ count }) => count);
+  const before = await tests();
+  const [response] = await Promise.all([
+    tab.page.waitForResponse(url),
+    tab.page.evaluate((url) => void fetch(url, { method: "POST", mode: "no-cors", credentials: "include" }), url),
+  ]);
+  assert.equal(response.status(), 401);
+  await assert.rejects(
+    tab.page.evaluate(([url, headers]) => fetch(url, { method: "POST", headers, credentials: "include" }), [url, UI]),
+    /Failed to fetch/,
+  );
+  assert.deepEqual(await tests(), before);
+});
+
+scenario("logging out revokes the token of a password login, but not a pasted token", async (open) => {
+  for (const [user, expected] of [
+    ["developer", 401],
+    ["root", 200],
+  ]) {
+    const tab = await open(user);
+    const cookie = await cookieOf(tab);
+    await tab.page.reload();
+    await tab.sees("Logged in as");
+    await tab.click("Log out");
+    await tab.sees("You are logged out.");
+    assert.equal(await cookieOf(tab), "");
+    assert.equal(await statusWith({ cookie, ...UI }), expected);
+  }
+});
+
+scenario("a revoked token leads to the login page", async (open) => {
+  const { token, details } = await cluster.api("POST /tokens", { principal: "short-lived", policies: ["developer"] });
+  const tab = await open(null);
+  await tab.logIn({ Token: token });
+  await tab.settled();
+  await cluster.api(`DELETE /tokens/${details.accessor}`);
+  await tab.click("Secrets");
+  await tab.sees("Your session has expired or was revoked");
+});
+
+scenario("activity extends a session, and inactivity ends it in the page and on the node", async (open) => {
+  const tab = await open("root", { node: IDLE_NODE });
+  for (let second = 0; second < IDLE_SECONDS + 2; second++) await Promise.all([tab.page.keyboard.press("Shift"), sleep(1000)]);
+  const cookie = await cookieOf(tab);
+  assert.equal(await statusWith({ cookie, ...UI }), 200);
+  await tab.sees("logged out after a period of inactivity");
+  assert.equal(await statusWith({ cookie, ...UI }), 401);
+});
+
+scenario("the link of holdfastd dev --sample logs in once", async (open) => {
+  const dev = launch(
+    join(BIN, "holdfastd"),
+    ["dev", "--sample", "--port", String(await basePort())],
+    ["ignore", "pipe", "inherit"],
+  );
+  try {
+    let output = "";
+    dev.stdout.on("data", (data) => (output += data));
+    await eventually(() => output.includes("ready\n") || dev.exitCode !== null, 120_000);
+    const [link] = /https:\S+link=\S+/.exec(output);
+    const [first, second] = [
+      await open(null, { origin: new URL(link).origin }),
+      await open(null, { origin: new URL(link).origin }),
+    ];
+    await first.page.goto(link);
+    await first.sees("Logged in as root");
+    assert.doesNotMatch(first.page.url(), /link=/);
+    await first.go("secrets/production");
+    await first.sees("Primary PostgreSQL database");
+    await second.page.goto(link);
+    await second.sees("This login link is used up");
+    await second.logIn({ "User name": "developer", Password: /have the password (\w+)/.exec(output)[1] });
+  } finally {
+    await kill(dev, "SIGTERM");
+  }
+});

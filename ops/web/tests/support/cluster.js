@@ -1,0 +1,141 @@
+// A real cluster of three server processes, filled with the example data of `holdfastd dev --sample`.
+import { execFileSync, spawn } from "node:child_process";
+import { randomBytes, randomInt } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import https from "node:https";
+import net from "node:net";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+export const ROOT = resolve(import.meta.dirname, "../../../..");
+export const BIN = process.env.HOLDFAST_BIN ?? join(ROOT, "target/debug");
+export const random = () => randomBytes(12).toString("hex");
+
+const children = new Set();
+process.on("exit", () => children.forEach((child) => child.kill("SIGKILL")));
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+/** Starts a process that ends with this one at the latest. */
+export function launch(program, args, stdio = "ignore") {
+  const child = spawn(program, args, { stdio });
+  children.add(child);
+  child.on("exit", () => children.delete(child));
+  return child;
+}
+
+export async function kill(child, signal = "SIGKILL") {
+  if (!children.has(child)) return;
+  child.kill(signal);
+  await once(child, "exit");
+}
+
+/** Calls `attempt` until it returns something true. */
+export async function eventually(attempt, timeoutMs = 60_000) {
+  for (const deadline = Date.now() + timeoutMs; ; await sleep(100)) {
+    let failure = new Error(`never true: ${attempt}`);
+    const result = await (async () => attempt())().catch((error) => void (failure = error));
+    if (result) return result;
+    if (Date.now() > deadline) throw failure;
+  }
+}
+
+const isFree = (port) =>
+  new Promise((done) => {
+    const server = net.createServer().on("error", () => done(false));
+    server.listen(port, "127.0.0.1", () => server.close(() => done(true)));
+  });
+
+/** A base port for a kit, below the range of outgoing connections. */
+export async function basePort() {
+  for (;;) {
+    const base = randomInt(20_000, 30_000);
+    if ((await Promise.all([0, 1, 2, 3, 101, 102, 103, 201, 202, 203].map((offset) => isFree(base + offset)))).every(Boolean))
+      return base;
+  }
+}
+
+export class Cluster {
+  directory = mkdtempSync(join(tmpdir(), "holdfast-web-"));
+  password = random();
+  nodes = new Map();
+  tokens = new Map();
+
+  /** `settings` has extra settings for each node id. */
+  static async start(settings = {}) {
+    const cluster = new Cluster();
+    cluster.port = await basePort();
+    execFileSync(join(BIN, "holdfastd"), ["kit", "--out", cluster.file("kit"), "--port", String(cluster.port)]);
+    cluster.ca = readFileSync(cluster.file("kit/ca.pem"));
+    cluster.root = readFileSync(cluster.file("kit/root-token"), "utf8").trim();
+    for (const id of [1, 2, 3]) cluster.startNode(id, settings[id]);
+    for (const id of [1, 2, 3]) await cluster.ready(id);
+    await cluster.loadSample();
+    return cluster;
+  }
+
+  file = (name) => join(this.directory, name);
+  url = (node = 1) => `https://127.0.0.1:${this.port + node}`;
+  ready = (node) => eventually(async () => (await this.send("GET /api/v1/tokens/self", { node })).status === 200);
+
+  startNode(id, settings = []) {
+    // Long election timeouts, because a busy test machine is no failed leader.
+    const common = [
+      "login.weak_passwords=true",
+      `backup.to=${this.file("backups")}`,
+      "replication.election_min_ms=2000",
+      "replication.election_max_ms=4000",
+    ];
+    const flags = [...common, ...settings].flatMap((setting) => ["--set", setting]);
+    const log = openSync(this.file(`node${id}.log`), "a");
+    this.nodes.set(
+      id,
+      launch(
+        join(BIN, "holdfastd"),
+        ["server", "--config", this.file(`kit/node${id}/holdfast.toml`), ...flags],
+        ["ignore", log, log],
+      ),
+    );
+  }
+
+  /** Sends a request such as `GET /ui/`, as root unless `token` says otherwise. */
+  async send(line, { body, token = this.root, node = 1, headers = {} } = {}) {
+    const [method, path] = line.split(" ");
+    const all = {
+      ...(token && { authorization: `Bearer ${token}` }),
+      ...(body && { "content-type": "application/json" }),
+      ...headers,
+    };
+    const request = https.request(this.url(node) + path, { method, ca: this.ca, headers: all });
+    request.end(typeof body === "object" ? JSON.stringify(body) : body);
+    const [response] = await once(request, "response");
+    const data = Buffer.concat(await response.toArray());
+    return { status: response.statusCode, headers: response.headers, data, json: () => JSON.parse(data) };
+  }
+
+  /** Calls the REST API, and fails unless it succeeds. */
+  async api(line, body, options = {}) {
+    const response = await this.send(line.replace(/ \/(?!v1\/)/, " /api/v1/"), { body, ...options });
+    if (response.status !== (options.status ?? response.status) || (!options.status && response.status >= 300))
+      throw new Error(`${line}: ${response.status} ${response.data}`);
+    return response.data.length > 0 ? response.json() : {};
+  }
+
+  put = (environment, path, value, metadata) => this.api(`PUT /environments/${environment}/secrets/${path}`, { value, metadata });
+  read = async (environment, path) => (await this.api(`GET /environments/${environment}/secrets/${path}`)).value;
+  logIn = async (user) => (await this.api("POST /login/password", { user, password: this.password })).token;
+
+  async loadSample() {
+    for (const step of JSON.parse(readFileSync(join(ROOT, "node/src/dev/sample.json"), "utf8"))) {
+      const body = JSON.stringify(step.body)?.replaceAll("$PASSWORD", this.password).replaceAll("$RANDOM", random());
+      const response = await this.api(step.request, body, { token: this.tokens.get(step.as), status: step.status });
+      if (response.token) this.tokens.set(response.details.principal, response.token);
+    }
+  }
+
+  async stop() {
+    await Promise.all([...this.nodes.values()].map((node) => kill(node)));
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+}

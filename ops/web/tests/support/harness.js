@@ -1,0 +1,57 @@
+// One cluster and one browser for all tests, which run one after another.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { findProgram, launchBrowser, openTab } from "./browser.js";
+import { Cluster } from "./cluster.js";
+
+/** This node logs out after `IDLE_SECONDS`. */
+export const IDLE_NODE = 3;
+export const IDLE_SECONDS = 8;
+
+export let cluster;
+export let browser;
+
+before(async () => {
+  [cluster, browser] = await Promise.all([
+    Cluster.start({ [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] }),
+    launchBrowser(),
+  ]);
+});
+after(() => Promise.all([browser?.close(), cluster?.stop()]));
+
+/** A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names a program. */
+export function scenario(name, body, { needs } = {}) {
+  test(name, async (context) => {
+    if (needs && !findProgram(needs)) {
+      assert(!process.env.CI, `${needs} is missing`);
+      return context.skip(`NOT CHECKED: ${needs} is missing`);
+    }
+    const tabs = [];
+    async function open(user = "root", { node = 1, origin = cluster.url(node), ...options } = {}) {
+      const tab = await openTab(browser, origin, options);
+      tabs.push(tab);
+      if (user) await tab.logIn(user === "root" ? { Token: cluster.root } : { "User name": user, Password: cluster.password });
+      return tab;
+    }
+    try {
+      await body(open);
+      assert.deepEqual(
+        tabs.flatMap(({ errors }) => errors),
+        [],
+      );
+    } catch (error) {
+      for (const { page } of tabs)
+        context.diagnostic(
+          `${page.url()}\n${(
+            await page
+              .locator("main")
+              .innerText({ timeout: 1000 })
+              .catch(() => "")
+          ).slice(-1200)}`,
+        );
+      throw error;
+    } finally {
+      await Promise.all(tabs.map((tab) => tab.context.close()));
+    }
+  });
+}

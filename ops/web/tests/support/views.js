@@ -1,0 +1,49 @@
+// Every page and some dialogs, for the accessibility test and the screenshots: name, route, and buttons to click there.
+export async function views(cluster) {
+  const [promotion] = (await cluster.api("GET /promotions")).promotions;
+  const request = (await cluster.api("GET /break-glass/requests")).requests.at(-1);
+  const secret = "secrets/production/orders/database";
+  return [
+    ["overview", ""],
+    ["secrets", "secrets/production"],
+    ["secrets-new", "secrets/development", "New secret"],
+    ["secrets-import", "secrets/production", "Import"],
+    ["compare", "compare"],
+    ["secret", secret],
+    ["secret-revealed", secret, "Reveal"],
+    ["secret-versions", `${secret}?tab=versions`],
+    ["secret-diff", `${secret}?tab=versions`, "Compare versions", "Reveal the changes"],
+    ["secret-readers", `${secret}?tab=readers`],
+    ["secret-rotation", "secrets/production/payments/api-key?tab=rotation"],
+    ["secret-access", `${secret}?tab=access`],
+    ["rotation", "rotation/production"],
+    ["leases", "leases/development"],
+    ["approvals", "approvals"],
+    ["break-glass-list", "approvals/break-glass"],
+    ["break-glass", `approvals/break-glass/${request.id}`],
+    ["promotions", "approvals/promotions"],
+    ["promotion", `approvals/promotions/${promotion.id}`],
+    ["users", "access/users"],
+    ["machines", "access/machines"],
+    ["tokens", "access/tokens"],
+    ["roles", "access/roles"],
+    ["policies", "access/policies"],
+    ["policy", "access/policies/developer"],
+    ["audit", "audit?environment=production"],
+    ["alerts", "alerts"],
+    ["cluster", "cluster"],
+    ["snapshots", "snapshots"],
+    ["api", "api"],
+    ["not-found", "secrets/development/no/such/secret"],
+  ];
+}
+
+export async function show(tab, [, route, ...buttons]) {
+  if ((await tab.page.locator("dialog[open]").count()) > 0) await tab.page.keyboard.press("Escape");
+  await tab.go(route);
+  for (const button of buttons) {
+    await tab.click(button);
+    await tab.page.locator("body:not(:has([aria-busy=true]))").waitFor();
+  }
+  await tab.settled();
+}

@@ -1,0 +1,11 @@
+import { defineConfig } from "vite";
+
+// The server embeds these exact file names: node/areas/src/web/assets.rs.
+export default defineConfig({
+  base: "/ui/",
+  build: {
+    modulePreload: false,
+    assetsInlineLimit: 0,
+    rolldownOptions: { output: { entryFileNames: "app.js", assetFileNames: "app[extname]" } },
+  },
+});
