@@ -56,6 +56,8 @@ def differing(was, now, at):
     elif isinstance(was, list) and isinstance(now, list) and len(was) == len(now):
         for place, inner in enumerate(was):
             yield from differing(inner, now[place], f"{at}/{place}")
+    elif "/warnings/" in at and isinstance(now, str) and now:
+        return  # each warning is still given; its wording is for people, and may change
     elif was != now:
         yield f"{at or 'all'}: was {was}, is {now}"
 
