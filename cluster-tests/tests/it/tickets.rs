@@ -206,7 +206,10 @@ async fn bytes_of_ones_own_are_wrapped_handed_over_once_and_on_the_journal() {
     let wrap = |contents: &'static str| v1::WrapRequest { about: "twice".into(), contents: contents.into(), ttl_ms: 60_000 };
     same.wrapping().wrap(wrap("one")).await.unwrap();
     let again = same.wrapping().wrap(wrap("one")).await.unwrap_err();
-    assert!(again.code == Code::FailedPrecondition && again.message.contains("only the first response contained"), "{again}");
+    assert!(
+        again.code == Code::FailedPrecondition && again.message.contains("only the first response to this request"),
+        "{again}"
+    );
     let other = same.wrapping().wrap(wrap("two")).await.unwrap_err();
     assert!(other.message.contains("was used for another request"), "{other}");
 
