@@ -16,6 +16,12 @@ impl Client<'_> {
     }
 }
 
+/// A connection that is not tried, with these options in its URL.
+fn database(options: &str, server_name: &str) -> Value {
+    let url = format!("postgresql://admin:of-the-admin@127.0.0.1:1/shop{options}");
+    json!({ "plugin_name": "postgresql-database-plugin", "connection_url": url, "tls_server_name": server_name, "verify_connection": false })
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
     let directory = tempfile::tempdir().unwrap();
@@ -73,6 +79,7 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("transit/encrypt/a", json!({ "batch_input": [{ "plaintext": "YQ==", "nonce": "YQ==" }] }), "batch_input.nonce"),
         ("transit/keys/a", json!({ "type": "ed25519" }), "already existed"),
         ("auth/jwt/config", json!({ "jwt_validation_pubkeys": [certificate], "jwks_ca_pem": certificate }), "jwks_ca_pem"),
+        ("database/config/db", database("?sslmode=verify-full&connect_timeout=3", "127.0.0.1"), "no effect: connect_timeout\n"),
         ("auth/approle/role/job", json!({ "token_ttl": "40d" }), "token_ttl is longer"),
         ("auth/approle/role/job", json!({ "token_ttl": "1h", "ttl": "1m" }), "ttl was ignored"),
         ("auth/approle/role/job/secret-id", json!({ "ttl": "2h" }), "expires in 1h, not in the requested 2h"),
@@ -90,6 +97,11 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("auth/userpass/users/ana", json!({ "password_hash": "$2a$10$a" })),
         ("auth/jwt/config", json!({ "jwt_validation_pubkeys": [certificate], "jwks_url": "https://127.0.0.1:1/keys" })),
         ("pki/root/generate/internal", json!({ "common_name": "a", "excluded_dns_domains": "example.org" })),
+        ("auth/jwt/role/ci", json!({ "num_uses": 1 })),
+        ("auth/cert/certs/host", json!({ "lease": 60 })),
+        ("database/config/db", database("?sslrootcert=/etc/ca.pem", "")),
+        ("database/config/db", database("?channel_binding=require", "")),
+        ("database/config/db", database("", "other.example.org")),
         ("pki/roles/web", json!({ "cn_validations": "hostname" })),
         ("sys/mounts/database", json!({ "type": "database", "config": { "max_lease_ttl": "1h" } })),
         ("sys/policies/acl/app", json!({ "policy": "path \"secret/*\" { capabilities = [\"read\"] }", "cas_required": true })),

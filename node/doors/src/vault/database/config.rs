@@ -124,6 +124,22 @@ async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, sai
     unless_denied(client!(call.asker(), secrets_client::SecretsClient).put(put).await.map(drop))
 }
 
+/// Refuses settings that restrict which server is trusted and cannot be enforced, and warns about other unused options of the URL.
+fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> {
+    let url = call.text("connection_url")?.unwrap_or_default();
+    let unused = super::url::unused_options(&url, !connection.ca_pem.is_empty()).map_err(Refusal::bad)?;
+    if !unused.is_empty() {
+        call.warn(format!("these options of connection_url have no effect: {}", unused.join(", ")));
+    }
+    let host = connection.address.rsplit_once(':').map_or("", |(host, _)| host);
+    if call.nonempty_text("tls_server_name")?.is_some_and(|name| !name.eq_ignore_ascii_case(host)) {
+        return Err(Refusal::bad(
+            "tls_server_name must be the host that is connected to: the certificate is verified for that name",
+        ));
+    }
+    Ok(())
+}
+
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let [user, password] =
         login_of(&call.text("connection_url")?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
@@ -153,6 +169,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         connection.tls_off = !call.is_on("tls")?;
     }
     connection.ca_pem = call.text("tls_ca")?.or(call.text("ca_cert")?).unwrap_or(connection.ca_pem);
+    check_trust(call, &connection).map_err(Refusal::recorded)?;
     let mut kept = None;
     if let Some(password) = password {
         let username = user.ok_or_else(|| Refusal::bad("username is required with a password").recorded())?;

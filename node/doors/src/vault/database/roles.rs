@@ -39,6 +39,7 @@ pub(super) async fn read(call: &Call, environment: &str, name: &str) -> Result<A
 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let known = find(call, environment, name).await?.unwrap_or_default();
+    call.refuse_any(&["credential_type"], "Database users always get a password").map_err(Refusal::recorded)?;
     let statements = statements(call)?;
     let rights_of = if statements.is_empty() {
         known.rights_of

@@ -46,6 +46,32 @@ impl Address {
     }
 }
 
+/// The names of the options in a connection URL that Holdfast does not use. `has_ca`: the connection has a CA certificate.
+///
+/// # Errors
+/// When one of them restricts which servers are trusted.
+pub(super) fn unused_options(url: &str, has_ca: bool) -> Result<Vec<&str>, String> {
+    let options = url.rsplit('@').next().and_then(|rest| rest.split_once('?')).map_or("", |(_, options)| options);
+    let mut unused = Vec::new();
+    for option in options.split('&').filter(|option| !option.is_empty()) {
+        match option.split_once('=').unwrap_or((option, "")) {
+            ("sslmode" | "tls", _) | ("sslrootcert", "system") => {}
+            ("sslrootcert", _) if !has_ca => {
+                return Err("sslrootcert in connection_url is not supported. Give the CA certificate itself in tls_ca".to_owned());
+            }
+            (name @ ("sslcrl" | "sslcrldir" | "require_auth" | "serverPubKey"), _)
+            | (name @ ("channel_binding" | "gssencmode"), "require")
+            | (name @ "ssl_min_protocol_version", "TLSv1.3") => {
+                return Err(format!(
+                    "{name} in connection_url is not supported. Servers are verified by their certificate: set tls_ca"
+                ));
+            }
+            (name, _) => unused.push(name),
+        }
+    }
+    Ok(unused)
+}
+
 /// User and password of the administrator, where they stand in an address themselves, and not as `{{username}}` and `{{password}}`.
 pub(super) fn login_of(url: &str) -> Option<[String; 2]> {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);

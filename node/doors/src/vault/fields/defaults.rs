@@ -9,8 +9,8 @@ const OFF_BY_DEFAULT: &str = "\
     allow_wildcards_in_identity_templates allowed_domains_template allowed_users_template auto_rebuild auto_rotate_period cas_required \
     convergent_encryption default_extensions_template default_lease_ttl default_user_template derived disable_automated_rotation \
     disable_binding disable_escaping enable_aia_url_templating enable_identity_alias_metadata exportable \
-    external_entropy_access force force_no_cache insecure_tls key_bits key_version limit local max_age \
-    max_connection_lifetime max_idle_connections max_lease_ttl max_open_connections max_ttl migrate ocsp_fail_open \
+    external_entropy_access force force_no_cache insecure_tls key_bits key_version lease limit local max_age \
+    max_connection_lifetime max_idle_connections max_lease_ttl max_open_connections max_ttl migrate num_uses ocsp_fail_open \
     ocsp_query_all_servers oidc_disable_confirmation partial_failure_response_code poll_interval recovery_shares \
     recovery_threshold remove_roots_from_chain require_matching_certificate_algorithms rotation_period rotation_window \
     seal_wrap secret_id_num_uses secret_id_ttl signature_bits skip_import_rotation skip_jwks_validation \

@@ -61,6 +61,8 @@ pub(super) fn role(kind: &str, call: &Call) -> Result<Call, Refusal> {
         _ => (JWT_ROLE, UNUSED_JWT_ROLE),
     };
     call.refuse_any(&["cel_program"], "Restrict the role with bound_claims")?;
+    call.refuse_any(&["num_uses"], "Use a short token_max_ttl instead")?;
+    call.refuse_any(&["lease"], "Set token_ttl")?;
     let mut known = known(call, &[TOKEN, DEPRECATED_TOKEN, used], unused);
     for name in LEEWAYS.into_iter().filter(|_| used == JWT_ROLE) {
         if let Some(ms) = call.duration_ms(name)? {
