@@ -9,6 +9,7 @@ import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
+import { endedLeases } from "../../lib/warnings";
 import { GrantFields, GrantList, grantsOf } from "./Grants";
 
 async function create(form: FormValues) {
@@ -20,7 +21,7 @@ async function create(form: FormValues) {
 
 function RevokeButton({ accessor, principal }: Token) {
   const revoke = async () =>
-    `Revoked the token. ${(await change<{ warning?: string }>("DELETE", api`/tokens/${accessor}`)).warning ?? ""}`;
+    `Revoked the token. ${endedLeases((await change<{ leases_ended?: number }>("DELETE", api`/tokens/${accessor}`)).leases_ended)}`;
   return (
     <DialogButton label="Revoke" about={`token of ${principal}`}>
       <FormDialog title={`Revoke this token of ${principal}?`} submit="Revoke" isDangerous onSubmit={revoke}>

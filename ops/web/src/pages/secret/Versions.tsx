@@ -9,6 +9,7 @@ import { Badge, Time } from "../../components/Text";
 import { bytes } from "../../lib/format";
 import { useAction, useRevealed } from "../../lib/hooks";
 import { fieldsOf } from "../../lib/values";
+import { writeWarning } from "../../lib/warnings";
 
 interface Difference {
   field: string;
@@ -81,7 +82,7 @@ export function Versions({ environment, history: { secret, versions } }: { envir
       api`/environments/${environment}/rollback/${path}`,
       body,
     );
-    return `v${saved.version} now has the value of v${version}. ${saved.warning ?? ""}`;
+    return `v${saved.version} now has the value of v${version}. ${writeWarning(saved.warning)}`;
   }
   function actionsOf({ version, state }: Version) {
     if (state === "deleted") {

@@ -11,6 +11,7 @@ import { useAction } from "../../lib/hooks";
 import { parseObject } from "../../lib/json";
 import { href, navigate } from "../../lib/router";
 import { asText, fileValue, generate, isBinary, type Value } from "../../lib/values";
+import { writeWarning } from "../../lib/warnings";
 
 export const SECRET_TYPES = ["generic", "password", "api-key", "token", "ssh-key", "tls", "database"];
 const FORMS = ["Text", "Fields", "File"] as const;
@@ -106,7 +107,7 @@ export function WriteDialog({ environment, path, base }: { environment: string; 
         body,
       );
       if (!base) navigate(href(`secrets/${environment}/${target}`));
-      return `Saved ${target} as v${saved.version}. ${saved.warning ?? ""}`;
+      return `Saved ${target} as v${saved.version}. ${writeWarning(saved.warning)}`;
     } catch (error) {
       if (!base || !(error instanceof ApiError) || error.problem.reason !== "conflict") throw error;
       const { secret, versions } = await get<History>(api`/environments/${environment}/history/${path}`);
