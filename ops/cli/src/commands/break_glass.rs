@@ -7,6 +7,8 @@ mod report;
 mod request;
 mod status;
 
+use std::io::{self, IsTerminal};
+
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
 use serde_json::json;
@@ -14,7 +16,7 @@ use serde_json::json;
 use crate::{
     exit::{Doing, Failure},
     numbers,
-    output::{table, time},
+    output::{self, table, time},
     settings::Session,
 };
 
@@ -44,9 +46,9 @@ pub(crate) enum Command {
         /// The id of the request.
         #[arg(value_parser = numbers::id)]
         id: u64,
-        /// Your findings. They become part of the report.
+        /// Your findings. They become part of the report. On a terminal, you are asked for them.
         #[arg(long, value_name = "TEXT")]
-        notes: String,
+        notes: Option<String>,
     },
     /// List requests, the newest first.
     #[command(after_help = "Examples:\n  holdfast break-glass list --open")]
@@ -116,10 +118,24 @@ impl Command {
             Command::Deny(close) => ("deny", close.id, service.deny(close.message()).await),
             Command::Withdraw(close) => ("withdraw", close.id, service.withdraw(close.message()).await),
             Command::End(close) => ("end", close.id, service.end(close.message()).await),
-            Command::Review { id, notes } => ("review", id, service.review(v1::ReviewBreakGlassRequest { id, notes }).await),
+            Command::Review { id, notes } => {
+                let notes = notes.map_or_else(|| ask_for_notes(id), Ok)?;
+                ("review", id, service.review(v1::ReviewBreakGlassRequest { id, notes }).await)
+            }
         };
         status::print_change(session, &changed.doing(|| format!("{verb} the request {id}"))?)
     }
+}
+
+fn ask_for_notes(id: u64) -> Result<String, Failure> {
+    if !io::stdin().is_terminal() {
+        let next = format!("read `holdfast break-glass report {id}`, then add --notes '…'");
+        return Err(Failure::usage("nothing was signed off", "a review needs your findings", next));
+    }
+    output::to_stderr(&format!("Read `holdfast break-glass report {id}` first. Your findings, in one line:"));
+    let mut notes = String::new();
+    io::stdin().read_line(&mut notes)?;
+    Ok(notes.trim().to_owned())
 }
 
 async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -> Result<(), Failure> {
