@@ -152,7 +152,7 @@ impl Node {
         let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
         let transport = GrpcTransport::new(channels.clone(), opened.epoch.clone());
         let (acknowledged, awaited) = (transport.acknowledged().clone(), transport.awaited_commits().clone());
-        let replica = Replica::start(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
+        let replica = Replica::start_grpc(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
         let replica = replica.map_err(failed("start replication"))?;
         let (desk, submissions) = mpsc::channel::<Submission>(proposer::QUEUE_MAX);
         let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());

@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use openraft::{
     Instant, LinearizerOption, RaftNetworkFactory, ReadPolicy,
     async_runtime::watch::WatchReceiver,
@@ -38,7 +39,7 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::{StateMachine, encode_position},
     status::{self, ReplicaStatus},
-    transport::{Inbox, LostLog},
+    transport::{Inbox, LostLog, grpc::GrpcTransport},
     types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote},
 };
 
@@ -100,6 +101,20 @@ pub enum ReadError {
 }
 
 impl Replica {
+    /// [`start`](Replica::start) with the transport that servers use.
+    ///
+    /// It is not generic, so openraft is compiled with this crate and its optimization level, and not again with each caller.
+    #[must_use]
+    pub fn start_grpc(
+        id: u64,
+        config: ReplicaConfig,
+        wal: Wal,
+        machine: Arc<dyn Machine>,
+        transport: GrpcTransport,
+    ) -> BoxFuture<'static, Result<Replica, StartError>> {
+        Box::pin(Replica::start(id, config, wal, machine, transport))
+    }
+
     /// Starts the replica of node `id`. Returns when every entry known to be committed is applied again; leadership and the
     /// rest arrive later, see [`watch_role`](Replica::watch_role).
     ///
