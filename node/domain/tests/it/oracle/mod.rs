@@ -4,7 +4,7 @@
 //! hour is a minute of the week. 500 random worlds are asked 200 random questions each; `HOLDFAST_ORACLE_WORLDS=5000` for more.
 
 mod book;
-mod dice;
+pub(crate) mod dice;
 
 use book::{Book, CAPABILITIES, PLACES, Question, universe};
 use dice::Dice;

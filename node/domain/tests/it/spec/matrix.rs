@@ -95,7 +95,7 @@ fn verdict(asked: &Asked, operation: Operation) -> &'static str {
         // Founding again: nobody may, and no policy says so.
         Err(_) if operation == Operation::Found => "never",
         // Whom a plan does not concern is told that there is none.
-        Err(Rejection::NotFound { what, .. }) if what == "promotion" => "-",
+        Err(Rejection::NotFound { what, .. }) if what == "promotion" || what.starts_with("break-glass") => "-",
         Err(rejection) => panic!("{}: {rejection}", operation.word()),
     }
 }
@@ -176,7 +176,8 @@ fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to
         };
         let allowed: Vec<_> = HOLDERS.iter().filter(|(who, _)| *who != "root" && CELLS[&(*operation, *who)] == "yes").collect();
         let Some(capability) = operation.capability() else {
-            let needed = allowed.len() < HOLDERS.len() - 2 && !UNMAPPED.contains(operation);
+            let needed =
+                allowed.len() < HOLDERS.len() - 2 && !UNMAPPED.contains(operation) && !break_glass::BY_NAME.contains(operation);
             assert!(!needed, "{} needs something, and the map names nothing", operation.word());
             continue;
         };
@@ -252,7 +253,9 @@ fn whoever_has_lost_his_rights_is_shown_nothing_of_any_area_by_asking_again() {
     world.rule("eve", None, &every, "*", false);
     // Some requests give on what she has to hold herself.
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
-    for operation in Operation::ALL.iter().filter(|operation| !ANSWERED_AGAIN.contains(operation)) {
+    for operation in
+        Operation::ALL.iter().filter(|operation| !ANSWERED_AGAIN.contains(operation) && !break_glass::BY_NAME.contains(operation))
+    {
         let Sample::Asked(request) = sample(*operation) else { continue };
         let mut world = world.clone();
         let command = request(&mut world);

@@ -4,6 +4,7 @@
 
 mod access;
 mod archive;
+mod break_glass;
 mod conditions;
 mod environments;
 mod founding;
@@ -45,4 +46,4 @@ use words::*;
 use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
-const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation];
+const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation, break_glass::of_operation];

@@ -36,6 +36,7 @@ const NAMING: &[Operation] = &[
     Operation::SshRolePut,
     Operation::PkiCreate,
     Operation::PkiRolePut,
+    Operation::BreakGlassProfilePut,
     Operation::ScanConsent,
 ];
 
