@@ -7,6 +7,7 @@ mod api;
 mod archive;
 mod asking;
 mod bad_input;
+mod break_glass_failover;
 mod certificates;
 mod command_line;
 mod daily;
