@@ -1,4 +1,4 @@
-// The browser tests. Those whose name starts with "quick" run in CI. The last suite stops nodes.
+// The browser tests. Those whose name starts with "quick" run in CI.
 import "./suites/accessibility.js";
 import "./suites/session.js";
 import "./suites/logins.js";
@@ -8,4 +8,4 @@ import "./suites/approvals.js";
 import "./suites/access.js";
 import "./suites/operations.js";
 import "./suites/speed.js";
-import "./suites/outages.js";
+import "./suites/three-nodes.js";

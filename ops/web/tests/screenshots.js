@@ -18,7 +18,8 @@ const LOOKS = [
 ];
 
 const [wanted, directory] = [process.argv.slice(2), join(ROOT, "target/web-screenshots")];
-const [cluster, browser] = await Promise.all([Cluster.start(), launchBrowser()]);
+const cluster = await Cluster.start(1);
+const browser = await launchBrowser();
 mkdirSync(directory, { recursive: true });
 mkdirSync(join(ROOT, "ops/docs/images"), { recursive: true });
 try {

@@ -15,7 +15,7 @@ scenario("three browsers complete a break-glass together", async (open) => {
   });
   await admin.page.close();
 
-  const [requester, first, second] = [await open("developer"), await open("security", { node: 2 }), await open("team-lead")];
+  const [requester, first, second] = [await open("developer"), await open("security"), await open("team-lead")];
   await requester.go("approvals/break-glass");
   await requester.click("Request access orders");
   await requester.submit("Request", { Reason: "Checkout is down", Duration: "10m" });

@@ -25,7 +25,11 @@ function totp(uri, offset) {
 }
 
 scenario("login with a second factor needs its code, and leads to the page that was asked for", async (open) => {
-  await cluster.api("POST /users", { name: "careful", password: cluster.password, grants: { roles: ["developers"] } });
+  await cluster.api("POST /users", {
+    name: "careful",
+    password: cluster.password,
+    grants: { roles: ["developers"], ttl_ms: 3_600_000 },
+  });
   const { uri } = await cluster.api("POST /users/careful/totp", {});
   await cluster.api("POST /users/careful/totp/confirm", { code: totp(uri, 0) });
   const tab = await open(null);

@@ -91,7 +91,7 @@ scenario(
   { needs: "redis-server" },
 );
 
-scenario("an alert is acknowledged, a snapshot saved, the leader changed and the API looked up", async (open) => {
+scenario("an alert is acknowledged, a snapshot saved and the API looked up", async (open) => {
   const tab = await open();
   const alert = (await cluster.api("GET /alerts?open_only=true")).alerts.at(-1);
   await tab.go("alerts");
@@ -103,12 +103,6 @@ scenario("an alert is acknowledged, a snapshot saved, the leader changed and the
   await tab.click("Save a snapshot now");
   await tab.sees("Saved a snapshot");
   await tab.sees((await cluster.api("GET /snapshots")).entries.at(-1).file);
-
-  const next = (await cluster.api("GET /cluster")).leader_id === 2 ? 1 : 2;
-  await tab.go("cluster");
-  await tab.click(`Make leader node ${next}`);
-  await tab.submit("Transfer");
-  await eventually(async () => (await cluster.api("GET /cluster")).leader_id === next);
 
   await tab.go("api");
   await tab.fill({ "Search endpoints": "post rollback" });

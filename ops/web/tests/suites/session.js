@@ -1,20 +1,15 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { basePort, BIN, eventually, kill, launch } from "../support/cluster.js";
-import { cluster, IDLE_NODE, IDLE_SECONDS, scenario } from "../support/harness.js";
+import { cluster, scenario } from "../support/harness.js";
+import { cookieOf, statusWith, UI } from "../support/session.js";
 
-const UI = { "x-holdfast-ui": "1" };
-const statusWith = async (headers, node = 1) =>
-  (await cluster.send("GET /api/v1/tokens/self", { token: null, headers, node })).status;
-const cookieOf = async ({ context }) => (await context.cookies()).map(({ name, value }) => `${name}=${value}`).join("; ");
-
-scenario("quick: the cookie works on every node, but only for the UI's own requests", async () => {
+scenario("quick: the cookie is encrypted, and works only for the UI's own requests", async () => {
   const [header] = (await cluster.send("POST /ui/session", { headers: UI })).headers["set-cookie"];
   const [cookie] = header.split(";");
   assert.match(header, /^__Host-holdfast-\w+=[\w-]+; Path=\/; Max-Age=900; Secure; HttpOnly; SameSite=Strict$/);
   assert(!Buffer.from(cookie.split("=")[1], "base64url").includes(cluster.root.slice(-16)), "the token is encrypted");
-  for (const node of [1, 2, 3]) assert.equal(await statusWith({ cookie, ...UI }, node), 200);
+  assert.equal(await statusWith({ cookie, ...UI }), 200);
   assert.equal(await statusWith({ cookie }), 401);
   assert.equal(await statusWith({ cookie, ...UI, "sec-fetch-site": "same-site" }), 401);
   assert.equal(await statusWith({ cookie: cookie.slice(0, -8) + "AAAAAAAA", ...UI }), 401);
@@ -34,26 +29,6 @@ scenario("quick: pages have a strict content security policy, and other clients 
   assert.equal((await cluster.send("GET /ui/", { headers: { "if-none-match": headers.etag } })).status, 304);
   assert.equal((await cluster.send("GET /", { headers: { accept: "text/html" } })).headers.location, "/ui/");
   assert.equal((await cluster.send("GET /")).json().reason, "not-found");
-});
-
-scenario("a page of another origin cannot use the session", async (open) => {
-  const tab = await open();
-  // Another node is the same site, so the browser does send the cookie from there.
-  await tab.page.goto(`${cluster.url(2)}/healthz`);
-  const url = `${cluster.url()}/api/v1/alerts/test`;
-  const tests = async () =>
-    (await cluster.api("GET /alerts")).alerts.filter(({ kind }) => kind === "test").map(({ count }) => count);
-  const before = await tests();
-  const [response] = await Promise.all([
-    tab.page.waitForResponse(url),
-    tab.page.evaluate((url) => void fetch(url, { method: "POST", mode: "no-cors", credentials: "include" }), url),
-  ]);
-  assert.equal(response.status(), 401);
-  await assert.rejects(
-    tab.page.evaluate(([url, headers]) => fetch(url, { method: "POST", headers, credentials: "include" }), [url, UI]),
-    /Failed to fetch/,
-  );
-  assert.deepEqual(await tests(), before);
 });
 
 scenario("logging out revokes the token of a password login, but not a pasted token", async (open) => {
@@ -80,15 +55,6 @@ scenario("a revoked token leads to the login page", async (open) => {
   await cluster.api(`DELETE /tokens/${details.accessor}`);
   await tab.click("Secrets");
   await tab.sees("Your session has expired or was revoked");
-});
-
-scenario("activity extends a session, and inactivity ends it in the page and on the node", async (open) => {
-  const tab = await open("root", { node: IDLE_NODE });
-  for (let second = 0; second < IDLE_SECONDS + 2; second++) await Promise.all([tab.page.keyboard.press("Shift"), sleep(1000)]);
-  const cookie = await cookieOf(tab);
-  assert.equal(await statusWith({ cookie, ...UI }), 200);
-  await tab.sees("logged out after a period of inactivity");
-  assert.equal(await statusWith({ cookie, ...UI }), 401);
 });
 
 scenario("the link of holdfastd dev --sample logs in once", async (open) => {

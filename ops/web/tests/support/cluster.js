@@ -1,4 +1,4 @@
-// A real cluster of three server processes, filled with the example data of `holdfastd dev --sample`.
+// A real cluster of server processes, filled with the example data of `holdfastd dev --sample`.
 import { execFileSync, spawn } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
@@ -51,8 +51,7 @@ const isFree = (port) =>
 export async function basePort() {
   for (;;) {
     const base = randomInt(20_000, 30_000);
-    if ((await Promise.all([0, 1, 2, 3, 101, 102, 103, 201, 202, 203].map((offset) => isFree(base + offset)))).every(Boolean))
-      return base;
+    if ((await Promise.all([0, 1, 2, 3, 101, 102, 103].map((offset) => isFree(base + offset)))).every(Boolean)) return base;
   }
 }
 
@@ -63,16 +62,22 @@ export class Cluster {
   tokens = new Map();
 
   /** `settings` has extra settings for each node id. */
-  static async start(settings = {}) {
-    const cluster = new Cluster();
-    cluster.port = await basePort();
-    execFileSync(join(BIN, "holdfastd"), ["kit", "--out", cluster.file("kit"), "--port", String(cluster.port)]);
-    cluster.ca = readFileSync(cluster.file("kit/ca.pem"));
-    cluster.root = readFileSync(cluster.file("kit/root-token"), "utf8").trim();
-    for (const id of [1, 2, 3]) cluster.startNode(id, settings[id]);
-    for (const id of [1, 2, 3]) await cluster.ready(id);
-    await cluster.loadSample();
-    return cluster;
+  static async start(size, settings = {}) {
+    const [cluster, ids] = [new Cluster(), [1, 2, 3].slice(0, size)];
+    const port = (cluster.port = await basePort());
+    const nodes = ids.flatMap((id) => ["--node", `id=${id},zone=${"abc"[id - 1]},client=127.0.0.1:${port + id},peer=127.0.0.1:${port + 100 + id}`]);
+    try {
+      execFileSync(join(BIN, "holdfastd"), ["kit", "--out", cluster.file("kit"), ...nodes]);
+      cluster.ca = readFileSync(cluster.file("kit/ca.pem"));
+      cluster.root = readFileSync(cluster.file("kit/root-token"), "utf8").trim();
+      for (const id of ids) cluster.startNode(id, settings[id]);
+      for (const id of ids) await cluster.ready(id);
+      await cluster.loadSample();
+      return cluster;
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
   }
 
   file = (name) => join(this.directory, name);

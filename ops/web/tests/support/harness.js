@@ -1,6 +1,6 @@
-// One cluster and one browser for all tests, which run one after another.
+// Tests run one after another, and share a cluster and a browser.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { findProgram, launchBrowser, openTab } from "./browser.js";
 import { Cluster } from "./cluster.js";
 
@@ -9,23 +9,29 @@ export const IDLE_NODE = 3;
 export const IDLE_SECONDS = 8;
 
 export let cluster;
-export let browser;
+let browser;
+let starting;
+let size;
 
-before(async () => {
-  [cluster, browser] = await Promise.all([
-    Cluster.start({ [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] }),
-    launchBrowser(),
-  ]);
-});
+/** Tests share a cluster until one needs another size. */
+async function prepare(nodes) {
+  browser ??= await launchBrowser();
+  if (nodes !== size) {
+    await cluster?.stop();
+    [size, starting] = [nodes, Cluster.start(nodes, { [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] })];
+  }
+  cluster = await starting;
+}
 after(() => Promise.all([browser?.close(), cluster?.stop()]));
 
 /** A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names a program. */
-export function scenario(name, body, { needs } = {}) {
+export function scenario(name, body, { needs, nodes = 1 } = {}) {
   test(name, async (context) => {
     if (needs && !findProgram(needs)) {
       assert(!process.env.CI, `${needs} is missing`);
       return context.skip(`NOT CHECKED: ${needs} is missing`);
     }
+    await prepare(nodes);
     const tabs = [];
     async function open(user = "root", { node = 1, origin = cluster.url(node), ...options } = {}) {
       const tab = await openTab(browser, origin, options);

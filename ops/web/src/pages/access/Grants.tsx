@@ -9,6 +9,9 @@ type Held = Pick<Grants, "policies" | "roles">;
 
 export const grantsOf = (form: FormValues): Held => ({ policies: form.list("policies"), roles: form.list("roles") });
 
+/** The grants of a new user or machine. */
+export const loginGrantsOf = (form: FormValues) => ({ ...grantsOf(form), ttl_ms: form.duration("ttl") });
+
 export function GrantFields({ held }: { held?: Held }) {
   return (
     <div class="fields">

@@ -7,10 +7,10 @@ import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Time } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
-import { DeleteButton, EditGrants, GrantFields, GrantList, grantsOf } from "./Grants";
+import { DeleteButton, EditGrants, GrantFields, GrantList, loginGrantsOf } from "./Grants";
 
 async function create(form: FormValues) {
-  await change("POST", "/machines", { name: form.text("name"), grants: grantsOf(form) });
+  await change("POST", "/machines", { name: form.text("name"), grants: loginGrantsOf(form) });
   return `Created ${form.text("name")}.`;
 }
 
@@ -44,6 +44,7 @@ export function Machines() {
       <FormDialog title="New machine" submit="Create" onSubmit={create}>
         <Field label="Name" name="name" required />
         <GrantFields />
+        <Field label="Lifetime of a login" name="ttl" initial="1h" required />
       </FormDialog>
     </DialogButton>
   );

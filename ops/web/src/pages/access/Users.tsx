@@ -7,7 +7,7 @@ import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
-import { DeleteButton, EditGrants, GrantFields, GrantList, grantsOf } from "./Grants";
+import { DeleteButton, EditGrants, GrantFields, GrantList, loginGrantsOf } from "./Grants";
 
 const isLocked = ({ locked_until }: User) => Date.parse(locked_until ?? "") > Date.now();
 
@@ -15,7 +15,7 @@ async function create(form: FormValues) {
   await change("POST", "/users", {
     name: form.text("name"),
     password: form.raw("password"),
-    grants: grantsOf(form),
+    grants: loginGrantsOf(form),
     requires_totp: form.has("totp"),
   });
   return `Created ${form.text("name")}.`;
@@ -51,6 +51,7 @@ export function Users() {
         <Field label="Name" name="name" required />
         <Field label="Password" name="password" type="password" autoComplete="new-password" required />
         <GrantFields />
+        <Field label="Lifetime of a login" name="ttl" initial="8h" required />
         <Checkbox name="totp">Require a second factor, enrolled with holdfast user totp enrol</Checkbox>
       </FormDialog>
     </DialogButton>
