@@ -64,6 +64,16 @@ impl Candidate {
         Some(Candidate { text: Zeroizing::new(text.to_owned()), offset: end - WINDOW_BYTES })
     }
 
+    /// Moves the window over a short password in a connection string, whose end alone is no secret and would match sample configuration.
+    fn covering(mut self, password: Option<&str>) -> Candidate {
+        let end = password
+            .filter(|password| !password.is_empty())
+            .and_then(|password| Some(self.text.rfind(password)? + password.len()));
+        let is_printable = |offset: &usize| self.text.as_bytes()[*offset..][..WINDOW_BYTES].iter().all(u8::is_ascii_graphic);
+        self.offset = end.map(|end| end.saturating_sub(WINDOW_BYTES)).filter(is_printable).unwrap_or(self.offset);
+        self
+    }
+
     pub(super) fn window(&self) -> &[u8; WINDOW_BYTES] {
         self.text.as_bytes()[self.offset..].first_chunk().expect("the window was chosen inside the text")
     }
@@ -87,7 +97,7 @@ pub(super) fn candidates(plaintext: &SecretBytes, structured: bool, origin: Orig
     let strong = strong.filter_map(Candidate::new).filter(Candidate::may_be_random);
     let consented = password.into_iter().chain(texts.iter().map(|text| text.trim())).filter(|_| origin.has_consent);
     let mut found: Vec<Candidate> = Vec::new();
-    for candidate in strong.chain(consented.filter_map(Candidate::new)) {
+    for candidate in strong.chain(consented.filter_map(Candidate::new).map(|whole| whole.covering(password))) {
         // A text that contains an indexed part is found by that part.
         if !found.iter().any(|known| candidate.text.contains(known.text.as_str())) {
             found.push(candidate);
@@ -175,6 +185,13 @@ mod tests {
         assert_eq!(indexed(&format!("A=1\nTOKEN={token}\n"), Origin::default()), [token.as_str()]);
         assert_eq!(indexed(&format!("Bearer {token}"), CONSENTED), [token]);
         assert!(indexed(&format!("npm_{}", "x".repeat(36)), Origin::default()).is_empty());
+    }
+
+    #[test]
+    fn the_window_of_a_connection_string_covers_its_short_password() {
+        let text = format!("postgres://orders:{}@db.shop.internal:5432/orders?sslmode=require", &digits(1)[..10]);
+        let found = candidates(&text.into(), false, CONSENTED);
+        assert!(found.len() == 1 && found[0].window().ends_with(&digits(1).as_bytes()[..10]));
     }
 
     #[test]
