@@ -44,6 +44,7 @@ mod roots;
 mod rotation;
 mod rotation_end_state;
 mod rust_guide;
+mod scan;
 mod seal;
 mod seal_kinds;
 mod self_repair;

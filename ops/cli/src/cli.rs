@@ -159,12 +159,12 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         // node's data may not read the profile of whoever became him.
         Command::Completion(_)
         | Command::Man(_)
-        | Command::Scan(_)
         | Command::Version
         | Command::ExitCodes
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })
         | Command::Cluster(cluster::Command::Join(_))
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
+        Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
         _ => Session::new(cli.globals.clone(), &|name| Some(bare_value(&std::env::var(name).ok()?).to_owned()))?,
     })
 }

@@ -57,6 +57,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("rotate schedule", &["ca", "days"], &["!generate", "generate=tls"], "unless a certificate is generated"),
     needs("rotate schedule", &["name"], &["!generate", "generate=tls", "generate=ssh-key"], "on a password or token"),
     needs("run", &["signal", "stop-timeout"], &["watch"], "without --watch"),
+    needs("scan", &["prefix"], &["own"], "without --own"),
     needs("template", &["mode", "owner", "group", "exec", "watch"], &["out"], "without --out"),
     needs("template", &["exec-timeout"], &["exec"], "without --exec"),
     needs("token create", &["max-ttl"], &["renewable", "!ttl"], "on a token with --ttl that cannot be renewed. Add --renewable"),

@@ -1,5 +1,7 @@
 //! `holdfast scan`.
 
+mod consent;
+mod own;
 mod report;
 
 use std::{
@@ -21,6 +23,7 @@ Examples:
   holdfast scan --history
   holdfast scan --update-baseline                 accept the current findings
   kubectl logs orders | holdfast scan -
+  holdfast scan --own -e production /var/log/app  also the values that the cluster stores
 
 The exit code is 0 if nothing was found, 11 if secrets were found, and 9 if none were found but some input could not be read.
 No output contains a value. To accept one finding, write `holdfast:allow` in a comment on its line.";
@@ -64,10 +67,18 @@ pub(crate) struct Scan {
     /// Also write the report to this file as SARIF 2.1.0.
     #[arg(long, value_name = "FILE")]
     sarif: Option<PathBuf>,
+    /// Also look for the values that are stored in the environment. Each one found is recorded and raises an alert. No text is sent.
+    #[arg(long)]
+    own: bool,
+    /// With --own: only the secrets in this folder.
+    #[arg(long, value_name = "FOLDER", requires = "own")]
+    prefix: Option<String>,
 }
 
 #[derive(Subcommand)]
 enum Command {
+    /// Let --own look for values that Holdfast did not generate, or list these consents.
+    Consent(consent::Consent),
     /// Install a Git pre-commit hook that refuses commits that add a secret.
     #[command(after_help = "Examples:\n  holdfast scan install-hook")]
     InstallHook,
@@ -91,15 +102,27 @@ enum Level {
 }
 
 impl Scan {
+    /// Other scans read no connection settings, so they work where a profile is broken.
+    pub(crate) fn needs_cluster(&self) -> bool {
+        self.own || matches!(self.command, Some(Command::Consent(_)))
+    }
+
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match &self.command {
+            Some(Command::Consent(consent)) => return consent.run(session).await,
             Some(Command::InstallHook) => return install_hook(session),
             Some(Command::ListRules { rules }) => return list_rules(session, rules),
             None => {}
         }
         let source = self.source()?;
         let (baseline_file, mut baseline) = self.open_baseline(&source)?;
-        let scanner = self.scanner()?;
+        let mut scanner = self.scanner()?;
+        let mut own = None;
+        if self.own {
+            let values = own::OwnValues::export(session, self.prefix.clone().unwrap_or_default()).await?;
+            scanner = values.add_to(scanner);
+            own = Some(values);
+        }
         let mut report = scan_with_progress(session, scanner, &source);
         if self.update_baseline {
             let what = format!("cannot write {}", baseline_file.display());
@@ -107,6 +130,9 @@ impl Scan {
             session.out.note(&format!("updated {}", baseline_file.display()));
         }
         baseline.apply(&source, &mut report);
+        if let Some(own) = own {
+            own.confirm(session, &mut report).await;
+        }
         if let Some(file) = &self.sarif {
             let written = fs::write(file, format!("{:#}\n", ops_scan::sarif(&report)));
             written.map_err(|error| Failure::io(format!("cannot write {}", file.display()), &error))?;
