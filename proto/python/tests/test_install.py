@@ -73,5 +73,7 @@ def test_from_a_git_url_the_error_says_how_to_get_the_server_and_then_it_works(b
     assert "install the holdfast-bin wheel" in python("-c", examples("python.md")[0], check=False).stderr
     Path("venv/bin/holdfastd").symlink_to(built / "holdfastd")
     assert python("-c", examples("python.md")[0]).stdout == "hunter2\n"
-    heavy = "import sys, holdfast; print(sorted({'httpx2', 'asyncio', 'ssl', 'subprocess', 'pydantic'} & set(sys.modules)))"
+    heavy = (
+        "import sys, holdfast; print(sorted({'httpx2', 'asyncio', 'ssl', 'subprocess', 'uuid', 'pydantic'} & set(sys.modules)))"
+    )
     assert python("-c", heavy).stdout == "[]\n"

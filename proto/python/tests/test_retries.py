@@ -1,5 +1,6 @@
 import contextlib
 import socket
+import uuid
 
 import pytest
 
@@ -28,7 +29,8 @@ def test_an_error_says_whether_the_change_may_have_been_made(connect, relay):
     relay.cut()
     with pytest.raises(holdfast.BackendUnavailableError) as raised:
         connect(relay.address, timeout=0.2).put("key", "1")
-    assert raised.value.request_id and not raised.value.outcome_unknown
+    assert not raised.value.outcome_unknown
+    assert str(uuid.UUID(raised.value.request_id, version=4)) == raised.value.request_id
 
     relay.is_down = False
     client = connect(relay.address, timeout=1)

@@ -1,9 +1,9 @@
 """Sends requests to the cluster: retries with one request ID, fails over between nodes, and raises typed errors."""
 
 import json
+import os
 import random
 import time
-import uuid
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
@@ -166,7 +166,7 @@ class Transport:
             await self.runtime.sleep(pause)
             if request.url.startswith("/login/"):
                 # The cluster does not repeat the answer to a login, so each attempt is a request of its own.
-                headers = {**headers, "idempotency-key": str(uuid.uuid4())}
+                headers = {**headers, "idempotency-key": _request_id()}
 
     def _leave(self, node: int) -> None:
         if self._node == node:
@@ -174,12 +174,19 @@ class Transport:
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
-    headers = {"user-agent": "holdfast-python", "idempotency-key": str(uuid.uuid4())}
+    headers = {"user-agent": "holdfast-python", "idempotency-key": _request_id()}
     if token:
         headers["authorization"] = f"Bearer {token}"
     if body is not None:
         headers["content-type"] = "application/json"
     return Request(method, target, headers, None if body is None else _wire.body(body), timeout)
+
+
+def _request_id() -> str:
+    """A random UUID (RFC 9562, version 4). Importing `uuid` for it would add about a tenth to the time of `import holdfast`."""
+    digits = os.urandom(16).hex()
+    variant = "89ab"[int(digits[16], 16) % 4]
+    return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-{variant}{digits[17:20]}-{digits[20:]}"
 
 
 def _document(content: bytes) -> Json:
