@@ -1,4 +1,4 @@
-"""One real three-node cluster for all tests in this folder, and a base class that runs `holdfast` against it.
+"""One real node for all tests in this folder, and a base class that runs `holdfast` against it.
 
 HOLDFAST_BIN=target/debug python3 -m unittest discover -s ops/cli/e2e
 """
@@ -20,7 +20,6 @@ from typing import Any
 
 REPOSITORY = Path(__file__).resolve().parents[3]
 BIN = Path(os.environ.get("HOLDFAST_BIN", REPOSITORY / "target/debug")).resolve()
-NODES = (1, 2, 3)
 # Before a command: its process is killed when the tests end, in whatever way.
 TIED = ("setpriv", "--pdeathsig", "KILL")
 Result = subprocess.CompletedProcess[str]
@@ -47,22 +46,28 @@ def openssl(folder: Path, line: str, data: bytes = b"") -> bytes:
 
 
 class Cluster:
-    def __init__(self) -> None:
+    def __init__(self, size: int) -> None:
+        self.ids = range(1, size + 1)
         self.home = Path(tempfile.mkdtemp(prefix="holdfast-e2e-"))
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
         atexit.register(shutil.rmtree, self.home)
-        atexit.register(self.kill, *NODES)
-        ports = free_ports(6)
-        plans = [f"--node=id={n},zone=z{n},client=127.0.0.1:{ports.pop()},peer=127.0.0.1:{ports.pop()}" for n in NODES]
+        atexit.register(self.kill, *self.ids)
+        ports = free_ports(2 * size)
+        plans = [f"--node=id={n},zone=z{n},client=127.0.0.1:{ports.pop()},peer=127.0.0.1:{ports.pop()}" for n in self.ids]
         subprocess.run([BIN / "holdfastd", "kit", "--out", self.home / "kit", *plans], check=True, capture_output=True)
         key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
         openssl(self.home, f"req -x509 {key} -subj /CN=clients -keyout client-ca.key -out client-ca.pem")
-        self.variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOLDFAST_CONFIG": str(self.home / "kit/client.toml")}
+        self.variables = {
+            "PATH": f"{BIN}:{os.environ['PATH']}",
+            "HOLDFAST_CONFIG": str(self.home / "kit/client.toml"),
+            # On a busy machine, a slow answer must be neither an error nor a reason to use a session's cache.
+            "HOLDFAST_TIMEOUT": "60s",
+        }
         self.start()
 
     def start(self) -> None:
         """Starts the nodes that do not run, and waits for a leader."""
-        for node in set(NODES) - self.nodes.keys():
+        for node in set(self.ids) - self.nodes.keys():
             command = [*TIED, BIN / "holdfastd", "server", "--config", self.home / f"kit/node{node}/holdfast.toml"]
             with (self.home / f"node{node}.log").open("ab") as log:
                 settings = ["--set", f"tls.client_ca={self.home / 'client-ca.pem'}"]
@@ -77,15 +82,18 @@ class Cluster:
 
 
 @functools.cache
-def cluster() -> Cluster:
-    return Cluster()
+def shared_cluster() -> Cluster:
+    return Cluster(1)
 
 
 class Case(unittest.TestCase):
     """Each test has a home folder, and in `self.app` a folder of secrets and a name of its own."""
 
+    def start_cluster(self) -> Cluster:
+        return shared_cluster()
+
     def setUp(self) -> None:
-        self.cluster = cluster()
+        self.cluster = self.start_cluster()
         self.home = Path(tempfile.mkdtemp(dir=self.cluster.home)).resolve()
         self.app = f"t{os.urandom(4).hex()}"
         self.variables: dict[str, str] = {

@@ -9,7 +9,7 @@ import socket
 import subprocess
 import time
 
-from harness import REPOSITORY, Case, free_ports, openssl, until
+from harness import REPOSITORY, Case, Cluster, free_ports, openssl, until
 
 TEMPLATE = '[[template]]\ncontents = \'{{ secret("$APP/key") }}\'\ndestination = "out"\n'
 
@@ -18,7 +18,7 @@ def base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
-class Agent(Case):
+class AgentCase(Case):
     def setUp(self):
         super().setUp()
         self.put("key", "one")
@@ -32,9 +32,16 @@ class Agent(Case):
     def operations(self) -> list[str]:
         return [record["operation"] for record in self.records("--actor machine/$APP --oldest-first")]
 
+
+class Failover(AgentCase):
+    def start_cluster(self) -> Cluster:
+        cluster = Cluster(3)
+        self.addCleanup(cluster.kill, *cluster.ids)
+        return cluster
+
     def test_it_follows_changes_through_the_loss_of_the_leader_without_polling(self):
         self.put("other", "fine")
-        other = '[[template]]\nsecret = "$APP/other"\ndestination = "other"\n'
+        other = '[[template]]\nsecret = "/$APP/other"\ndestination = "other"\n'
         self.write("agent.toml", self.machine() + TEMPLATE + 'command = "cat out >> ran"\n' + other)
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
             systemd.bind(str(self.home / "notify"))
@@ -46,11 +53,9 @@ class Agent(Case):
         time.sleep(1.5)
         self.assertEqual(self.operations(), before)
 
-        self.addCleanup(self.cluster.start)
         self.cluster.kill(self.json("holdfast cluster status")["leader_id"])
         self.put("key", "two")
         self.expect("ran", "onetwo")
-        self.cluster.start()
 
         self.sh("holdfast rm $APP/key --yes")
         self.put("other", "still served")
@@ -65,6 +70,8 @@ class Agent(Case):
         agent.terminate()
         self.assertEqual((agent.wait(), self.operations()[-1]), (0, "token.revoke"))
 
+
+class Agent(AgentCase):
     def test_it_renews_its_token_and_logs_in_again_at_the_limit(self):
         self.write("agent.toml", self.machine("--ttl 2s --max-ttl 4s") + 'token_sink = "sink"\n' + TEMPLATE)
         self.spawn("holdfast agent --config agent.toml")
@@ -90,7 +97,7 @@ class Agent(Case):
         )
         self.spawn("holdfast agent --config agent.toml")
         self.expect("answers", "PONG\nPONG")
-        self.assertIn("lease.renew", self.operations())
+        until("it has renewed a lease", lambda: "lease.renew" in self.operations())
 
     def test_an_init_container_logs_in_with_a_certificate_or_a_signed_token(self):
         authority = f"-CA {self.cluster.home}/client-ca.pem -CAkey {self.cluster.home}/client-ca.key"

@@ -32,6 +32,12 @@ class Variables(Case):
         self.fails(0, f"no secrets below {self.app}/typo", f"{folders} --prefix $APP/typo -- true")
         self.fails(2, "--keep-case", f"{folders} --only TF_VAR_pw -- true")
 
+    def test_a_leading_slash_changes_nothing_and_a_slash_alone_is_not_the_whole_environment(self):
+        self.put("db/key", "one")
+        for prefix in ["/$APP", "/$APP/", "development:/$APP"]:
+            self.assertEqual(self.sh(f"holdfast run --prefix {prefix} -- printenv DB_KEY"), "one\n")
+        self.assertEqual(self.fails(2, "omit the folder", "holdfast run --prefix / -- echo started").stdout, "")
+
     def test_a_wrong_reference_starts_nothing(self):
         self.put("login", {"user": "ana"})
         for code, words, value in [

@@ -3,9 +3,10 @@
 import base64
 import hashlib
 import json
+from datetime import datetime
 from pathlib import Path
 
-from harness import NODES, Case, until
+from harness import Case, until
 
 PROJECT = """environment = "development"
 prefixes = ["$APP"]
@@ -41,7 +42,7 @@ class Sessions(Case):
         self.assertEqual([word for word in (b"hunter2", base64.b64encode(b"hunter"), self.app.encode()) if word in cache], [])
 
         self.addCleanup(self.cluster.start)
-        self.cluster.kill(*NODES)
+        self.cluster.kill(*self.cluster.ids)
         started = self.fails(0, "offline: using secrets cached", "cd config && holdfast run --timeout 1s -- printenv KEY")
         self.assertEqual(started.stdout, "hunter2-dev\n")
         self.fails(7, "not in the session's cache", "holdfast run --offline --prefix elsewhere -- true")
@@ -98,7 +99,15 @@ class Sessions(Case):
         self.fails(7, "has no cache", "holdfast run --offline -- true")
 
     def test_expiry_wipes_everything_without_a_command(self):
-        self.assertEqual(self.sh("holdfast session start --ttl 4s > /dev/null && cat config/app.conf"), "key=hunter2-dev")
+        self.assertEqual(self.sh("holdfast session start --ttl 10m > /dev/null && cat config/app.conf"), "key=hunter2-dev")
+        record = json.loads((self.folder / "session.json").read_text())
+        token = json.loads(self.sh("holdfast token lookup -o json", HOLDFAST_TOKEN=(self.folder / "token").read_text()))
+        expires_at_ms, created_at_ms = (datetime.fromisoformat(token[name]).timestamp() * 1000 for name in ("expires", "created"))
+        self.assertEqual(round(expires_at_ms - created_at_ms), 600_000)
+        self.assertAlmostEqual(record["expires_at_ms"], expires_at_ms, delta=60_000)
+        # Instead of waiting, the expiry is moved.
+        (self.folder / "moved").write_text(json.dumps(record | {"expires_at_ms": round(created_at_ms)}))
+        (self.folder / "moved").replace(self.folder / "session.json")
         until("the session is wiped", lambda: not self.stored())
         self.fails(3, "no session", "holdfast session status")
 

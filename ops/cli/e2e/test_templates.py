@@ -25,6 +25,10 @@ class Templates(Case):
                 'ana 5433 true "ana"',
             ),
             ('{{ secret("holdfast://staging/$APP/login#user") }}{{ secret("never/read") if false }}', "ana"),
+            (
+                '{{ secret("staging:/$APP/login#user") }} {{ secret("/$APP/pw") }} {{ secrets("/$APP/") | length }}',
+                "ana a/b <'c'> 1",
+            ),
             ('{% for name, value in secrets("$APP") | items %}{{ name }}={{ value }};{% endfor %}', "pw=a/b <'c'>;"),
         ]:
             self.assertEqual(self.render(template), expected)
