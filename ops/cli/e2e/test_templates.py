@@ -51,6 +51,7 @@ class Templates(Case):
             self.write("t.j2", "new\n{{ " + expression + " }}")
             said = self.fails(code, words, "holdfast template t.j2 --out out --exec 'touch ran'").stderr
             self.assertNotIn("hunter2", said)
+        self.fails(2, "the template is empty", "echo | holdfast template - --out out --exec 'touch ran'")
         self.write("t.j2", "fine")
         self.fails(2, "template itself", "holdfast template t.j2 --out ./t.j2")
         self.assertEqual((self.read("out"), sorted(os.listdir(self.home))), ("old", ["out", "t.j2"]))

@@ -50,6 +50,10 @@ pub(crate) enum Body {
 impl Body {
     /// Checks the syntax.
     pub(crate) fn jinja(name: String, text: &str) -> Result<Body, Failure> {
+        // What a failed download or pipe leaves behind must not erase a working file.
+        if text.trim().is_empty() {
+            return Err(Failure::usage(format!("cannot render {name}"), "the template is empty", "check where it came from"));
+        }
         engine::check(&name, text)?;
         Ok(Body::Jinja { name, text: text.to_owned() })
     }
