@@ -183,6 +183,7 @@ impl Walk {
 }
 
 #[test]
+#[allow(clippy::print_stdout, reason = "a failure needs its seed")]
 fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_report() {
     let both = ["ana", "ben"].map(|who| Requester::Person(principal(who))).to_vec();
     let profile = Profile { requesters: both, approvers: approvers(&["ana", "ben", "cat", "dan", "puppet"]), ..profile() };
