@@ -9,8 +9,15 @@
 # shellcheck disable=SC2329 # phases are called by name
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# shellcheck source=ops/checks/moto.sh
+. ops/checks/moto.sh
 
-phases=(build verify scripts packages alerts rust timing aws doctests released newcomer compat rotation chaos sdk delivery)
+# Each of these has the machine to itself.
+exclusive=(build rust timing)
+# Then two lanes run side by side. The second has a lower priority, so it holds the phases without deadlines.
+first_lane=(doctests aws rotation chaos sdk delivery)
+second_lane=(verify scripts packages alerts released newcomer compat)
+phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
 # These need micromamba, and download several hundred MB.
 optional=(mysql kubernetes)
 
@@ -40,7 +47,7 @@ phase_packages() { partly "security advisories; ops/deny.sh says why" ops/deny.s
 phase_alerts() { partly "the alert rules; ops/check-alerts.sh says why" ops/check-alerts.sh; }
 phase_rust() { nextest "not (($timed) | $with_moto | $with_mysql | $with_kubernetes)"; }
 phase_timing() { nextest "$timed" --test-threads "$(nproc)"; }
-phase_aws() { ops/with-moto.sh bash -c 'ops/test-kms.sh && ops/test-s3.sh'; }
+phase_aws() { start_moto "$target"; nextest "$with_moto" --test-threads 2; }
 phase_doctests() { cargo test --workspace --doc --quiet; }
 phase_released() { ops/released/check.sh; }
 phase_newcomer() { ops/newcomer.sh; }
@@ -89,9 +96,25 @@ run() {
     set +e
     (set -e; "phase_$phase")
     # shellcheck disable=SC2181 # in a condition, `set -e` would have no effect in the subshell
-    [ $? = 0 ] || { result=FAILED; failed+=("$phase"); }
+    [ $? = 0 ] || result=FAILED
     set -e
     printf '%-11s %5d s  %s\n' "$phase" $((SECONDS - began)) "$result" | tee -a "$summary"
+}
+
+failed() { awk '$NF == "FAILED" { print $1 }' "$summary" | xargs; }
+
+# Runs all phases after the build.
+run_all() {
+    local name lane
+    for name in "${exclusive[@]:1}"; do run "$name"; done
+    (
+        renice --priority 5 --pid "$BASHPID" > /dev/null
+        for name in "${second_lane[@]}"; do run "$name"; done
+    ) > "$target/second-lane.log" 2>&1 &
+    lane=$!
+    for name in "${first_lane[@]}"; do run "$name"; done
+    wait "$lane"
+    cat "$target/second-lane.log"
 }
 
 if [ "${1:-}" = --list ]; then
@@ -102,19 +125,17 @@ for name in "$@"; do
     declare -F "phase_$name" > /dev/null || { echo "error: there is no phase \"$name\". Phases: $("$0" --list)" >&2; exit 2; }
 done
 
-summary=$(mktemp) unchecked=$(mktemp) failed=()
+summary=$(mktemp) unchecked=$(mktemp)
 trap 'rm -f "$summary" "$unchecked"' EXIT
-if [ $# = 0 ]; then
-    not_checked "the optional phases; run them with: ops/test.sh ${optional[*]}"
-    set -- "${phases[@]}"
-fi
+[ $# != 0 ] || not_checked "the optional phases; run them with: ops/test.sh ${optional[*]}"
 
 # Downloads overlap the build. Every phase but these three uses what it builds.
 ops/checks/install.sh &
 installer=$!
-if printf '%s\n' "$@" | grep -qvxE 'scripts|packages|alerts'; then run build; fi
+if printf '%s\n' "${@:-build}" | grep -qvxE 'scripts|packages|alerts'; then run build; fi
 wait "$installer" || { echo "error: ops/checks/install.sh could not install the tools of the tests" >&2; exit 1; }
-if [ ${#failed[@]} = 0 ]; then
+if [ -z "$(failed)" ]; then
+    [ $# != 0 ] || run_all
     for name in "$@"; do [ "$name" = build ] || run "$name"; done
 fi
 
@@ -122,4 +143,4 @@ printf '\n== summary\n'
 cat "$summary"
 printf '%-11s %5d s\n' total "$SECONDS"
 sort -u "$unchecked"
-[ ${#failed[@]} = 0 ] || { echo "error: to repeat what failed, run: ops/test.sh ${failed[*]}" >&2; exit 1; }
+[ -z "$(failed)" ] || { echo "error: to repeat what failed, run: ops/test.sh $(failed)" >&2; exit 1; }

@@ -12,6 +12,8 @@ const FIRST: u16 = 12_000;
 const COUNT: u16 = 20_000;
 /// So far from each other begin two processes with successive numbers; no factor of it is one of [`COUNT`].
 const APART: u64 = 1_013;
+/// The stored clusters of `ops/released` listen on fixed ports in this range.
+const RESERVED: std::ops::Range<u16> = 25_600..26_400;
 
 /// A port that was free just now. One process gets the same port again only after it has tried all others.
 ///
@@ -22,7 +24,8 @@ pub fn free() -> Result<u16, RigError> {
     // Processes start at different places, so that two runs rarely meet, also those that were started one right after the other.
     let start = u64::from(std::process::id()) * APART;
     let next = |_| FIRST + ((start + u64::from(TRIED.fetch_add(1, Ordering::Relaxed))) % u64::from(COUNT)) as u16;
-    let port = (0..COUNT).map(next).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    let port =
+        (0..COUNT).map(next).filter(|port| !RESERVED.contains(port)).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
     port.ok_or_else(|| RigError::new("find a port on loopback", "none is free"))
 }
 

@@ -1,4 +1,4 @@
-//! A cluster whose seal key AWS KMS keeps, against a server that speaks its protocol: `ops/test-kms.sh` starts it and runs these.
+//! A cluster whose seal key AWS KMS keeps, against a server that speaks its protocol: `ops/test.sh aws` starts it and runs these.
 
 use crate::seal::{get, init, put, reaches, refusal, standing, stranger, strangers};
 use cluster_tests::processes::{ProcessCluster, READY};
@@ -9,7 +9,7 @@ use std::time::Instant;
 use tokio::net::{TcpListener, TcpStream};
 use tonic::Code;
 
-const NEEDS: &str = "HOLDFAST_TEST_KMS_ENDPOINT and HOLDFAST_TEST_KMS_KEY: ops/test-kms.sh sets them";
+const NEEDS: &str = "HOLDFAST_TEST_KMS_ENDPOINT and HOLDFAST_TEST_KMS_KEY: ops/test.sh aws sets them";
 
 /// The way to the service, which can be shut.
 struct Way {

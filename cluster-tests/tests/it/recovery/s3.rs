@@ -1,4 +1,4 @@
-//! The same in an object store: `ops/test-s3.sh` starts one and runs this.
+//! The same in an object store: `ops/test.sh aws` starts one and runs this.
 
 use super::new_cluster::come_back_from;
 use super::*;
@@ -10,7 +10,7 @@ const LARGE: usize = 200;
 const LARGE_BYTES: usize = 60_000;
 
 fn bucket() -> String {
-    let bucket = std::env::var("HOLDFAST_TEST_S3").expect("HOLDFAST_TEST_S3: ops/test-s3.sh sets it");
+    let bucket = std::env::var("HOLDFAST_TEST_S3").expect("HOLDFAST_TEST_S3: ops/test.sh aws sets it");
     format!("{bucket}/{}", uuid::Uuid::new_v4())
 }
 

@@ -1,4 +1,4 @@
-//! AWS KMS keeps what every service promises, against moto, which speaks its protocol: `ops/test-kms.sh` starts it and names it here.
+//! AWS KMS keeps what every service promises, against moto, which speaks its protocol: `ops/test.sh aws` starts it and names it here.
 
 use aws_sdk_kms::Client;
 use node_kms::aws::AwsKms;
