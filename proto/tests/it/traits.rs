@@ -51,7 +51,7 @@ fn derived(code: &str) -> BTreeMap<String, Vec<&'static str>> {
             let is_derived = |name: &&str| derive.split(|sign: char| !sign.is_alphanumeric()).any(|word| word == *name);
             let traits: Vec<&str> = FIELD_DEPENDENT.into_iter().filter(is_derived).collect();
             if !traits.is_empty() {
-                types.insert(format!("{module}{}", rest.split([' ', '<']).next().unwrap()), traits);
+                types.insert(format!("{module}{}", rest.split([' ', '<']).next().unwrap_or(rest)), traits);
             }
             derive.clear();
         }
