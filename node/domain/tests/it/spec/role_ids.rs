@@ -10,6 +10,7 @@ const ENTRY: &str = "role-ids/chosen-4711";
 #[test]
 fn a_role_id_is_masked_in_the_record_of_a_denial_a_violation_and_a_write() {
     let world = given([
+        members::all_understand(node_domain::operation::ROLE_IDS_LEVEL),
         done(create_environment(VAULT)),
         granted_in(VAULT, "dev", "create update read", "*"),
         granted("outsider", "read", "app/*"),
