@@ -9,7 +9,7 @@ const VALUE_MAX: usize = 1100;
 pub(crate) struct Assignment {
     pub(crate) name: Range<usize>,
     pub(crate) value: Range<usize>,
-    pub(crate) is_quoted: bool,
+
     /// Only blanks separate the two, which also happens in prose.
     pub(crate) is_loose: bool,
 }
@@ -30,7 +30,12 @@ fn is_name_byte(byte: u8) -> bool {
 
 /// The end of the name that continues at `at`.
 pub(crate) fn name_end(text: &[u8], at: usize) -> usize {
-    at + text[at..].iter().take(NAME_MAX).take_while(|byte| is_name_byte(**byte)).count()
+    let continues = |index: &usize| match text[*index..] {
+        [b'.', next, ..] => next.is_ascii_alphabetic(),
+        [byte, ..] => is_name_byte(byte),
+        [] => false,
+    };
+    at + (at..at + NAME_MAX).take_while(continues).count()
 }
 
 /// Parses what follows the name that ends at `end`. In source code, a value without quotes is usually an expression.
@@ -46,8 +51,11 @@ pub(crate) fn parse(text: &[u8], end: usize, is_source_code: bool) -> Option<Ass
     if value.len() < 6 {
         return None;
     }
-    let start = end - text[..end].iter().rev().take(NAME_MAX).take_while(|byte| is_name_byte(**byte) || **byte == b'.').count();
-    Some(Assignment { name: start..end, value, is_quoted, is_loose: separator == Separator::Blank && !is_quoted })
+    let start =
+        end - text[..end].iter().rev().take(NAME_MAX).take_while(|byte| is_name_byte(**byte) || b"./".contains(byte)).count();
+    // One field of an ARN or a similar identifier.
+    let is_field = text[..start].ends_with(b":") && value.start == end + 1 && text[end] == b':';
+    (!is_field).then_some(Assignment { name: start..end, value, is_loose: separator == Separator::Blank && !is_quoted })
 }
 
 /// The default in `${NAME:-default}` and `${name:default}`, or else the whole value.
@@ -107,7 +115,7 @@ impl<'a> Cursor<'a> {
             }
             [b'=', ..] => self.eat("=").then_some(Separator::Operator)?,
             [b':', ..] => {
-                self.eat_any(&[":**", ":"]);
+                self.eat_any(&[":**", ":-", ":"]);
                 if self.type_annotation() { Separator::Code } else { Separator::Operator }
             }
             [b',', ..] if is_name_quoted => self.eat(",").then_some(Separator::Code)?,
@@ -237,7 +245,8 @@ impl<'a> Cursor<'a> {
         {
             value = rest;
         }
-        if value.len() < 6 || is_source_code && (!value.iter().any(u8::is_ascii_digit) || before.ends_with(b"= ")) {
+        let is_flag = separator == Separator::Blank && value.starts_with(b"-");
+        if value.len() < 6 || is_flag || is_source_code && (!value.iter().any(u8::is_ascii_digit) || before.ends_with(b"= ")) {
             return None;
         }
         let head = value.iter().take_while(|byte| byte.is_ascii_alphanumeric() || b"_.:&$!".contains(byte)).count();

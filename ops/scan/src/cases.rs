@@ -3,6 +3,7 @@
 use crate::{
     checksum::{BECH32_ALPHABET, Checksum},
     error::Error,
+    origin::Origin,
     report::Confidence,
     rules::Rule,
     scanner::Scanner,
@@ -33,7 +34,7 @@ pub fn test_rules(scanner: &Scanner, include_builtin: bool, seed: u64) -> Vec<Er
 }
 
 fn finds(scanner: &Scanner, rule: &Rule, text: &[u8]) -> bool {
-    scanner.matcher.find(text, false).iter().any(|found| found.rule == rule.id && found.confidence > Confidence::Low)
+    scanner.matcher.find(text, Origin::default()).iter().any(|found| found.rule == rule.id && found.confidence > Confidence::Low)
 }
 
 /// Replaces each `<alphabet:count>` and `<uuid>` with characters that follow from the seed, and `<byte:N>` with that byte.

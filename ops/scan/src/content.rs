@@ -11,6 +11,7 @@ use flate2::read::MultiGzDecoder;
 
 use crate::{
     limits::{ARCHIVE_DEPTH, ARCHIVE_MEMBERS, EXPANSION_BYTES, EXPANSION_RATIO, NESTED_ZIP_BYTES, TAR_HEADER_BYTES},
+    origin::Origin,
     report::Report,
     text, utf16,
     workers::Job,
@@ -29,6 +30,8 @@ const UNSUPPORTED: [(&[u8], &str); 5] = [
 #[derive(Default)]
 pub(crate) struct Worker {
     pub(crate) report: Report,
+    /// How many bytes at the start of the current path are above the project.
+    pub(crate) outside_project: usize,
     buffer: Vec<u8>,
 }
 
@@ -99,6 +102,7 @@ impl Worker {
             self.report.fail(place.path, format!("{format} archives are not supported; unpack or exclude it"));
             return Ok(());
         }
+        let name = (place.path, Origin::of(place.path.get(self.outside_project..).unwrap_or(place.path)));
         let scanned = if is_zip || is_gzip || is_tar {
             if place.depth >= ARCHIVE_DEPTH {
                 return Err(io::Error::other(format!("archives are nested more than {ARCHIVE_DEPTH} deep")));
@@ -114,11 +118,11 @@ impl Worker {
         } else if let Some(order) = utf16::detect(head) {
             let (first, whole) = (self.report.findings.len(), Cursor::new(mem::take(&mut self.buffer)).chain(source));
             let scanned =
-                text::scan(place.job, place.path, &mut self.buffer, &mut utf16::Transcoder::new(whole, order), &mut self.report);
+                text::scan(place.job, name, &mut self.buffer, &mut utf16::Transcoder::new(whole, order), &mut self.report);
             self.report.findings[first..].iter_mut().for_each(|finding| finding.encodings.insert(0, "utf-16"));
             scanned
         } else {
-            text::scan(place.job, place.path, &mut self.buffer, source, &mut self.report)
+            text::scan(place.job, name, &mut self.buffer, source, &mut self.report)
         };
         filled.and(scanned)
     }

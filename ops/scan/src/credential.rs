@@ -3,7 +3,7 @@
 use crate::{
     decode,
     names::{self, Kind},
-    randomness::{is_placeholder, is_wordy},
+    randomness::{has_word, is_placeholder, is_wordy},
     report::Confidence,
 };
 
@@ -52,6 +52,9 @@ pub(crate) fn judge(kind: Kind, value: &[u8]) -> Option<Confidence> {
     }
     // Kubernetes Secrets and `auth` fields hold base64.
     if let Some(decoded) = base64_text(value) {
+        if HARMLESS_PREFIXES.iter().any(|prefix| prefix.len() > 3 && decoded.starts_with(prefix.as_bytes())) {
+            return None;
+        }
         let password = decoded.splitn(2, |byte| *byte == b':').last().unwrap_or_default();
         return judge(if password.len() < decoded.len() { Kind::Password } else { kind }, password);
     }
@@ -105,7 +108,8 @@ fn password(value: &[u8]) -> Option<Confidence> {
         return has_digit.then_some(Confidence::Low);
     }
     let words = names::words(value);
-    let is_technical = words.iter().any(|word| TECHNICAL_WORDS.contains(&word.as_str()) && (word.len() > 2 || is_wordy(value)));
+    let is_technical = words.iter().any(|word| TECHNICAL_WORDS.contains(&word.as_str()) && (word.len() > 2 || is_wordy(value)))
+        || is_wordy(value) && ["pass", "secret", "test", "user"].iter().any(|part| lower.contains(part));
     let has_symbol = value.iter().any(|byte| b"!#$%&*+?@^~".contains(byte));
     let is_strong = if is_wordy(value) || is_technical && value.len() < 16 {
         let is_passphrase = words.len() >= 4 && words.iter().all(|word| word.len() >= 3) && lower.matches('-').count() >= 3;
@@ -159,24 +163,45 @@ fn is_harmless(value: &[u8]) -> bool {
         || has_variable
         || is_variable
         || is_sealed
+        || text.ends_with("/aws4_request")
+        || is_name(text)
+            && text.contains('_')
+            && !text.contains(char::is_lowercase)
+            && text.split('_').all(|word| word.len() < 14)
         || has_prefix
         || is_location(text)
+        || is_code(text)
         || ["[a-z", "[A-Z", "[0-9", "(?", "\\d", "\\w", "::"]
             .iter()
             .any(|part| text.contains(part) && (part.len() > 2 || is_wordy(value) || text.contains("(?=")))
 }
 
+/// Words among brackets and operators, or a field to fill in, such as `<name>`.
+fn is_code(text: &str) -> bool {
+    let text = text.trim_end_matches('=');
+    let has_field = text.split('<').skip(1).filter_map(|rest| rest.split_once('>')).any(|(field, _)| {
+        let is_uniform = !field.contains(char::is_lowercase) || !field.contains(char::is_uppercase);
+        field.len() >= 3 && is_uniform && field.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-:".contains(&byte))
+    });
+    let has_syntax = text.contains(['(', ')', '[', ']', '{', '}', '<', '>', ',', ';', '=', '|', ':', '"'])
+        || text.contains('/') && text.contains(['.', '-', '_']);
+    let has_long_random_part =
+        text.split(|sign: char| !sign.is_ascii_alphanumeric()).any(|part| part.len() >= 20 && !is_wordy(part.as_bytes()));
+    has_field || text.contains("&#x") || has_syntax && has_word(text.as_bytes()) && !has_long_random_part
+}
+
 /// A random value may start with such a prefix by chance.
 fn is_short_word(prefix: &str) -> bool {
-    prefix.len() <= 3 && prefix.bytes().all(|byte| byte.is_ascii_alphabetic())
+    prefix != "eyJ" && prefix.len() <= 3 && prefix.bytes().all(|byte| byte.is_ascii_alphabetic())
 }
 
 /// A URL, path, file name, host name, mail address or dotted identifier.
 fn is_location(text: &str) -> bool {
     let parts = || text.split(['/', '\\', '.', '@']).filter(|part| !part.is_empty());
     let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/\\.@_-:".contains(&byte));
-    let words =
-        parts().filter(|part| part.len() >= 3 && is_wordy(part.as_bytes()) && !part[1..].contains(char::is_uppercase)).count();
+    let words = parts()
+        .filter(|part| part.len() >= 3 && is_wordy(part.as_bytes()) && !part.chars().skip(1).any(char::is_uppercase))
+        .count();
     let has_extension = text.rsplit_once('.').is_some_and(|(_, end)| {
         [
             "pem", "key", "json", "txt", "crt", "p12", "pfx", "jks", "yaml", "yml", "png", "jpg", "js", "gpg", "com", "org",

@@ -15,21 +15,34 @@ const STDIN: &str = "-";
 pub(crate) fn scan(job: &Job<'_>, roots: &[PathBuf], excluded: &Globs, include_ignored: bool) -> Report {
     let (mut report, mut files) = (Report::default(), Vec::new());
     for root in roots {
+        let mut found = Vec::new();
         if excluded.matches(&shown(root)) {
             report.omit(&shown(root), "excluded");
         } else if root != Path::new(STDIN) && root.is_dir() {
             let ignored = if include_ignored { HashSet::new() } else { ignored_directories(root) };
-            walk(root, excluded, &ignored, &mut files, &mut report);
+            walk(root, excluded, &ignored, &mut found, &mut report);
         } else {
-            files.push(root.clone());
+            found.push(root.clone());
         }
+        let outside_project = outside_project(root);
+        files.extend(found.into_iter().map(|path| (path.into_os_string(), outside_project)));
     }
-    files.sort_unstable_by(|one, other| one.as_os_str().cmp(other.as_os_str()));
-    files.dedup();
-    for worker in job.run(&files, |worker: &mut Worker, path| scan_file(job, worker, path)) {
-        report.merge(worker.report);
-    }
+    files.sort_unstable();
+    files.dedup_by(|one, other| one.0 == other.0);
+    let workers = job.run(&files, |worker: &mut Worker, (path, outside_project)| {
+        worker.outside_project = *outside_project;
+        scan_file(job, worker, Path::new(path));
+    });
+    workers.into_iter().for_each(|worker| report.merge(worker.report));
     report
+}
+
+/// How many bytes at the start of the paths below `root` name directories above the project. Without a repository, `root` is the project.
+fn outside_project(root: &Path) -> usize {
+    let within =
+        git::repository_root(root).and_then(|top| Some(root.canonicalize().ok()?.strip_prefix(top).ok()?.as_os_str().len()));
+    let within = within.unwrap_or_else(|| root.file_name().filter(|_| !root.is_dir()).map_or(0, |name| name.len()));
+    shown(root).trim_end_matches(['.', '/']).len().saturating_sub(within)
 }
 
 fn scan_file(job: &Job<'_>, worker: &mut Worker, path: &Path) {

@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range, sync::Arc};
 
-use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use regex_automata::{Anchored, Input};
 
 use crate::{
@@ -10,7 +9,9 @@ use crate::{
     credential, decode,
     detector::Detector,
     limits::{CONTEXT_BYTES, DECODE_DEPTH},
+    literals::Literals,
     names::{self, Kind},
+    origin::Origin,
     private_key, randomness,
     report::Confidence,
     rules::{GENERIC_PASSWORD, GENERIC_SECRET, Rule, RuleSet},
@@ -19,8 +20,8 @@ use crate::{
 
 /// How far before and after its literal a `contains` rule looks, and how far before a value a `near` word may be.
 const NEARBY_BYTES: usize = 256;
-/// A longer literal adds states to the automaton and rejects little more.
-const LITERAL_MAX: usize = 7;
+/// The specificity of a rule with `contains`.
+const CONTAINS_SPECIFICITY: usize = 4;
 
 /// A secret at a position in the text.
 pub(crate) struct Match {
@@ -65,12 +66,11 @@ enum Trigger {
     Name,
 }
 
-/// The rules, with one automaton for all their literals.
+/// The rules, with one table of all their literals.
 pub(crate) struct Matcher {
     pub(crate) rules: Vec<Rule>,
     pub(crate) detectors: Vec<Arc<dyn Detector>>,
-    literals: AhoCorasick,
-    triggers: Vec<Trigger>,
+    literals: Literals<Trigger>,
 }
 
 impl Matcher {
@@ -83,19 +83,16 @@ impl Matcher {
             all.extend(words.flat_map(|word| spellings(word)).map(|word| (word, Trigger::Near(index))));
         }
         all.extend(names::ANCHORS.iter().flat_map(|word| spellings(word)).map(|word| (word, Trigger::Name)));
-        let literals = all.iter().map(|(literal, _)| &literal[..literal.len().min(LITERAL_MAX)]);
-        let literals = AhoCorasick::builder().kind(Some(AhoCorasickKind::DFA)).prefilter(false).build(literals);
-        let literals = literals.expect("the size of a rule file is bounded");
-        Matcher { rules, detectors: Vec::new(), literals, triggers: all.into_iter().map(|(_, trigger)| trigger).collect() }
+        Matcher { rules, detectors: Vec::new(), literals: Literals::new(all) }
     }
 
     /// The matches in order of position. No two overlap.
-    pub(crate) fn find(&self, text: &[u8], is_source_code: bool) -> Vec<Match> {
-        without_overlaps(self.find_nested(text, is_source_code, 0))
+    pub(crate) fn find(&self, text: &[u8], origin: Origin) -> Vec<Match> {
+        without_overlaps(self.find_nested(text, origin, 0))
     }
 
-    fn find_nested(&self, text: &[u8], is_source_code: bool, depth: usize) -> Vec<Match> {
-        let mut found = self.find_plain(text, is_source_code);
+    fn find_nested(&self, text: &[u8], origin: Origin, depth: usize) -> Vec<Match> {
+        let mut found = self.find_plain(text, origin);
         let mut hits = Vec::new();
         self.detectors.iter().for_each(|detector| detector.detect(text, &mut hits));
         found.extend(hits.iter().filter_map(|hit| {
@@ -105,7 +102,11 @@ impl Matcher {
         if depth < DECODE_DEPTH {
             decode::each_decoded(text, &mut |decoded| {
                 let is_run = matches!(decoded.encoding, "base64" | "hex");
-                for mut inner in self.find_nested(&decoded.text, is_source_code && !is_run, depth + 1) {
+                for mut inner in self.find_nested(
+                    &decoded.text,
+                    Origin { is_source_code: origin.is_source_code && !is_run, ..origin },
+                    depth + 1,
+                ) {
                     inner.at = if is_run { decoded.source.start } else { decoded.origin(inner.at) };
                     inner.span = decoded.origin(inner.span.start)..decoded.origin(inner.span.end);
                     inner.encodings.insert(0, decoded.encoding);
@@ -116,65 +117,74 @@ impl Matcher {
         found
     }
 
-    fn find_plain(&self, text: &[u8], is_source_code: bool) -> Vec<Match> {
+    fn find_plain(&self, text: &[u8], origin: Origin) -> Vec<Match> {
         let mut found = Vec::new();
         // Where each rule's last search ended. Without it, a line full of literals takes quadratic time.
         let (mut searched, mut name_end) = (BTreeMap::<usize, usize>::new(), 0);
-        for literal in self.literals.find_overlapping_iter(text) {
-            let (at, trigger) = (literal.start(), self.triggers[literal.pattern()]);
-            match trigger {
-                Trigger::Name if at < name_end => {}
-                Trigger::Name => {
-                    name_end = assignment::name_end(text, literal.end());
-                    let parsed = assignment::parse(text, name_end, is_source_code);
-                    found.extend(parsed.and_then(|parsed| self.assigned(text, &parsed, is_source_code)));
-                }
-                Trigger::Prefix(_) if !starts_token(text, at) => {}
-                Trigger::Prefix(index) | Trigger::Contains(index) | Trigger::Near(index) => {
-                    let (rule, end) = (&self.rules[index], searched.entry(index).or_default());
-                    if at >= *end {
-                        *end = match trigger {
-                            Trigger::Prefix(_) => prefixed(rule, text, at, &mut found),
-                            Trigger::Contains(_) => containing(rule, text, at, &mut found),
-                            _ => after_word(rule, text, at, &mut found),
-                        };
-                    }
+        self.literals.each(text, |at, trigger| match trigger {
+            Trigger::Name if at < name_end => {}
+            Trigger::Name => {
+                name_end = assignment::name_end(text, at);
+                let parsed = assignment::parse(text, name_end, origin.is_source_code);
+                found.extend(parsed.and_then(|parsed| self.assigned(text, &parsed, origin)));
+            }
+            Trigger::Prefix(_) if !starts_token(text, at) => {}
+            Trigger::Prefix(index) | Trigger::Contains(index) | Trigger::Near(index) => {
+                let (rule, end) = (&self.rules[index], searched.entry(index).or_default());
+                if at >= *end {
+                    *end = match trigger {
+                        Trigger::Prefix(_) => prefixed(rule, text, at, &mut found),
+                        Trigger::Contains(_) => containing(rule, text, at, &mut found),
+                        _ => after_word(rule, text, at, &mut found),
+                    };
                 }
             }
-        }
+        });
         found
     }
 
     /// Judges an assignment. A provider's name nearby, with a value in its format, gives that provider's rule.
-    fn assigned(&self, text: &[u8], assignment: &Assignment, is_source_code: bool) -> Option<Match> {
+    fn assigned(&self, text: &[u8], assignment: &Assignment, origin: Origin) -> Option<Match> {
         let (name, value, span) = (&text[assignment.name.clone()], &text[assignment.value.clone()], assignment.value.clone());
         let kind = names::classify(name)?;
         let confidence = credential::judge(kind, value)?;
-        let before = &text[span.start.saturating_sub(NEARBY_BYTES / 2)..span.start];
-        let providers = self.rules.iter().filter(|rule| !rule.near.is_empty());
-        let (words, lower) = (names::words(before), String::from_utf8_lossy(before).to_ascii_lowercase());
-        let position = |word: &String| {
-            let word = word.to_ascii_lowercase();
-            lower.rfind(&word).filter(|_| word.len() >= 5 || words.contains(&word))
-        };
-        let named = providers.filter_map(|rule| Some((rule.near.iter().filter_map(position).max()?, rule)));
-        let fitting = named.filter(|(_, rule)| rule.regex().find(value).is_some_and(|found| found.len() == value.len()));
-        if let Some((_, rule)) = fitting.max_by_key(|(position, _)| *position).filter(|_| confidence > Confidence::Low) {
-            return Some(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
-        }
+        let is_hex = value.iter().all(u8::is_ascii_hexdigit);
+        let is_prose = assignment.is_loose && !starts_setting(text, assignment);
+        // `pass` is also a verb, and a test result.
+        let is_verb = name.eq_ignore_ascii_case(b"pass")
+            && (assignment.is_loose || text[assignment.name.end] == b'(' || name != b"pass" && text[assignment.name.end] == b':');
         let is_doubtful = match kind {
-            Kind::Password | Kind::Secret if assignment.is_loose => {
-                randomness::is_wordy(value) && !starts_setting(text, assignment)
+            _ if origin.is_test && (is_hex || value.len() < 12 || randomness::is_wordy(value)) => true,
+            Kind::Password | Kind::Secret => {
+                is_verb
+                    || is_prose
+                        && (randomness::is_wordy(value) || randomness::has_word(value) && value.len() < 20 || value.len() < 12)
             }
             Kind::BareKey => !matches!(text[..assignment.name.start].last(), Some(b'?' | b'&')),
             // In source code these are mostly test vectors.
-            Kind::NamedKey => {
-                assignment.is_loose || is_source_code && assignment.is_quoted && value.iter().all(u8::is_ascii_hexdigit)
-            }
-            _ => false,
+            Kind::NamedKey => is_prose || origin.is_source_code && is_hex && name.iter().any(u8::is_ascii_lowercase),
+            Kind::Token => false,
         };
+        if let Some(rule) = self.provider(text, assignment).filter(|_| confidence > Confidence::Low && kind != Kind::Password) {
+            return Some(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
+        }
         let rule = if kind == Kind::Password { GENERIC_PASSWORD } else { GENERIC_SECRET };
         Some(Match::new(rule, Rank::Assignment, if is_doubtful { Confidence::Low } else { confidence }, span, value))
+    }
+
+    /// The rule whose word is nearest before the value, and whose format the value has.
+    fn provider(&self, text: &[u8], assignment: &Assignment) -> Option<&Rule> {
+        let (start, value) = (assignment.value.start, &text[assignment.value.clone()]);
+        let before = text[start.saturating_sub(NEARBY_BYTES / 2)..start].to_ascii_lowercase();
+        let name = names::words(&text[assignment.name.clone()]);
+        let position = |word: &String| {
+            // A short word occurs in other values by chance, so it must be part of the name.
+            let is_eligible = word.len() > 3 || name.iter().any(|part| part.eq_ignore_ascii_case(word));
+            is_eligible.then(|| before.windows(word.len()).rposition(|part| part.eq_ignore_ascii_case(word.as_bytes())))?
+        };
+        let named = self.rules.iter().filter_map(|rule| Some((rule.near.iter().filter_map(position).max()?, rule)));
+        let fitting = named.filter(|(_, rule)| rule.regex().find(value).is_some_and(|found| found.len() == value.len()));
+        fitting.max_by_key(|(position, _)| *position).map(|(_, rule)| rule)
     }
 }
 
@@ -188,12 +198,13 @@ fn spellings(word: &str) -> Vec<Vec<u8>> {
     all
 }
 
-/// Whether the name is a flag, or the first or second word of its line, as in `requirepass VALUE` and `ENV NAME VALUE`.
+/// Whether the name is a flag, or name and value are all of a setting, as in `requirepass VALUE` and `ENV NAME VALUE`.
 fn starts_setting(text: &[u8], assignment: &Assignment) -> bool {
     let line = text[..assignment.name.start].iter().rev().take(80).take_while(|byte| **byte != b'\n');
     let before: Vec<u8> = line.copied().collect();
     text[assignment.name.start] == b'-'
         || !before.iter().any(u8::is_ascii_lowercase)
+            && matches!(text.get(assignment.value.end), None | Some(b'\r' | b'\n' | b';'))
         || before.windows(7).any(|word| word == b" nigol ")
 }
 
@@ -241,8 +252,7 @@ fn after_word(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> us
     let line = &line[..memchr::memchr(b'\n', line).unwrap_or(line.len())];
     let is_delimited =
         |span: &Range<usize>| span.start > at && b"\"'`=: ".contains(&text[span.start - 1]) && ends_token(text, span.end);
-    let has_digit = line.iter().any(u8::is_ascii_digit) || rule.is_custom;
-    let matches = has_digit.then(|| rule.regex().find_iter(Input::new(text).span(at..at + line.len()))).into_iter().flatten();
+    let matches = rule.regex().find_iter(Input::new(text).span(at..at + line.len()));
     if let Some(span) = matches.map(|one| one.range()).filter(is_delimited).last() {
         let (gap, value) = (&text[at..span.start], &text[span.clone()]);
         let words = names::words(gap);
@@ -279,7 +289,8 @@ fn validated(rule: &Rule, text: &[u8], whole: Range<usize>) -> Option<Match> {
     }
     let value = &text[span.clone()];
     let rank = if rule.check.is_generic() { Rank::Generic } else { Rank::Format };
-    let specificity = if rule.is_custom { usize::MAX } else { rule.prefixes.iter().map(Vec::len).min().unwrap_or(LITERAL_MAX) };
+    let specificity =
+        if rule.is_custom { usize::MAX } else { rule.prefixes.iter().map(Vec::len).min().unwrap_or(CONTAINS_SPECIFICITY) };
     Some(Match { specificity, ..Match::new(id, rank, rule.check.judge(value)?, span, value) })
 }
 

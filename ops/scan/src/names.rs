@@ -69,8 +69,9 @@ pub(crate) fn words(name: &[u8]) -> Vec<String> {
 pub(crate) fn classify(name: &[u8]) -> Option<Kind> {
     let words = words(name);
     let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
-    // A host name may precede the name: `//registry.example.com/:_authToken`, `example.com.password`.
-    if words.iter().rev().take(4).any(|word| HARMLESS.contains(word)) {
+    // A host name or a package may precede the name: `com.example.db.password`.
+    let own_words = self::words(name.rsplit(|byte| *byte == b'.').next()?);
+    if own_words.iter().any(|word| HARMLESS.contains(&word.as_str())) {
         return None;
     }
     while words.len() > 1 && words.last().is_some_and(|word| QUALIFIERS.contains(word)) {

@@ -18,6 +18,8 @@ const PLACEHOLDER_WORDS: &[&str] = &[
     "••", "testtest", "testkey", "testtoken", "testing",
     // Published by their makers: Azure's storage and Cosmos DB emulators, Stripe's manual, and the TOTP example.
     "eby8vdm02xno", "c2y6ydjf5/r+", "4ec39hqlyjwd", "bqokikjovbii", "jbswy3dpehpk",
+    // The examples of OAuth 2.0 (RFC 6749 and 6750).
+    "2yotnfzfejr1", "tgzv3jokf0xg", "gx1fbat3bv", "7fjfp0zbr1kt", "vf9dft4qmt",
 ];
 
 /// Whether the value reads as words or an identifier. Random text scores 0.2 to 0.4, and identifiers about 0.8.
@@ -47,6 +49,11 @@ pub(crate) fn is_wordy(value: &[u8]) -> bool {
     pairs > 0 && common * 100 >= pairs * 66
 }
 
+/// Whether the value has five letters in a row that read as part of a word.
+pub(crate) fn has_word(value: &[u8]) -> bool {
+    value.windows(5).any(|part| part.windows(2).all(|pair| pair[1].is_ascii_lowercase() && is_common_pair(pair[0], pair[1])))
+}
+
 fn is_common_pair(first: u8, second: u8) -> bool {
     first.is_ascii_alphabetic()
         && FOLLOWERS[usize::from(first.to_ascii_lowercase() - b'a')].as_bytes().contains(&second.to_ascii_lowercase())
@@ -70,16 +77,16 @@ pub(crate) fn has_placeholder_word(value: &[u8]) -> bool {
     })
 }
 
-/// `aaaaaaa`, `1234567`, `aBcDeFg`, `9876543` and `a1b2c3d4e5`.
+/// `aaaaaaa`, `1234567`, `aBcDeFg`, `9876543`, `a1b2c3d4e5f6` and `000102030405`.
 fn has_progression(value: &[u8]) -> bool {
     let needed = if value.len() < 16 { 5 } else { 6 };
-    [(1, 0, needed), (1, 1, needed), (1, -1, needed), (2, 1, 8)].into_iter().any(|(stride, step, needed)| {
+    [(1, 0..=0, needed), (1, 1..=1, needed), (1, -1..=-1, needed), (2, 0..=1, 10)].into_iter().any(|(stride, steps, needed)| {
         let mut run = 0;
         value.iter().zip(value.iter().skip(stride)).any(|(first, second)| {
             let difference = i16::from(second.to_ascii_lowercase()) - i16::from(first.to_ascii_lowercase());
             // Base64 writes zero bytes as `A`, and long tokens have fields that are zero.
-            let is_padding = step == 0 && *first == b'A' && value.len() > 80;
-            run = if difference == step && !is_padding { run + 1 } else { 0 };
+            let is_padding = difference == 0 && *first == b'A' && value.len() > 80;
+            run = if steps.contains(&difference) && !is_padding { run + 1 } else { 0 };
             run >= needed
         })
     })

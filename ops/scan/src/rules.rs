@@ -68,7 +68,11 @@ impl Rule {
         }
         let tree = syntax::parse_with(&self.pattern, &ascii()).map_err(|error| format!("its pattern is invalid: {error}"))?;
         if needs_prefixes {
-            let mut literals = Extractor::new().limit_class(6).limit_literal_len(8).limit_total(64).extract(&tree);
+            let mut literals = Extractor::new().limit_class(6).limit_literal_len(12).limit_total(64).extract(&tree);
+            // Two bytes occur too often. A class of digits after them is worth spelling out.
+            if literals.min_literal_len() == Some(2) {
+                literals = Extractor::new().limit_class(16).limit_literal_len(3).limit_repeat(1).extract(&tree);
+            }
             literals.minimize_by_preference();
             let literals = literals.literals().filter(|all| !all.is_empty() && all.iter().all(|literal| literal.len() >= 2));
             let literals = literals.ok_or("its pattern does not begin with 2 literal characters; add `contains` or `near`")?;

@@ -10,6 +10,7 @@ use memchr::{memchr, memchr_iter, memmem, memrchr};
 
 use crate::{
     limits::{CHUNK_BYTES, CONTEXT_BYTES, FINDINGS},
+    origin::Origin,
     report::{Finding, Report},
     workers::Job,
 };
@@ -20,12 +21,6 @@ const ALLOW_MARKERS: [&str; 3] = ["holdfast:allow", "gitleaks:allow", "pragma: a
 const MARKER_BYTES: usize = 512;
 /// Both chunks report matches this close to their edge, because the position of a decoded match is approximate.
 const EDGE_BYTES: usize = 256;
-
-#[rustfmt::skip]
-const SOURCE_EXTENSIONS: &[&str] = &[
-    "rs", "py", "js", "jsx", "mjs", "cjs", "ts", "tsx", "go", "java", "kt", "scala", "cs", "c", "h", "cc", "cpp", "hpp", "m", "swift", "rb", "php",
-    "pl", "lua", "dart", "ex", "exs", "zig", "proto",
-];
 
 /// A position in a stream, kept up to date as the buffer is passed.
 #[derive(Clone, Copy, Default)]
@@ -54,12 +49,11 @@ pub(crate) fn fill(buffer: &mut Vec<u8>, source: &mut dyn Read) -> io::Result<bo
 /// Scans what is in the buffer and then the rest of the source. What was read before an error is scanned too.
 pub(crate) fn scan(
     job: &Job<'_>,
-    path: &str,
+    (path, origin): (&str, Origin),
     buffer: &mut Vec<u8>,
     source: &mut dyn Read,
     report: &mut Report,
 ) -> io::Result<()> {
-    let is_source_code = path.rsplit_once('.').is_some_and(|(_, extension)| SOURCE_EXTENSIONS.contains(&extension));
     let (mut start, mut owned_from, mut seen) = (Position::default(), 0, HashSet::new());
     report.summary.files += 1;
     loop {
@@ -67,7 +61,7 @@ pub(crate) fn scan(
         let is_last = !matches!(filled, Ok(false));
         let owned_to = if is_last { buffer.len() } else { buffer.len() - CONTEXT_BYTES };
         report.summary.bytes += (owned_to - owned_from) as u64;
-        let mut matches = job.matcher.find(buffer, is_source_code);
+        let mut matches = job.matcher.find(buffer, origin);
         matches.retain(|one| one.span.start + EDGE_BYTES >= owned_from && one.span.start < owned_to + EDGE_BYTES);
         matches.sort_by_key(|one| one.at);
         let mut position = start;

@@ -97,6 +97,6 @@ fn jwt(value: &[u8]) -> Option<Confidence> {
     let is_signed = !header["alg"].as_str()?.eq_ignore_ascii_case("none") && is_random(parts.next()?);
     // The examples of jwt.io and RFC 7519, and the key that Supabase means to be public.
     let is_public =
-        claims["sub"] == "1234567890" || claims["name"] == "John Doe" || claims["iss"] == "joe" || claims["role"] == "anon";
+        claims["sub"] == "1234567890" && claims["name"] == "John Doe" || claims["iss"] == "joe" || claims["role"] == "anon";
     (is_signed && !is_public && claims["iss"] != "supabase-demo").then_some(Confidence::High)
 }

@@ -1,6 +1,8 @@
 //! Passwords and keys that only their name reveals, and the values that merely look like them.
 
-use crate::fixtures::{scan, text};
+use ops_scan::Source;
+
+use crate::fixtures::{Repository, SCANNER, scan, text};
 
 /// `@@` stands for the value.
 const FORMS: &[(&str, &str)] = &[
@@ -24,6 +26,7 @@ const FORMS: &[(&str, &str)] = &[
     ("a.config", "<add key=\"ApiKey\" value=\"@@\"/>"),
     ("a.plist", "<key>AuthToken</key>\n<string>@@</string>"),
     ("a.properties", "spring.datasource.password = @@"),
+    ("a.properties", "app.secret.key.base=@@"),
     ("a.tf", "variable \"db_password\" {\n  type = string\n  default = \"@@\"\n}"),
     ("Dockerfile", "ENV ADMIN_PASSWORD @@"),
     ("redis.conf", "requirepass @@"),
@@ -119,6 +122,11 @@ fn ciphertext_digests_public_keys_and_code_are_not_secrets() {
         ("a.json", "\"js-tokens\": {\"integrity\": \"sha512-<base64:86>==\"}"),
         ("go.sum", "github.com/acme/token v1.2.0 h1:<base64:43>="),
         ("a.env", "STRIPE_KEY=pk_live_<alnum:24>"),
+        ("a.env", "DB_SECRET_ARN=arn:aws:secretsmanager:eu-west-1:<digit:12>:secret:prod/db-<alnum:6>"),
+        ("a.yml", "token: dmF1bHQ6djE6azdIcTJ4UDltVjRzTDh3WjNuQjZ0UjVj"),
+        ("a.log", "PASS: ld-x86-64/pr23486b"),
+        ("a.txt", "Even though we pass PEM_STRING_PKCS7 as the type"),
+        ("a.txt", "{password:!0,range:!0,search:!0}"),
         ("a.py", "password = settings.database_password2"),
         ("a.py", "token = base64.b64encode(raw_token_v2)"),
         ("a.rs", "let key: Ed25519KeyPair2048 = load();"),
@@ -126,4 +134,15 @@ fn ciphertext_digests_public_keys_and_code_are_not_secrets() {
     ] {
         assert_eq!(count(path, &text(template, 1)), 0, "{template}");
     }
+}
+
+#[test]
+fn a_hex_value_is_a_test_vector_only_in_the_tests_of_the_scanned_project() {
+    let repository = Repository::new();
+    repository.git("init -q test/project");
+    for path in ["test/project/a.json", "test/project/tests/a.json"] {
+        repository.write(path, text("\"secret\": \"<hex:32>\"", 1));
+    }
+    let report = SCANNER.scan(&Source::Paths(vec![repository.path().join("test/project")]));
+    assert_eq!((report.findings.len(), report.summary.below_confidence), (1, 1));
 }
