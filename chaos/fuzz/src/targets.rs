@@ -12,6 +12,7 @@ mod records;
 mod references;
 mod requests;
 mod rules;
+mod scan;
 mod seals;
 mod snapshots;
 mod state;
@@ -54,6 +55,7 @@ pub(crate) const ALL: &[Target] = &[
     target("dotenv", tools::dotenv, tools::dotenvs, PLAIN),
     target("documents", tools::trees, tools::tree_texts, BOUNDED),
     target("references", references::run, references::seeds, PLAIN),
+    target("scan", scan::run, scan::seeds, BOUNDED),
     target("ticket", tools::ticket, tools::tickets, PLAIN),
     target("node-files", tools::node_files, tools::packages, PLAIN),
     Target { prepare: files::prepare, ..target("settings", files::settings, files::settings_seeds, PLAIN) },
