@@ -20,4 +20,5 @@ ln -s . found/link
 "$program" scan --quiet found --sarif relative.sarif > /dev/null 2>&1 || [ $? = 11 ]
 "$program" scan --quiet "$work/found" --sarif absolute.sarif > /dev/null 2>&1 || [ $? = 11 ]
 grep -q digitalocean-token relative.sarif
-check-jsonschema --schemafile "${schemas[0]}" clean.sarif relative.sarif absolute.sarif
+# One pattern of the schema has a stray bracket, which the default dialect rejects.
+check-jsonschema --regex-variant python --schemafile "${schemas[0]}" clean.sarif relative.sarif absolute.sarif
