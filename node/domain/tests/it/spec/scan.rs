@@ -98,7 +98,7 @@ fn consent_needs_read_on_all_of_its_scope() {
     assert!(!covers(&world, HOME, "app/website") && !covers(&world, "staging", "app/web/key"));
     let world = world.when("ana", ask(ScanCommand::Withdraw(consent("app/web/")))).then_is_done();
     assert!(!covers(&world, HOME, "app/web/a/key"));
-    world.when("ana", ask(ScanCommand::Withdraw(consent("app/web/")))).then_refuses("app/web/");
+    world.when("ana", ask(ScanCommand::Withdraw(consent("app/web/")))).then_refuses("scan consent app/web/ does not exist");
 }
 
 #[test]
