@@ -102,7 +102,7 @@ as ben approvals
 say "Ben and Cleo approve with their SSH keys"
 refused 4 as ana break-glass approve "$id"
 as ben break-glass approve "$id" --sign ben/.ssh/id_ed25519 --comment 'confirmed by phone'
-refused 6 as ben break-glass approve "$id" --sign ben/.ssh/id_ed25519
+refused 4 as ben break-glass approve "$id" --sign ben/.ssh/id_ed25519
 has_state pending || fail "one person approved the request alone"
 as cleo break-glass approve "$id"
 wait "$waiting"
