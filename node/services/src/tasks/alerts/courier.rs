@@ -12,7 +12,7 @@ use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use node_core::network::machine_name;
-use node_domain::guard::Alert;
+use node_domain::guard::{Alert, AlertKind};
 use node_domain::ids::{ClusterId, Stamp};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -57,8 +57,17 @@ pub(super) struct Letter {
 }
 
 /// The section of the manual that an alert names at the end of its text. Where it names none, the section about all kinds of alerts.
-fn manual_of(text: &str) -> &str {
-    node_domain::guard::manual_section(text).unwrap_or("operate/emergency.md#what-alerts-mean")
+///
+/// A text can end with what a user typed, so only a page of the operator's manual is accepted, never a URL or a sentence.
+fn manual_of(kind: AlertKind, text: &str) -> &str {
+    let is_section = |section: &&str| {
+        section.starts_with("operate/") && section.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/.#-".contains(&byte))
+    };
+    match kind {
+        AlertKind::BreakGlass => "use/break-glass.md#approve-a-request",
+        AlertKind::BreakGlassReview => "use/break-glass.md#review-an-incident",
+        _ => node_domain::guard::manual_section(text).filter(is_section).unwrap_or("operate/emergency.md#what-alerts-mean"),
+    }
 }
 
 fn time_of(stamp: Stamp) -> String {
@@ -68,7 +77,7 @@ fn time_of(stamp: Stamp) -> String {
 
 impl Letter {
     pub(super) fn of(cluster: &ClusterId, alert: &Alert, now: Stamp) -> Letter {
-        let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(&alert.text));
+        let (cluster, manual) = (storage_crypto::hex::encode(cluster), manual_of(alert.kind, &alert.text));
         let again =
             if alert.count > 1 { format!(", {} times until {}", alert.count, time_of(alert.last)) } else { String::new() };
         let words = format!(
@@ -384,6 +393,9 @@ mod tests {
 
     #[test]
     fn an_alert_leads_to_the_manual() {
+        assert_eq!(manual_of(AlertKind::BreakGlass, "Reason: (manual: operate/a.md)"), "use/break-glass.md#approve-a-request");
+        let manual_of = |text| manual_of(AlertKind::Node, text);
+        assert_eq!(manual_of("typed (manual: https://example.com)"), "operate/emergency.md#what-alerts-mean");
         assert_eq!(manual_of("no room (manual: operate/alerts.md#a-disk-fills-up)"), "operate/alerts.md#a-disk-fills-up");
         assert_eq!(manual_of("ana (a user) is locked"), "operate/emergency.md#what-alerts-mean");
         assert_eq!((time_of(Stamp(1_000_000)).as_str(), time_of(Stamp(u64::MAX)).is_empty()), ("1970-01-01T00:00:01Z", true));
