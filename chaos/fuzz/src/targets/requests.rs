@@ -20,7 +20,8 @@ pub(super) fn message(bytes: &[u8]) {
 }
 
 pub(super) fn messages() -> Vec<Vec<u8>> {
-    let seed = |(index, call): (u16, &protobuf::Call)| [index.to_be_bytes().to_vec(), protobuf::message(&call.input, "app")].concat();
+    let seed =
+        |(index, call): (u16, &protobuf::Call)| [index.to_be_bytes().to_vec(), protobuf::message(&call.input, "app")].concat();
     (0u16..).zip(protobuf::calls()).map(seed).collect()
 }
 
