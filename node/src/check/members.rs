@@ -11,6 +11,7 @@ use raft::transport::grpc::connect_tcp;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_rustls::TlsConnector;
@@ -29,10 +30,11 @@ pub(super) async fn look(config: &Config, ambient: &Ambient) -> Vec<Finding> {
     let looks = others.map(|(id, member)| async move {
         let peer = reach(id, &member.peer_address).await;
         let time = tokio::time::timeout(PATIENCE, time_at(config, &member.client_address)).await;
-        let clock = match time.unwrap_or_else(|_| Err("no answer".to_owned())) {
+        let clock = match time.unwrap_or_else(|_| Err("no answer".into())) {
             Ok(there) => clock(id, there, ambient.clock.now().0 / 1_000_000),
-            Err(why) => {
-                let mend = match why.contains("not valid yet") {
+            Err(error) => {
+                let why = node_services::outgoing::chain(&*error);
+                let mend = match is_not_valid_yet(&*error) {
                     true => "this machine's clock is behind: `timedatectl` shows the time and whether NTP runs",
                     false => "is the node running, and is its certificate for that address?",
                 };
@@ -66,7 +68,7 @@ fn clock(id: u64, there_s: u64, here_s: u64) -> Finding {
 }
 
 /// The time that a member's answer carries, in seconds since 1970.
-async fn time_at(config: &Config, address: &str) -> Result<u64, String> {
+async fn time_at(config: &Config, address: &str) -> Result<u64, Box<dyn Error + Send + Sync>> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']).to_owned();
     let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
     let (tls, address) = (connector(config)?, address.to_owned());
@@ -74,13 +76,21 @@ async fn time_at(config: &Config, address: &str) -> Result<u64, String> {
         let (tls, name, address) = (tls.clone(), name.clone(), address.clone());
         async move { tls.connect(name, connect_tcp(&address).await?).await.map(TokioIo::new) }
     });
-    let channel = Endpoint::from_static("http://member").connect_with_connector(connect).await;
-    let channel = channel.map_err(|error| node_services::outgoing::chain(&error))?;
+    let channel = Endpoint::from_static("http://member").connect_with_connector(connect).await?;
     let answer = HealthClient::new(channel).check(HealthCheckRequest::default()).await;
     let answered = answer.map_or_else(|status| status.metadata().clone(), |answer| answer.metadata().clone());
     let date = answered.get("date").and_then(|date| date.to_str().ok()).ok_or("its response has no Date header")?;
     let date = rfc2822::parse(date).map_err(|error| error.to_string())?;
-    u64::try_from(date.timestamp().as_second()).map_err(|error| error.to_string())
+    Ok(u64::try_from(date.timestamp().as_second())?)
+}
+
+/// Whether a connection failed because the server's certificate starts in the future.
+fn is_not_valid_yet(error: &(dyn Error + 'static)) -> bool {
+    use rustls::CertificateError::{NotValidYet, NotValidYetContext};
+    std::iter::successors(Some(error), |&error| error.source()).any(|error| {
+        let tls = error.downcast_ref::<std::io::Error>().and_then(|error| error.get_ref()?.downcast_ref::<rustls::Error>());
+        matches!(tls, Some(rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. })))
+    })
 }
 
 fn connector(config: &Config) -> Result<TlsConnector, String> {
@@ -98,6 +108,18 @@ fn connector(config: &Config) -> Result<TlsConnector, String> {
 mod tests {
     use super::super::Verdict;
     use super::*;
+
+    #[tokio::test]
+    async fn a_certificate_from_the_future_is_recognized_behind_the_transport_error() {
+        for (cause, expected) in [(rustls::CertificateError::NotValidYet, true), (rustls::CertificateError::Expired, false)] {
+            let connect = tower::service_fn(move |_: Uri| {
+                let error = std::io::Error::other(rustls::Error::InvalidCertificate(cause.clone()));
+                async move { Err::<TokioIo<tokio::net::TcpStream>, _>(error) }
+            });
+            let error = Endpoint::from_static("http://member").connect_with_connector(connect).await.unwrap_err();
+            assert_eq!(is_not_valid_yet(&error), expected);
+        }
+    }
 
     #[test]
     fn clocks_agree_within_what_an_answer_can_tell() {
