@@ -204,7 +204,9 @@ impl DevCluster {
                 self.shutdown().await;
                 return failure.map_or(Ok(()), |reason| Err(ServerError::Stopped(reason).into()));
             }
-            say(&format!("the cluster is {}", disk.pause_message()));
+            let message = format!("the cluster is {}", disk.pause_message());
+            tracing::error!(reason = failure.as_deref(), "{message}");
+            say(&message);
             let DevCluster { directory, port, nodes, .. } = self;
             if !pause(nodes, &mut disk, &mut stop).await? {
                 return Ok(());

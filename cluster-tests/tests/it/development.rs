@@ -67,8 +67,7 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
         command.args(line.split(' ')).env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN");
         command.output().unwrap()
     };
-    until("the cluster is ready", async || has_said("\nready\n")).await;
-    assert!(holdfast("put kept --generate 16").status.success());
+    until("the cluster answers", async || holdfast("put kept --generate 16").status.success()).await;
     let before = holdfast("get kept -o raw").stdout;
 
     let filler = std::fs::File::create(disk.path().join("filler")).unwrap();
@@ -81,7 +80,7 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     })
     .await;
     filler.set_len(0).unwrap();
-    until("the cluster resumes", async || has_said("has resumed")).await;
+    until("the cluster resumes", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
     assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));
     assert!(server.blocking_ends_within(READY).unwrap().success());

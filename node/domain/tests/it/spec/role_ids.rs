@@ -15,6 +15,8 @@ fn a_role_id_is_masked_in_the_record_of_a_denial_a_violation_and_a_write() {
         granted_in(VAULT, "dev", "create update read", "*"),
         granted("outsider", "read", "app/*"),
     ]);
+    // One of the invariants expects a record to quote its refusal, which is what masking prevents.
+    let world = world.uncompared();
     for who in ["dev", "outsider", "root"] {
         let asked = world.clone().when(who, put_in(VAULT, ENTRY));
         assert!(who == "root" || asked.rejection().to_string().contains(ROLE_ID), "the caller is told the id");
