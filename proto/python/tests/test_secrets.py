@@ -10,6 +10,8 @@ import pytest
 
 import holdfast
 from holdfast import SecretNotFoundError, SecretsManagementError
+from holdfast._errors import from_problem
+from holdfast._transport import _request
 
 
 def test_both_clients_have_the_same_methods(cluster):
@@ -51,6 +53,7 @@ def test_a_value_appears_in_no_text_or_log(connect, cluster, caplog):
         with pytest.raises((TypeError, SecretsManagementError)) as raised:
             leak(secret)
         texts.append(str(raised.value))
+    texts.append(repr(_request("PUT", "/db", {"value": "canary"}, cluster.root_token, 0)))
     everything = "\n".join([*texts, caplog.text])
     assert "canary" not in everything and cluster.root_token not in everything
 
@@ -134,6 +137,11 @@ def test_errors_have_a_class_and_lead_to_their_audit_record(connect, root, token
         error = pickle.loads(pickle.dumps(raised.value))
         assert (type(error), error.status, str(error)) == (kind, status, str(raised.value))
         assert path in [record.subject for record in root.audit.query(request_id=error.request_id, all_environments=True)]
+
+
+@pytest.mark.parametrize(("status", "words"), [(501, "does not support this call"), (409, "HTTP status 409")])
+def test_an_error_without_detail_still_says_something(status, words):
+    assert words in str(from_problem({"status": status, "reason": "fault", "detail": ""}, None))
 
 
 def test_a_watch_resumes_after_a_broken_connection(connect, root, relay):

@@ -71,7 +71,9 @@ def from_problem(problem: Mapping[str, Any], request_id: str | None, advice: str
     status: int = problem["status"]
     reason: str = problem.get("reason") or _REASONS.get(status, "")
     kind = EnvironmentViolationError if reason == "violation" else _BY_STATUS.get(status, SecretsManagementError)
-    message = "; ".join(part for part in (problem.get("detail"), problem.get("hint"), advice) if part)
+    # A server that does not have a method gives no detail.
+    unexplained = "the server does not support this call; upgrade it" if status == 501 else f"HTTP status {status} ({reason})"
+    message = "; ".join(part for part in (problem.get("detail") or unexplained, problem.get("hint"), advice) if part)
     return kind(message, reason=reason, status=status, request_id=request_id, outcome_unknown=problem.get("outcome") == "unknown")
 
 

@@ -17,6 +17,10 @@ class Request(NamedTuple):
     body: bytes | None
     timeout: float
 
+    def __repr__(self) -> str:
+        """Without the token and the body: test runners and error trackers print the arguments of a traceback."""
+        return f"<Request {self.method} {self.url}>"
+
 
 class NetworkError(Exception):
     """One attempt failed below HTTP."""
