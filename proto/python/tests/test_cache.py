@@ -76,9 +76,10 @@ def test_without_the_list_capability_the_ttl_applies_and_a_warning_says_so(conne
 
 def test_an_outage_is_bridged_for_max_stale_only(connect, root, relay, advance, caplog):
     root.put("key", "1")
-    client = connect(relay.address, cache_ttl=100, max_stale=200, push=False, timeout=1)
+    client = connect(relay.address, cache_ttl=100, max_stale=200, push=False)
     client.get("key")
     relay.cut()
+    client._api.transport.timeout = 0.1
     advance(250)
     assert client.get("key").reveal() == client.get("key").reveal() == "1"
     assert caplog.text.count("serving key from the cache") == 1
@@ -89,13 +90,15 @@ def test_an_outage_is_bridged_for_max_stale_only(connect, root, relay, advance, 
 
 def test_the_cache_catches_up_after_an_outage(connect, root, relay, advance):
     root.put("key", "1")
-    client = connect(relay.address, cache_ttl=100, max_stale=3600, push=False, timeout=1)
+    client = connect(relay.address, cache_ttl=100, max_stale=3600, push=False)
     client.get("key")
     relay.cut()
+    client._api.transport.timeout = 0.1
     root.put("key", "2")
     advance(101)
     assert client.get("key").reveal() == "1"
     relay.is_down = False
+    client._api.transport.timeout = 10
     advance(2)
     eventually(lambda: client.get("key").reveal() == "2")
 

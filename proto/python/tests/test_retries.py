@@ -33,8 +33,9 @@ def test_an_error_says_whether_the_change_may_have_been_made(connect, relay):
     assert str(uuid.UUID(raised.value.request_id, version=4)) == raised.value.request_id
 
     relay.is_down = False
-    client = connect(relay.address, timeout=1)
+    client = connect(relay.address)
     client.health()
+    client._api.transport.timeout = 0.2
     relay.is_down = relay.drops_next_response = True
     with pytest.raises(holdfast.BackendUnavailableError, match="may have been made") as raised:
         client.put("key", "1")
