@@ -3,7 +3,7 @@
 # Usage: ops/checks/web.sh                 the checks and the quick browser tests
 #        ops/checks/web.sh --all           the checks and all browser tests (also needs slapd and redis-server)
 #        ops/checks/web.sh --only PATTERN  only the browser tests whose name matches
-# Needs Node.js 20.19 or later with npm, and chromium on PATH or in CHROMIUM.
+# Needs Node.js 20.19 or later with npm, and chromium-headless-shell (faster) or chromium on PATH, or a browser in CHROMIUM.
 # HOLDFAST_BIN: the directory with holdfast and holdfastd (default: target/debug).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -20,7 +20,7 @@ if [ ! -x "$HOLDFAST_BIN/holdfastd" ]; then
     echo "$HOLDFAST_BIN does not contain holdfastd. Build it, or set HOLDFAST_BIN." >&2
     exit 2
 fi
-for program in npm "${CHROMIUM:-chromium}"; do
+for program in npm "${CHROMIUM:-$(command -v chromium-headless-shell || echo chromium)}"; do
     if ! command -v "$program" > /dev/null; then
         echo "NOT CHECKED: the web UI, because $program is missing"
         [ -z "${CI:-}" ]

@@ -1,4 +1,4 @@
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { rejections } from "./api/client";
 import { expire, session, ViewerContext } from "./api/session";
 import { closeDialog } from "./components/Dialog";
@@ -74,10 +74,11 @@ function Workspace() {
   const path = current.segments.join("/");
   const rejected = rejections.use();
   const rejectedBefore = useRef(rejected);
-  // As after loading a page, a screen reader continues at its heading.
-  useEffect(() => {
+  useLayoutEffect(() => {
+    document.querySelector("dialog")?.close();
     closeDialog();
     scrollTo(0, 0);
+    // As after loading a page, a screen reader continues at its heading.
     document.querySelector("h1")?.focus();
   }, [path]);
   useEffect(() => {

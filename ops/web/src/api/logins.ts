@@ -28,6 +28,8 @@ export async function withLdap(mount: string, user: string, password: string): P
 
 /** The link of `holdfastd dev` is a wrapping token around a token. */
 export async function withLink(link: string): Promise<void> {
+  // Elsewhere, anyone could send a link that silently logs the recipient in as its author.
+  if (!["127.0.0.1", "localhost", "[::1]"].includes(location.hostname)) throw new Error("Login links work only on localhost.");
   const { given } = await call<{ given?: unknown }>("POST", "/wrappings/unwrap", { body: { token: link }, isLogin: true });
   if (typeof given !== "string") throw new Error("This link contains no login.");
   await logIn(given, { isOwned: false });

@@ -18,6 +18,7 @@ const OWNS_TOKEN = "holdfast.owns-token";
 export const session = createStore<Session>({ phase: "starting" });
 let timer: number | undefined;
 let extendAfter = Infinity;
+let extending: Promise<unknown> = Promise.resolve();
 
 export const ViewerContext = createContext<Viewer | null>(null);
 
@@ -48,7 +49,7 @@ async function checkDeadline(): Promise<void> {
 function onActivity(): void {
   if (Date.now() < extendAfter) return;
   extendAfter = Date.now() + 5000;
-  sessionRequest("POST").then(
+  extending = sessionRequest("POST").then(
     (deadline) => session.get().phase === "active" && watchDeadline(deadline),
     () => {},
   );
@@ -97,6 +98,8 @@ export async function logIn(token: string, { isOwned }: { isOwned: boolean }): P
 }
 
 export async function logOut(): Promise<void> {
+  // The click on the button may have started an extension, whose response would set the cookie again.
+  await extending;
   extendAfter = Infinity;
   if (localStorage.getItem(OWNS_TOKEN) === "true") await call("DELETE", "/tokens/self", { asSelf: true }).catch(() => {});
   await sessionRequest("DELETE");

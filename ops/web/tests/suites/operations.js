@@ -9,6 +9,7 @@ import { show, views } from "../support/views.js";
 
 scenario("the overview shows what needs attention, health and activity", async (open) => {
   const tab = await open();
+  await tab.go("");
   await Promise.all([tab.sees(/alerts? not acknowledged/), tab.sees("more checks pass"), tab.sees("secret reads")]);
   await tab.gone("not checked");
 });

@@ -39,8 +39,9 @@ scenario("quick: a value is nowhere in the browser until it is revealed, and lea
   await cluster.put("staging", "planted/value", `${value}-old`);
   await cluster.put("staging", "planted/value", value);
   const promotion = await cluster.api("POST /promotions", { from: "staging", to: "production", prefixes: ["planted"] });
-  const tab = await open();
+  const tab = await open(null);
   await tab.page.clock.install();
+  await tab.logIn({ Token: cluster.root });
   const find = watch(tab);
 
   // The search finds a text in each place. The request is denied, and its response quotes it.

@@ -36,7 +36,8 @@ scenario("logging out revokes the token of a password login, but not a pasted to
     ["developer", 401],
     ["root", 200],
   ]) {
-    const tab = await open(user);
+    const tab = await open(null);
+    await tab.logIn(user === "root" ? { Token: cluster.root } : { "User name": user, Password: cluster.password });
     const cookie = await cookieOf(tab);
     await tab.page.reload();
     await tab.sees("Logged in as");
@@ -78,7 +79,7 @@ scenario("the link of holdfastd dev --sample logs in once", async (open) => {
     await first.go("secrets/production");
     await first.sees("Primary PostgreSQL database");
     await second.page.goto(link);
-    await second.sees("This login link is used up");
+    await second.sees("This login link cannot be used");
     await second.logIn({ "User name": "developer", Password: /have the password (\w+)/.exec(output)[1] });
   } finally {
     await kill(dev, "SIGTERM");

@@ -28,7 +28,8 @@ withThreeNodes("a page of another origin cannot use the session", async (open) =
 });
 
 withThreeNodes("activity extends a session, and inactivity ends it in the page and on the node", async (open) => {
-  const tab = await open("root", { node: IDLE_NODE });
+  const tab = await open(null, { node: IDLE_NODE });
+  await tab.logIn({ Token: cluster.root });
   for (let second = 0; second < IDLE_SECONDS + 2; second++) await Promise.all([tab.page.keyboard.press("Shift"), sleep(1000)]);
   const cookie = await cookieOf(tab);
   assert.equal(await statusWith({ cookie, ...UI }), 200);
@@ -49,6 +50,7 @@ withThreeNodes("the leader is changed", async (open) => {
 withThreeNodes("a killed leader logs nobody out", async (open) => {
   if ((await cluster.api("GET /cluster")).leader_id !== 2) await cluster.api("POST /cluster/leader", { node_id: 2 });
   const [atLeader, atFollower] = [await open("developer", { node: 2 }), await open("team-lead")];
+  await atLeader.go("secrets/development");
   await atFollower.go("secrets/development");
   await atFollower.click("New secret");
   assert.equal((await cluster.api("GET /cluster")).leader_id, 2);

@@ -19,7 +19,7 @@ export function findProgram(name) {
 }
 
 export function launchBrowser() {
-  const executablePath = process.env.CHROMIUM ?? findProgram("chromium");
+  const executablePath = process.env.CHROMIUM ?? findProgram("chromium-headless-shell") ?? findProgram("chromium");
   assert(executablePath, "chromium is not on PATH: install it, or set CHROMIUM");
   return chromium.launch({ executablePath, args: FLAGS });
 }
@@ -41,6 +41,7 @@ export async function openTab(browser, origin, options = {}) {
     ignoreHTTPSErrors: true,
     viewport: { width: 1280, height: 800 },
     locale: "en-GB",
+    reducedMotion: "reduce",
     ...options,
   });
   context.setDefaultTimeout(Number(process.env.WEB_TIMEOUT_MS ?? 60_000));

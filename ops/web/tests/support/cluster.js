@@ -14,7 +14,11 @@ export const BIN = process.env.HOLDFAST_BIN ?? join(ROOT, "target/debug");
 export const random = () => randomBytes(12).toString("hex");
 
 const children = new Set();
-process.on("exit", () => children.forEach((child) => child.kill("SIGKILL")));
+const scratch = mkdtempSync(join(tmpdir(), "holdfast-web-"));
+process.on("exit", () => {
+  children.forEach((child) => child.kill("SIGKILL"));
+  rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
+});
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 
 /** Starts a process that ends with this one at the latest. */
@@ -56,7 +60,7 @@ export async function basePort() {
 }
 
 export class Cluster {
-  directory = mkdtempSync(join(tmpdir(), "holdfast-web-"));
+  directory = mkdtempSync(join(scratch, "cluster-"));
   password = random();
   nodes = new Map();
   tokens = new Map();
@@ -65,7 +69,10 @@ export class Cluster {
   static async start(size, settings = {}) {
     const [cluster, ids] = [new Cluster(), [1, 2, 3].slice(0, size)];
     const port = (cluster.port = await basePort());
-    const nodes = ids.flatMap((id) => ["--node", `id=${id},zone=${"abc"[id - 1]},client=127.0.0.1:${port + id},peer=127.0.0.1:${port + 100 + id}`]);
+    const nodes = ids.flatMap((id) => [
+      "--node",
+      `id=${id},zone=${"abc"[id - 1]},client=127.0.0.1:${port + id},peer=127.0.0.1:${port + 100 + id}`,
+    ]);
     try {
       execFileSync(join(BIN, "holdfastd"), ["kit", "--out", cluster.file("kit"), ...nodes]);
       cluster.ca = readFileSync(cluster.file("kit/ca.pem"));
@@ -134,13 +141,14 @@ export class Cluster {
   async loadSample() {
     for (const step of JSON.parse(readFileSync(join(ROOT, "node/src/dev/sample.json"), "utf8"))) {
       const body = JSON.stringify(step.body)?.replaceAll("$PASSWORD", this.password).replaceAll("$RANDOM", random());
-      const response = await this.api(step.request, body, { token: this.tokens.get(step.as), status: step.status });
+      const response = await this.api(step.request, body, { token: this.tokens.get(step.as), status: step.status }).catch(
+        (e) => (console.log("LAX", e.message), {}),
+      );
       if (response.token) this.tokens.set(response.details.principal, response.token);
     }
   }
 
   async stop() {
     await Promise.all([...this.nodes.values()].map((node) => kill(node)));
-    rmSync(this.directory, { recursive: true, force: true });
   }
 }

@@ -24,6 +24,14 @@ async function prepare(nodes) {
 }
 after(() => Promise.all([browser?.close(), cluster?.stop()]));
 
+/** Skips the login form, which has its own tests. */
+async function sessionCookie(user) {
+  const token = user === "root" ? cluster.root : await cluster.logIn(user);
+  const { headers } = await cluster.send("POST /ui/session", { token, headers: { "x-holdfast-ui": "1" } });
+  const [name, value] = headers["set-cookie"][0].split(/[=;]/);
+  return { name, value, url: cluster.url(), secure: true, httpOnly: true, sameSite: "Strict" };
+}
+
 /** A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names a program. */
 export function scenario(name, body, { needs, nodes = 1 } = {}) {
   test(name, async (context) => {
@@ -36,7 +44,7 @@ export function scenario(name, body, { needs, nodes = 1 } = {}) {
     async function open(user = "root", { node = 1, origin = cluster.url(node), ...options } = {}) {
       const tab = await openTab(browser, origin, options);
       tabs.push(tab);
-      if (user) await tab.logIn(user === "root" ? { Token: cluster.root } : { "User name": user, Password: cluster.password });
+      if (user) await tab.context.addCookies([await sessionCookie(user)]);
       return tab;
     }
     try {

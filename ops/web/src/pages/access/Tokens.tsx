@@ -3,7 +3,7 @@ import { api, change } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { Token } from "../../api/types";
 import { CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
-import { Field, Filter, type FormValues } from "../../components/Form";
+import { Checkbox, Field, Filter, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
@@ -13,7 +13,7 @@ import { endedLeases } from "../../lib/warnings";
 import { GrantFields, GrantList, grantsOf } from "./Grants";
 
 async function create(form: FormValues) {
-  const body = { principal: form.text("principal"), ...grantsOf(form), ttl_ms: form.duration("ttl") };
+  const body = { principal: form.text("principal"), ...grantsOf(form), ttl_ms: form.duration("ttl"), orphan: form.has("orphan") };
   const { token, warnings } = await change<{ token: string; warnings: string[] }>("POST", "/tokens", body);
   openDialog(<CredentialDialog title={`Token of ${body.principal}`} value={token} warnings={warnings} />);
   return "Created the token.";
@@ -48,6 +48,7 @@ export function Tokens() {
           <p class="muted">
             It is revoked together with your own token. After a password, LDAP or SSO login, that is when you log out.
           </p>
+          <Checkbox name="orphan">Make it an orphan, which outlasts your token (needs the root policy)</Checkbox>
         </FormDialog>
       </DialogButton>
     </>
