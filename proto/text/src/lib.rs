@@ -10,11 +10,13 @@ mod names;
 pub mod pem;
 mod places;
 pub mod samples;
+mod shell;
 mod signs;
 mod syntax;
 
 pub use names::{at_home, nearest, unknown};
 pub use places::{Places, place};
+pub use shell::shell_word;
 pub use signs::{called, is_typographic_quote, strange, unseen};
 pub use syntax::not_toml;
 

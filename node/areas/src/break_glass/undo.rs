@@ -2,6 +2,7 @@
 
 use node_domain::areas::break_glass::{Action, Effect};
 use node_domain::operation::Operation;
+use proto_text::shell_word;
 
 const SEE_AUDIT_LOG: &str = "no single command undoes it: its audit record has the details";
 
@@ -16,8 +17,8 @@ pub(super) fn of(operation: Operation, action: &Action) -> (String, &'static str
         (Effect::Derived(_), _) => (String::new(), "it ends with the grant"),
         (Effect::LastingToken(accessor), _) => (format!("holdfast token revoke {accessor}"), ""),
         (Effect::Overwrote(previous), _) => (on_secret("secret rollback", format!(" v{previous}")), ""),
-        (Effect::Created, O::PolicyPut) => (format!("holdfast policy delete {}", quoted(subject)), ""),
-        (Effect::Created, O::RolePut) => (format!("holdfast role delete {}", quoted(subject)), ""),
+        (Effect::Created, O::PolicyPut) => (format!("holdfast policy delete {}", shell_word(subject)), ""),
+        (Effect::Created, O::RolePut) => (format!("holdfast role delete {}", shell_word(subject)), ""),
         (Effect::Created, _) => (on_secret("secret delete", versions(&[*version])), ""),
         (Effect::Versions(numbers), O::SecretDelete) => (on_secret("secret undelete", versions(numbers)), ""),
         (Effect::Versions(numbers), O::SecretUndelete) => (on_secret("secret delete", versions(numbers)), ""),
@@ -26,7 +27,7 @@ pub(super) fn of(operation: Operation, action: &Action) -> (String, &'static str
             (secret_command("secret move", environment, to.as_str(), &format!(" {}", path(environment, subject))), "")
         }
         (Effect::Metadata(fields), _) => {
-            let flags: Vec<_> = fields.iter().map(|(field, value)| format!(" --{field}={}", quoted(value))).collect();
+            let flags: Vec<_> = fields.iter().map(|(field, value)| format!(" --{field}={}", shell_word(value))).collect();
             (on_secret("secret metadata", flags.concat()), "")
         }
         (Effect::Changed, operation) => of_other_change(operation, action),
@@ -35,7 +36,7 @@ pub(super) fn of(operation: Operation, action: &Action) -> (String, &'static str
 
 fn of_other_change(operation: Operation, action: &Action) -> (String, &'static str) {
     use Operation as O;
-    let named = |verb: &str, name: &str| (format!("holdfast {verb} {}", quoted(name)), "");
+    let named = |verb: &str, name: &str| (format!("holdfast {verb} {}", shell_word(name)), "");
     match operation {
         O::UserCreate => named("user delete", &action.subject),
         O::UserDisable => named("user enable", &action.subject),
@@ -61,13 +62,11 @@ pub(super) fn secret_command(verb: &str, environment: &str, secret: &str, rest: 
 
 /// A path that the command line would take for a flag, or split at its colon, gets its environment in front.
 fn path(environment: &str, secret: &str) -> String {
-    if secret.starts_with('-') || secret.contains(':') { quoted(&format!("{environment}:{secret}")) } else { quoted(secret) }
-}
-
-/// One word for a POSIX shell.
-fn quoted(text: &str) -> String {
-    let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./:@,+".contains(&byte));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    if secret.starts_with('-') || secret.contains(':') {
+        shell_word(&format!("{environment}:{secret}"))
+    } else {
+        shell_word(secret)
+    }
 }
 
 #[cfg(test)]
@@ -76,8 +75,8 @@ mod tests {
 
     #[test]
     fn a_value_stays_one_word_in_a_shell() {
-        assert_eq!(quoted("it's $(here)"), r"'it'\''s $(here)'");
-        assert_eq!(quoted(""), "''");
+        assert_eq!(shell_word("it's $(here)"), r"'it'\''s $(here)'");
+        assert_eq!(shell_word(""), "''");
         assert_eq!(secret_command("put", "prod", "~x/y", ""), "holdfast put '~x/y' -e prod");
         assert_eq!(secret_command("put", "prod", "--all", ""), "holdfast put prod:--all -e prod");
     }

@@ -134,7 +134,7 @@ async fn await_approval(session: &Session, client: &Client, id: u64) -> Result<v
 }
 
 fn print_grant(session: &Session, request: &v1::BreakGlassRequest, path: &Path) -> Result<(), Failure> {
-    let file = status::shell_word(&path.display().to_string());
+    let file = proto_text::shell_word(&path.display().to_string());
     let unset = if session.token_variable == Some("HOLDFAST_TOKEN") { "unset HOLDFAST_TOKEN; " } else { "" };
     let steps = [
         ("Use it in this shell", format!("{unset}export HOLDFAST_TOKEN_FILE={file}")),

@@ -114,8 +114,9 @@ fn write_signatures(
         write(&folder.join(format!("{file}.sig")), &approval.signature)?;
     }
     let commands = content::verify_commands(report, request).join("\n  ");
-    session
-        .out
-        .note(&format!("verify the signatures with:\n  cd {}\n  {commands}", status::shell_word(&folder.display().to_string())));
+    session.out.note(&format!(
+        "verify the signatures with:\n  cd {}\n  {commands}",
+        proto_text::shell_word(&folder.display().to_string())
+    ));
     Ok(())
 }

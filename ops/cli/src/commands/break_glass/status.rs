@@ -209,9 +209,3 @@ pub(super) fn document(request: &Request) -> Value {
         "allowed_actions": request.allowed_actions,
     })
 }
-
-/// One word for a POSIX shell, in quotes if it needs them.
-pub(super) fn shell_word(text: &str) -> String {
-    let is_plain = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-@:+".contains(&byte));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
-}

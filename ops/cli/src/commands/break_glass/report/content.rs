@@ -89,9 +89,9 @@ pub(super) fn signed(request: &BreakGlassRequest) -> Vec<(String, &BreakGlassApp
 }
 
 pub(super) fn verify_commands(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<String> {
-    let namespace = status::shell_word(&report.signature_namespace);
+    let namespace = proto_text::shell_word(&report.signature_namespace);
     let command = |(file, approval): (String, &BreakGlassApproval)| {
-        let signer = status::shell_word(&approval.approver);
+        let signer = proto_text::shell_word(&approval.approver);
         format!("ssh-keygen -Y verify -f allowed_signers -I {signer} -n {namespace} -s {file}.sig < {file}")
     };
     signed(request).into_iter().map(command).collect()
