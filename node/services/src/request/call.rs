@@ -27,10 +27,14 @@ pub struct Call<T> {
     pub(crate) oversized: Option<Oversized>,
 }
 
+pub(super) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    Some(headers.get("authorization")?.to_str().ok()?.strip_prefix("Bearer ")?.trim())
+}
+
 impl<T> Call<T> {
     /// The text of the caller's token, if it came in a header.
     pub fn bearer_token(&self) -> Option<&str> {
-        Some(self.headers.get("authorization")?.to_str().ok()?.strip_prefix("Bearer ")?.trim())
+        bearer_token(&self.headers)
     }
 
     /// A call by the node itself for whoever shows this token, from there.

@@ -3,6 +3,7 @@
 use crate::authn::Authn;
 use crate::outgoing::Outgoing;
 use crate::pki::Lists;
+use crate::request::call::bearer_token;
 use crate::request::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
 use crate::request::refusals::Refusals;
 use crate::request::streams::Streams;
@@ -162,9 +163,7 @@ impl ServiceContext {
 
     /// Looks up the token in the headers of a call.
     pub fn recognize(&self, headers: &HeaderMap, address: Option<IpAddr>) -> Shown {
-        let header = headers.get("authorization").and_then(|value| value.to_str().ok());
-        let bearer = header.and_then(|value| value.strip_prefix("Bearer "));
-        let credential = bearer.map(|text| self.sealing.token_hash(text.trim()));
+        let credential = bearer_token(headers).map(|text| self.sealing.token_hash(text));
         let is_known = credential.is_some() && self.knows(credential.as_ref(), address);
         Shown { credential, is_known, is_awaited: false }
     }
