@@ -23,7 +23,7 @@ enum Needs {
     PermissionChanges,
     LastingCredentials,
     Both,
-    /// No profile allows it: a grant never stands in for a second person, and never changes break-glass itself.
+    /// No profile allows it: a grant never replaces a second approver, and never changes break-glass itself.
     OwnLogin,
 }
 

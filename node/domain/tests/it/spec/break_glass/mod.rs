@@ -27,7 +27,7 @@ use node_domain::{Command, limits};
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const LOGIN_MS: u64 = 30 * 24 * HOUR_MS;
-/// So wide that only the restrictions of the grant stand in its way.
+/// So wide that only the restrictions of the grant limit it.
 const EMERGENCY: &str = "read create update list delete destroy metadata tokens policies identities governance cluster approve";
 
 fn name(text: &str) -> IdentityName {
