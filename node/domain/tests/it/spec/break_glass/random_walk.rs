@@ -13,7 +13,7 @@ use node_domain::ids::{Accessor, Stamp};
 use node_domain::{Answer, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
-const SEEDS: u64 = 40;
+const SEEDS: u64 = 150;
 const STEPS: usize = 400;
 const SECRETS: [&str; 3] = ["db/password", "api/key", "tls/key"];
 /// Each holder of a token, and the person who controls it. `ana` created the user `puppet`, and root created `forged` in cat's name.
