@@ -112,7 +112,7 @@ cat grant.txt
 with_grant() (eval "$(grep 'export HOLDFAST_TOKEN_FILE' grant.txt)" && as ana "$@")
 password=$(with_grant get production:db/orders --field password)
 with_grant get db/vendor-key > /dev/null
-with_grant put db/maintenance --generate 16
+printf on | with_grant put db/maintenance -
 expect "the login with the password that Ana read" "$(sql orders "$password" 'SELECT session_user')" orders
 await "the grant has ended" has_state ended
 refused 5 with_grant get db/orders --field password
