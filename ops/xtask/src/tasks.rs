@@ -19,7 +19,9 @@ pub(crate) fn quick(root: &Path, filter: &[String], out: &mut impl io::Write) ->
     let started = Instant::now();
     let skipped = SLOW.iter().map(|name| format!("--skip={name}"));
     let arguments = if filter.is_empty() { ["--".to_owned()].into_iter().chain(skipped).collect() } else { filter.to_vec() };
-    let passed = cargo_test(root, QUICK, FEWER, &arguments)?;
+    // Without optimization across a crate's codegen units, a changed line of the rules compiles in half the time.
+    let settings = [&[("CARGO_PROFILE_DEV_LTO", "off")], FEWER].concat();
+    let passed = cargo_test(root, QUICK, &settings, &arguments)?;
     writeln!(
         out,
         "{:.0} s; `cargo xtask test server` runs the unit tests of the server, `cargo xtask test all` everything",
