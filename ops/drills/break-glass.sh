@@ -131,7 +131,7 @@ grep -q '&lt;b&gt;orders&lt;/b&gt;' incident.html || fail "the reason is not in 
 if grep -qF -e "$password" -e "$new_password" -e vendor-key-1 incident.html; then fail "the report contains a value"; fi
 expect "the changes" "$(report '" ".join(c["subject"] for c in d["changes"])')" db/maintenance
 eval "$(report 'd["changes"][0]["undo_command"]')"
-refused 3 holdfast get db/maintenance
+refused 6 holdfast get db/maintenance
 printf vendor-key-2 | holdfast put db/vendor-key -
 await "every version is replaced" exposures_are 'db/orders=rotated db/vendor-key=replaced'
 refused 4 as ana break-glass review "$id" --notes 'all fine'
