@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { findProgram } from "../support/browser.js";
 import { basePort, BIN, eventually, kill, launch, random } from "../support/cluster.js";
@@ -47,10 +47,8 @@ scenario(
   "a lease is renewed and revoked, which removes its Redis user",
   async (open) => {
     const [port, password] = [await basePort(), random()];
-    const users = [
-      ["admin", "on", `>${password}`, "~*", "&*", "+@all"],
-      ["reader", "off", "~*", "+@read"],
-    ].flatMap((user) => ["--user", ...user]);
+    const users = join(cluster.directory, "redis.acl");
+    writeFileSync(users, `user admin on >${password} ~* &* +@all\nuser reader off ~* +@read\n`);
     const redis = launch(findProgram("redis-server"), [
       "--bind",
       "127.0.0.1",
@@ -60,7 +58,8 @@ scenario(
       "",
       "--dir",
       cluster.directory,
-      ...users,
+      "--aclfile",
+      users,
     ]);
     try {
       await cluster.put("development", "redis/admin", { username: "admin", password });
