@@ -15,8 +15,8 @@ cd "$(dirname "$0")/.."
 # Each of these has the machine to itself.
 exclusive=(build rust timing)
 # Then two lanes run side by side. The second has a lower priority, so it holds the phases without deadlines.
-first_lane=(doctests aws rotation chaos sdk delivery)
-second_lane=(verify scripts packages alerts released newcomer compat)
+first_lane=(doctests aws rotation chaos sdk delivery web)
+second_lane=(verify scripts packages alerts scan released newcomer compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
 # These need micromamba, and download several hundred MB.
 optional=(mysql kubernetes)
@@ -56,6 +56,8 @@ phase_rotation() { ops/drill-rotation.sh short | tee "$target/rotation.log"; not
 phase_chaos() { ops/chaos-smoke.sh 10s; }
 phase_sdk() { ops/checks/python-sdk.sh; }
 phase_delivery() { python3 -B -m unittest discover -s ops/cli/e2e; }
+phase_web() { ops/checks/web.sh | tee "$target/web.log"; not_checked_in "$target/web.log"; }
+phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
 

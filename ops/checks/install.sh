@@ -19,6 +19,8 @@ command -v redis-server > /dev/null || missing+=(redis-server)
 [ -x /usr/sbin/slapd ] || missing+=(slapd)
 command -v ssh > /dev/null || missing+=(openssh-client)
 [ -x /usr/sbin/sshd ] || missing+=(openssh-server)
+# The browser of the web UI's tests.
+command -v chromium-headless-shell > /dev/null || command -v chromium > /dev/null || missing+=(chromium-headless-shell)
 if [ ${#missing[@]} -gt 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then
     apt-get update -qq
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
