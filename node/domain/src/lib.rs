@@ -36,6 +36,7 @@ pub mod state;
 #[doc(hidden)]
 pub mod testing;
 pub mod token;
+mod token_text;
 mod words;
 
 pub use batch::{Batch, Decision};

@@ -3,8 +3,8 @@
 use crate::ids::{IdentityName, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::ROOT;
-use crate::quoting::holds_token;
 use crate::rejection::Rejection;
+use crate::token_text::holds_token;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
