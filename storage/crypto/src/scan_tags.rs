@@ -13,8 +13,14 @@ const WINDOW_DOMAIN: u8 = 1;
 const PROOF_DOMAIN: u8 = 2;
 
 /// The key of one exported index. The scanner holds it too, so it is no secret: it only prevents precomputation.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct ScanKey(pub [u8; 32]);
+
+impl std::fmt::Debug for ScanKey {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("ScanKey(..)")
+    }
+}
 
 impl ScanKey {
     /// The first 16 bytes of the keyed BLAKE3 hash of the byte 1 and the window.
