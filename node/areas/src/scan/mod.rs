@@ -6,21 +6,16 @@
 mod candidates;
 mod export_keys;
 mod handlers;
+mod metrics;
 mod token_formats;
 mod values;
 
 use crate::feature::{Feature, FeatureContext};
 use handlers::ScanService;
-use node_services::counted::{Metric, counter};
+use node_services::counted::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::scan_server::ScanServer;
-
-const METRICS: &[Metric] = &[counter(
-    "holdfast_scan_matches_total",
-    "confirmed",
-    "Matches of stored values that scanners reported to this node; confirmed: yes or no",
-)];
 
 pub(crate) struct Scan(FeatureContext);
 
@@ -30,7 +25,7 @@ impl Feature for Scan {
     }
 
     fn metrics() -> &'static [Metric] {
-        METRICS
+        metrics::METRICS
     }
 
     fn grpc_routes(&self, routes: Routes) -> Routes {
