@@ -47,11 +47,12 @@ impl SshService {
     pub(super) async fn use_password(&self, call: Call<v1::UseSshPasswordRequest>) -> Reply<v1::SshPassword> {
         let (caller, message) = self.0.receive_login(call, Operation::SshPasswordUse);
         let hash = self.0.sealing.token_hash(message.password.trim());
-        let environment = convert::environment(&message.environment);
-        let command = environment.map(|environment| {
-            Command::Login(Box::new(LoginCommand::SshPassword { environment, folder: message.folder.clone(), hash }))
-        });
-        let done = self.0.submit(&caller, &message, command).await?;
+        let login = match convert::environment(&message.environment) {
+            Ok(environment) => LoginCommand::SshPassword { environment, folder: message.folder.clone(), hash },
+            // A login has no token, so as a malformed request it would be refused for that instead.
+            Err(rejection) => LoginCommand::Flawed { operation: Operation::SshPasswordUse, subject: String::new(), rejection },
+        };
+        let done = self.0.submit(&caller, &message, Ok(Command::Login(Box::new(login)))).await?;
         let used = done.view.state.areas().ssh.password(&Accessor::of(&hash));
         let used = used.ok_or_else(|| Refused::unauthenticated("the password was revoked meanwhile"))?;
         Ok(shown(used))
