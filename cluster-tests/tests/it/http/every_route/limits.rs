@@ -14,6 +14,8 @@ use std::time::Duration;
 use tonic::Code;
 
 const CPU_MAX: Duration = Duration::from_millis(100);
+/// On a slow machine the limit is this many times what it takes just to receive 8 MB, which is about 40 ms on an AMD EPYC.
+const RECEIVE_FACTOR: f64 = 2.5;
 /// Peak memory may grow by this many times the request …
 const MEMORY_FACTOR: u64 = 4;
 /// … plus what the allocator and the kernel round up to, which matters only for small requests.
@@ -149,6 +151,7 @@ fn members(count: usize) -> String {
 
 struct Meter<'a> {
     cluster: &'a ProcessCluster,
+    cpu_max: Duration,
     requests: usize,
     slowest: (Duration, String),
     failures: Vec<String>,
@@ -168,7 +171,7 @@ impl Meter<'_> {
             if !is_refusal(&answer) {
                 return self.failures.push(format!("{label}: {} {:.200}", answer.status, answer.text));
             }
-            if cpu <= CPU_MAX && grown <= MEMORY_FACTOR * bytes as u64 + MEMORY_SLACK {
+            if cpu <= self.cpu_max && grown <= MEMORY_FACTOR * bytes as u64 + MEMORY_SLACK {
                 self.slowest = self.slowest.clone().max((cpu, label));
                 return;
             }
@@ -235,6 +238,19 @@ impl Meter<'_> {
     }
 }
 
+/// What the node takes to receive 8 MB: a gRPC message with one field that the contract lacks, and that is only skipped.
+async fn time_to_receive(cluster: &ProcessCluster, root: &Caller) -> Duration {
+    const REQUESTS: u32 = 10;
+    let method = methods().into_iter().find(|method| name_of(method) == "Environments.List").unwrap();
+    let message = delimited(1000, &vec![b'a'; 8_000_000]);
+    let before = cluster.processor_time(0);
+    for _ in 0..REQUESTS {
+        let answer = root.grpc(&method, &message).await;
+        assert_eq!(answer.status, Code::Ok as u16, "{answer:?}");
+    }
+    (cluster.processor_time(0) - before) / REQUESTS
+}
+
 fn is_too_large(answer: &Answer) -> bool {
     answer.status == 413
         || ([400, 422].contains(&answer.status) && ["too large", "1000 items"].iter().any(|why| answer.text.contains(why)))
@@ -250,7 +266,10 @@ async fn every_field_at_ten_times_its_limit_is_refused_cheaply() {
     let cap = Rlimit { current: Some(MEMORY_CAP), maximum: Some(MEMORY_CAP) };
     prlimit(Pid::from_raw(cluster.process_id(0).try_into().unwrap()), Resource::Data, cap).unwrap();
 
-    let mut meter = Meter { cluster: &cluster, requests: 0, slowest: Default::default(), failures: Vec::new() };
+    let receiving = time_to_receive(&cluster, &root).await;
+    let cpu_max = CPU_MAX.max(receiving.mul_f64(RECEIVE_FACTOR));
+    println!("receiving 8 MB takes {receiving:?}; the limit is {cpu_max:?}");
+    let mut meter = Meter { cluster: &cluster, cpu_max, requests: 0, slowest: Default::default(), failures: Vec::new() };
     meter.grpc(&root).await;
     println!("gRPC: {} requests; slowest {:?}", std::mem::take(&mut meter.requests), std::mem::take(&mut meter.slowest));
     meter.rest(&root).await;
