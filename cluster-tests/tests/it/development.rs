@@ -65,7 +65,7 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     let holdfast = |line: &str| {
         let mut command = Command::new(binary("holdfast"));
         command.args(line.split(' ')).env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN");
-        command.output().unwrap()
+        command.env("HOLDFAST_ENV", "development").output().unwrap()
     };
     until("the cluster answers", async || holdfast("put kept --generate 16").status.success()).await;
     let before = holdfast("get kept -o raw").stdout;

@@ -172,7 +172,7 @@ async fn a_ticket_ends_leads_to_its_own_cluster_only_and_is_made_anew() {
     assert_eq!(wrapped.about, "bytes: a letter");
     let letter = forged(&ticket, |ticket| ticket["token"] = wrapped.token.into());
     let (code, said) = desk.join(&letter, &desk.path("letter"));
-    assert!(code == Some(1) && said.contains("does not contain the files of a node"), "{code:?} {said}");
+    assert!(code == Some(1) && said.contains("not the files of a node"), "{code:?} {said}");
     let (code, said) = desk.join("hfj1.topsecret", &desk.path("none"));
     assert!(code == Some(2) && !said.contains("topsecret"), "{code:?} {said}");
 
@@ -183,7 +183,10 @@ async fn a_ticket_ends_leads_to_its_own_cluster_only_and_is_made_anew() {
     let settings = std::fs::read_to_string(voter.join("holdfast.toml")).unwrap().replace("id = 4", "id = 1");
     std::fs::write(voter.join("holdfast.toml"), settings).unwrap();
     let voter = desk.holdfast(&["cluster", "invite", &voter.display().to_string()]);
-    assert!(voter.status.code() == Some(6) && String::from_utf8_lossy(&voter.stderr).contains("node 1 votes"), "{voter:?}");
+    assert!(
+        voter.status.code() == Some(6) && String::from_utf8_lossy(&voter.stderr).contains("node 1 is already a voter"),
+        "{voter:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

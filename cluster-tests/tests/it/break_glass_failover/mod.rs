@@ -68,7 +68,7 @@ async fn set_up(api: &Api, keys: &Path) -> Team {
     let admin = |verb, path: &str, body| call(root.expose(), verb, path, body);
     let rules = json!([
         { "environment": "production", "path": "*", "capabilities": ["read", "list", "update"] },
-        { "path": "*", "capabilities": ["tokens", "policies"] },
+        { "environment": "*", "path": "*", "capabilities": ["tokens", "policies"] },
     ]);
     api.ok(&admin("PUT", "policies/emergency", json!({ "rules": rules }))).await;
     api.ok(&admin(

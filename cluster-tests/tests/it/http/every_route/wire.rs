@@ -1,5 +1,7 @@
 //! Clients that send any bytes, and the encoding of protobuf fields.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use cluster_tests::processes::ProcessCluster;
 use http_body_util::{BodyExt, Full};
 use prost_reflect::{Kind, MessageDescriptor, MethodDescriptor};
@@ -106,6 +108,7 @@ pub(super) fn encode(message: &MessageDescriptor, sample: &Value) -> Vec<u8> {
                 (_, Value::String(text)) if name == "report" => {
                     delimited(field.number(), &storage_crypto::hex::decode(text).unwrap())
                 }
+                (_, Value::String(text)) if name == "export_id" => delimited(field.number(), &STANDARD.decode(text).unwrap()),
                 (_, Value::String(text)) => delimited(field.number(), text.as_bytes()),
                 (_, Value::Bool(flag)) => number(field.number(), u64::from(*flag)),
                 _ => number(field.number(), item.as_u64().unwrap()),
