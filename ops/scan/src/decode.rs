@@ -6,6 +6,8 @@ use memchr::{memchr, memchr2, memrchr};
 
 /// The shortest base64 run that is decoded. It holds 15 bytes.
 const RUN_MIN: usize = 20;
+/// Bytes that are tested at once in the search for a run.
+const WINDOW: usize = 16;
 const NOT_BASE64: u8 = 0xff;
 
 /// The value of each character in the standard and the URL-safe alphabet.
@@ -79,14 +81,8 @@ pub(crate) fn is_printable(byte: u8) -> bool {
 
 fn each_run(text: &[u8], visit: &mut dyn FnMut(&Decoded)) {
     let mut start = 0;
-    // Testing a window from its end lets most bytes go unread.
-    while let Some(window) = text.get(start..start + RUN_MIN) {
-        if let Some(last) = window.iter().rposition(|byte| !is_base64(*byte)) {
-            start += last + 1;
-            continue;
-        }
-        let first_line = start..run_end(text, start + RUN_MIN);
-        let run = start..wrapped_end(text, first_line.clone());
+    while let Some(first_line) = next_run(text, start) {
+        let run = first_line.start..wrapped_end(text, first_line.clone());
         if let Some(decoded) = hex_run(text, first_line.clone()) {
             visit(&decoded);
             start = first_line.end;
@@ -99,6 +95,27 @@ fn each_run(text: &[u8], visit: &mut dyn FnMut(&Decoded)) {
             // Lines of equal length may be separate values, but a block of many is binary data.
             start = if run.len() > 8 * first_line.len() { run.end } else { first_line.end };
         }
+    }
+}
+
+/// The next run of at least `RUN_MIN` base64 characters.
+fn next_run(text: &[u8], from: usize) -> Option<Range<usize>> {
+    // Comparisons rather than the table, so that the compiler tests a whole window with vector instructions.
+    let is_inside = |all: bool, byte: &u8| {
+        let is_letter = (byte | 0x20).wrapping_sub(b'a') < 26;
+        all & (is_letter | (byte.wrapping_sub(b'/') < 11) | (*byte == b'+') | (*byte == b'-') | (*byte == b'_'))
+    };
+    let mut at = from;
+    loop {
+        if text.get(at..)?.first_chunk::<WINDOW>()?.iter().fold(true, is_inside) {
+            let start = at - text[from..at].iter().rev().take_while(|byte| is_base64(**byte)).count();
+            at = run_end(text, at + WINDOW);
+            if at - start >= RUN_MIN {
+                return Some(start..at);
+            }
+        }
+        // With this step, every run that is long enough contains a whole window.
+        at += RUN_MIN - WINDOW + 1;
     }
 }
 

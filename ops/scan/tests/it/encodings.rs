@@ -85,3 +85,13 @@ fn a_detector_sees_decoded_text_and_outranks_the_rules() {
     let report = scanner.scan_reader("a", format!("password={value}\n{}", STANDARD.encode(&value)).as_bytes());
     assert_eq!(report.findings.iter().map(|finding| finding.rule.as_str()).collect::<Vec<_>>(), ["known", "known"]);
 }
+
+#[test]
+fn plain_and_encoded_secrets_are_found_at_every_offset() {
+    for secret in [token(1), STANDARD.encode(token(1)), STANDARD.encode(text("pwd=<alnum:9>x7", 1))] {
+        for offset in 0..600 {
+            let report = scan("a", " ".repeat(offset) + &secret);
+            assert_eq!(report.findings.iter().map(|finding| finding.column).collect::<Vec<_>>(), [offset as u64 + 1]);
+        }
+    }
+}
