@@ -29,7 +29,7 @@ pub(crate) fn scan(job: &Job<'_>, roots: &[PathBuf], excluded: &Globs, include_i
     }
     files.sort_unstable();
     files.dedup_by(|one, other| one.0 == other.0);
-    let workers = job.run(&files, |worker: &mut Worker, (path, outside_project)| {
+    let workers = job.run(&files, |worker: &mut Worker, (path, outside_project), _| {
         worker.outside_project = *outside_project;
         scan_file(job, worker, Path::new(path));
     });

@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use crate::error::Error;
+use crate::{error::Error, limits::OBJECT_REQUESTS};
 
 /// The top directory of the working tree that contains `directory`, if there is one.
 pub fn repository_root(directory: &Path) -> Option<PathBuf> {
@@ -54,19 +54,33 @@ pub(crate) fn line(directory: &Path, arguments: &[&str]) -> Result<String, Error
 pub(crate) struct ObjectReader {
     child: Child,
     output: BufReader<ChildStdout>,
+    /// Objects that were requested and not yet read.
+    requested: usize,
 }
 
 impl ObjectReader {
     pub(crate) fn start(directory: &Path) -> io::Result<ObjectReader> {
         let mut child = command(directory).args(["cat-file", "--batch"]).stderr(Stdio::null()).spawn()?;
         let output = BufReader::with_capacity(64 << 10, child.stdout.take().expect("the output is piped"));
-        Ok(ObjectReader { child, output })
+        Ok(ObjectReader { child, output, requested: 0 })
     }
 
-    /// Asks for an object, and calls `read` with its size and content. After an error the reader cannot be used again.
-    pub(crate) fn read(&mut self, id: &str, read: impl FnOnce(u64, &mut dyn Read)) -> io::Result<()> {
+    /// Calls `read` with an object's size and content. After an error the reader cannot be used again.
+    ///
+    /// The next calls must be for the `following` objects, in order. They are requested ahead, which saves two context switches each.
+    pub(crate) fn read<'a>(
+        &mut self,
+        id: &'a str,
+        following: impl Iterator<Item = &'a str>,
+        read: impl FnOnce(u64, &mut dyn Read),
+    ) -> io::Result<()> {
         let damaged = || io::Error::other(format!("object {id} is missing or damaged; run `git fsck`"));
-        self.child.stdin.as_mut().ok_or_else(damaged)?.write_all(format!("{id}\n").as_bytes())?;
+        if self.requested == 0 {
+            let ids: Vec<&str> = [id].into_iter().chain(following).take(OBJECT_REQUESTS).collect();
+            self.child.stdin.as_mut().ok_or_else(damaged)?.write_all((ids.join("\n") + "\n").as_bytes())?;
+            self.requested = ids.len();
+        }
+        self.requested -= 1;
         let mut header = String::new();
         self.output.read_line(&mut header)?;
         let size = header.split_whitespace().nth(2).and_then(|size| size.parse().ok()).ok_or_else(damaged)?;

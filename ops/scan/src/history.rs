@@ -148,10 +148,11 @@ fn scan_objects<'a>(
     // Versions of one file are deltas of each other, so this order finds their bases in git's cache.
     objects.reverse();
     objects.sort_by_key(|(path, _)| *path);
-    let states = job.run(&objects, |state: &mut ObjectWorker<'a>, &(path, id)| {
+    let states = job.run(&objects, |state: &mut ObjectWorker<'a>, &(path, id), following| {
         let reader = state.reader.take().map_or_else(|| ObjectReader::start(repository), Ok);
         let read = reader.and_then(|mut reader| {
-            reader.read(id, |size, content| state.worker.scan(job, path, size, content, None)).map(|()| reader)
+            let following = following.iter().map(|(_, id)| *id);
+            reader.read(id, following, |size, content| state.worker.scan(job, path, size, content, None)).map(|()| reader)
         });
         state.reader = read.inspect_err(|error| state.worker.report.fail(path, error.to_string())).ok();
         let mut findings = std::mem::take(&mut state.worker.report.findings);

@@ -19,6 +19,8 @@ pub(crate) const STREAM_BYTES: u64 = 10 << 20;
 pub(crate) const NESTED_ZIP_BYTES: u64 = 32 << 20;
 /// A long name or extended header in a tar archive.
 pub(crate) const TAR_HEADER_BYTES: u64 = 64 << 10;
+/// Objects that are requested from git at once. Their ids fit into the smallest pipe, so the request never blocks.
+pub(crate) const OBJECT_REQUESTS: usize = 60;
 /// Findings in one scan. The scan stops there, and is incomplete.
 pub(crate) const FINDINGS: usize = 100_000;
 /// A rule file or a baseline.

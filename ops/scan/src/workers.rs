@@ -23,16 +23,17 @@ impl Job<'_> {
         self.findings.load(Relaxed) >= FINDINGS
     }
 
-    /// Calls `work` for every item on all cores, and returns each thread's state. Neighbouring items go to the same thread.
-    pub(crate) fn run<T: Sync, S: Default + Send>(&self, items: &[T], work: impl Fn(&mut S, &T) + Sync) -> Vec<S> {
+    /// Calls `work` for every item on all cores, and returns each thread's state. Neighbouring items go to the same thread:
+    /// `work` also receives those that its thread will get next.
+    pub(crate) fn run<T: Sync, S: Default + Send>(&self, items: &[T], work: impl Fn(&mut S, &T, &[T]) + Sync) -> Vec<S> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(items.len());
         let batch = (items.len() / (threads.max(1) * 16)).clamp(1, 256);
         let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
         let worker = || {
             let mut state = S::default();
             while let Some(items_of_batch) = items.chunks(batch).nth(next.fetch_add(1, Relaxed)) {
-                for item in items_of_batch.iter().take_while(|_| !self.is_full()) {
-                    work(&mut state, item);
+                for (index, item) in items_of_batch.iter().enumerate().take_while(|_| !self.is_full()) {
+                    work(&mut state, item, &items_of_batch[index + 1..]);
                     if let Some(progress) = self.progress {
                         progress(done.fetch_add(1, Relaxed) + 1, items.len() as u64);
                     }

@@ -115,3 +115,22 @@ fn the_hook_is_installed_once_and_replaces_no_other() {
     assert!(ops_scan::install_hook(&repository.path()).is_err());
     assert_eq!(fs::read_to_string(&path).unwrap(), "other");
 }
+
+#[test]
+fn a_missing_object_hides_none_of_those_that_were_requested_with_it() {
+    let repository = Repository::new();
+    (0..300).for_each(|seed| repository.write(&format!("{seed}.txt"), token(seed)));
+    repository.commit("a", "one");
+    let id = repository.git("rev-parse HEAD:150.txt");
+    fs::remove_file(repository.path().join(format!(".git/objects/{}/{}", &id[..2], &id[2..]))).unwrap();
+    let (report, files) = (repository.history(), SCANNER.scan(&repository.files()));
+    let pairs = |report: &ops_scan::Report| -> Vec<(String, String)> {
+        let others = report
+            .findings
+            .iter()
+            .map(|finding| (finding.path.rsplit('/').next().unwrap().to_owned(), finding.fingerprint.clone()));
+        others.filter(|(path, _)| path != "150.txt").collect()
+    };
+    assert_eq!((report.complete, report.findings.len()), (false, 299));
+    assert_eq!(pairs(&report), pairs(&files));
+}
