@@ -23,7 +23,7 @@ const UNSUPPORTED: [(&[u8], &str); 5] = [
     (b"\x28\xb5\x2f\xfd", "zstd"),
     (b"7z\xbc\xaf\x27\x1c", "7z"),
     (b"Rar!\x1a\x07", "rar"),
-    (b"BZh91AY&SY", "bzip2"),
+    (b"\x04\x22\x4d\x18", "lz4"),
 ];
 
 /// What one thread has found, and its buffer.
@@ -98,7 +98,7 @@ impl Worker {
         let head = self.buffer.as_slice();
         let (is_zip, is_gzip) = (head.starts_with(ZIP_MAGIC), head.starts_with(b"\x1f\x8b\x08"));
         let is_tar = matches!(head.get(257..263), Some(b"ustar\0" | b"ustar ")) && head[..257].contains(&0);
-        if let Some((_, format)) = UNSUPPORTED.iter().find(|(magic, _)| head.starts_with(magic)) {
+        if let Some(format) = unsupported_format(head) {
             self.report.fail(place.path, format!("{format} archives are not supported; unpack or exclude it"));
             return Ok(());
         }
@@ -170,6 +170,14 @@ impl Worker {
             }
         }
         Ok(())
+    }
+}
+
+fn unsupported_format(head: &[u8]) -> Option<&'static str> {
+    match head {
+        // The digit is the block size.
+        [b'B', b'Z', b'h', b'1'..=b'9', rest @ ..] if rest.starts_with(b"1AY&SY") => Some("bzip2"),
+        _ => UNSUPPORTED.iter().find(|(magic, _)| head.starts_with(magic)).map(|(_, format)| *format),
     }
 }
 

@@ -66,3 +66,11 @@ fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
         assert!(!report.complete && report.skipped[0].reason.contains(reason), "{reason}: {:?}", report.skipped);
     }
 }
+
+#[test]
+fn bzip2_of_any_block_size_and_lz4_are_listed_as_unread() {
+    for (head, format) in [(&b"BZh11AY&SY"[..], "bzip2"), (b"BZh91AY&SY", "bzip2"), (b"\x04\x22\x4d\x18", "lz4")] {
+        let report = scan("a", head);
+        assert!(!report.complete && report.skipped[0].reason.starts_with(format), "{format}");
+    }
+}
