@@ -24,7 +24,7 @@ ASSIGNED = [
     ("STRIPE_SECRET_KEY", "sk_live_" + "0" * 24),
     ("SENDGRID_API_KEY", "SG." + "x" * 22 + "." + "y" * 43),
     ("AWS_ACCESS_KEY_ID", "AKIA" + "IOSFODNN7EXAMPLE"),
-    ("AWS_SECRET_ACCESS_KEY", "wJalrXUtnFEMI/K7MDENG/" + "bPxRfiCYEXAMPLEKEY"),
+    ("AWS_SECRET_ACCESS_KEY", "wJalr" + "XUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"),
     ("DATABASE_URL", "postgres://user:password@localhost:5432/app"),
     ("DATABASE_URL", "postgres://orders:${PGPASSWORD}@db.shop.internal/orders"),
     ("MONGODB_URI", "mongodb+srv://app:<password>@cluster0.<lower:5>.mongodb.net/shop"),

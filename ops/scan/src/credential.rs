@@ -11,7 +11,7 @@ use crate::{
 #[rustfmt::skip]
 const HARMLESS_PREFIXES: &[&str] = &[
     // References and templates.
-    "${", "$(", "{{", "{%", "<%", "#{", "%(", "%{", "((", "[[", "@{", "!Ref", "!Sub", "!vault", "arn:", "urn:", "env:", "ENV[", "env(", "ref+", "file:",
+    "${", "$(", "{{", "{%", "<%", "#{", "%(", "%{", "((", "(0,", "[[", "@{", "!Ref", "!Sub", "!vault", "arn:", "urn:", "env:", "ENV[", "env(", "ref+", "file:",
     "vault:", "secret:", "secrets.", "ssm:", "projects/", "alias/", "process.env", "os.environ", "var.", "local.", "data.", "data:", "@Microsoft.",
     "classpath:", "~/", "./", "../", "--", "\\\\",
     // Hashes.
@@ -22,14 +22,16 @@ const HARMLESS_PREFIXES: &[&str] = &[
     "ENC[", "ENC(", "$ANSIBLE_VAULT", "{cipher}", "encrypted:", "enc:", "EJ[", "U2FsdGVk", "gAAAAA", "AQICAH", "AQECAH", "{AQAA", "CiQA", "hQ",
     // Public keys and identifiers. JWTs and armored keys have rules of their own.
     "ssh-", "ecdsa-", "AAAAB3Nza", "AAAAC3Nza", "AAAAE2Vj", "MII", "MFkwEw", "MCowBQ", "MIGfMA", "age1", "pk_live_", "pk_test_", "pk.eyJ", "phc_",
-    "sb_publishable_", "rzp_live_", "rzp_test_", "pub-", "pubkey-", "public_", "eyJ", "LS0tLS1",
+    "sb_publishable_", "rzp_live_", "rzp_test_", "pub-", "pubkey-", "public_", "eyJ", "LS0tLS1", "nodekey:",
+    // The ids of Stripe's objects.
+    "pm_", "pi_", "card_", "cus_", "price_", "acct_",
 ];
 
 /// Parts of passwords that are defaults or typed for a test, in lower case.
 #[rustfmt::skip]
 const WEAK_PARTS: &[&str] = &[
     "password", "passwd", "passw0rd", "p@ssw", "p4ssw", "pa$$w", "pa55w", "passphrase", "hunter2", "letmein", "12345", "abc123", "admin123", "asdf",
-    "correct-horse", "correcthorse", "tr0ub4dor",
+    "correct-horse", "correcthorse", "tr0ub4dor", "secret123", "admin@123", "test@123", "ch4ngem", "kennwort",
 ];
 
 /// Words of names, labels and defaults. A value that is made of words, and has one of these, is no password.
@@ -38,7 +40,7 @@ const TECHNICAL_WORDS: &[&str] = &[
     "secret", "secrets", "pass", "pwd", "key", "token", "db", "database", "user", "username", "credential", "credentials", "creds", "env", "name", "file",
     "required", "optional", "default", "admin", "root", "postgres", "mysql", "redis", "local", "localhost", "dev", "test", "demo", "auth", "config", "value",
     "string", "type", "field", "input", "none", "null", "true", "false", "my", "the", "some", "not", "set", "use", "api", "id", "ref", "login", "error", "tls",
-    "sha", "md", "utf", "base", "aes", "rsa", "guest", "change", "me", "enter", "new", "old", "from", "vault", "app", "v", "foo", "bar",
+    "sha", "md", "utf", "base", "aes", "rsa", "guest", "change", "me", "enter", "new", "old", "from", "vault", "app", "v", "foo", "bar", "psk",
 ];
 
 /// Judges a value by what its name announces.
@@ -47,7 +49,10 @@ pub(crate) fn judge(kind: Kind, value: &[u8]) -> Option<Confidence> {
         return None;
     }
     let plain = decode::unescaped(value);
-    if plain != value && (is_harmless(&plain) || is_placeholder(&plain)) {
+    // In a generated password, `%` may precede two hex digits by chance. The result is then rarely text.
+    let is_text = || std::str::from_utf8(&plain).is_ok_and(|text| !text.contains(|sign| sign < ' ' && !"\r\n\t".contains(sign)));
+    let is_escaped = plain != value && (value.contains(&b'\\') || is_text());
+    if is_escaped && (is_harmless(&plain) || is_placeholder(&plain)) {
         return None;
     }
     // Kubernetes Secrets and `auth` fields hold base64.
@@ -77,8 +82,10 @@ fn token(value: &[u8]) -> Option<Confidence> {
     let alphanumeric = value.iter().filter(|byte| byte.is_ascii_alphanumeric()).count();
     let longest = value.split(|byte| !byte.is_ascii_alphanumeric()).max_by_key(|part| part.len()).unwrap_or_default();
     let is_mixed = classes(longest) >= 2 || longest.len() >= 20 && longest[0].is_ascii_alphabetic();
-    let is_generated =
-        (longest.len() >= 10 || classes(value) == 4) && is_mixed && !is_wordy(longest) && !is_wordy_throughout(value);
+    let is_generated = (longest.len() >= 10 || classes(value) == 4 || classes(value) == 3 && value.len() >= 48)
+        && is_mixed
+        && !is_wordy(longest)
+        && !is_wordy_throughout(value);
     // An Ethereum address: contracts are called tokens.
     let is_address = value.len() == 42 && value.starts_with(b"0x");
     (value.len() >= 16 && alphanumeric * 10 >= value.len() * 6 && (is_generated || is_uuid(value)) && !is_address)
@@ -90,11 +97,11 @@ fn is_wordy_throughout(value: &[u8]) -> bool {
     is_wordy(value) && !value.split(|byte| !byte.is_ascii_alphanumeric()).any(|part| part.len() >= 16 && !is_wordy(part))
 }
 
-fn is_uuid(value: &[u8]) -> bool {
+pub(crate) fn is_uuid(value: &[u8]) -> bool {
     value.split(|byte| *byte == b'-').map(<[u8]>::len).eq([8, 4, 4, 4, 12])
         && value.iter().all(|byte| byte.is_ascii_hexdigit() || *byte == b'-')
-        // The examples of RFC 4122 and of most manuals.
-        && !["123e4567", "550e8400", "f81d4fae", "f47ac10b", "6ba7b81", "3fa85f64"].iter().any(|known| value.starts_with(known.as_bytes()))
+        // The examples of RFC 4122 and of most manuals, and the constant of WebSocket.
+        && !["123e4567", "550e8400", "f81d4fae", "f47ac10b", "6ba7b81", "3fa85f64", "258EAFA5"].iter().any(|known| value.starts_with(known.as_bytes()))
 }
 
 fn password(value: &[u8]) -> Option<Confidence> {
@@ -122,7 +129,7 @@ fn password(value: &[u8]) -> Option<Confidence> {
         }
     } else {
         has_digit
-            || classes(value) >= 2 && value.len() >= 12 && !value.contains(&b'_')
+            || classes(value) >= 2 && value.len() >= 10 && !value.contains(&b'_')
             || classes(value) >= 3 && has_symbol
             || letters >= 16
     };
@@ -149,12 +156,15 @@ fn is_harmless(value: &[u8]) -> bool {
     };
     let has_variable = text.split('$').skip(1).any(|rest| rest.starts_with('{') && rest.contains('}'))
         || text.contains("{{")
-        || text.contains("{}");
+        || text.contains("{}")
+        || text.contains("()}")
+        || text.ends_with("()");
     let is_variable = text
         .strip_prefix(['$', '*', '&', ':', '@'])
         .is_some_and(|name| is_name(name) && (!name.contains(char::is_numeric) || name.contains('_')));
     // A Sealed Secret starts with the length of its RSA block. A MySQL hash is a star and 40 hex digits.
     let is_sealed = text.starts_with("Ag") && text.len() > 150 || text.starts_with('*') && text.len() == 41;
+    let is_postgres_hash = text.len() == 35 && text.starts_with("md5");
     let has_prefix =
         HARMLESS_PREFIXES.iter().any(|prefix| text.starts_with(prefix) && (!is_short_word(prefix) || text.len() > 48));
     text.contains(|sign: char| sign.is_whitespace() || sign.is_control())
@@ -163,6 +173,7 @@ fn is_harmless(value: &[u8]) -> bool {
         || has_variable
         || is_variable
         || is_sealed
+        || is_postgres_hash
         || text.ends_with("/aws4_request")
         || is_name(text)
             && text.contains('_')
@@ -187,7 +198,9 @@ fn is_code(text: &str) -> bool {
         || text.contains('/') && text.contains(['.', '-', '_']);
     let has_long_random_part =
         text.split(|sign: char| !sign.is_ascii_alphanumeric()).any(|part| part.len() >= 20 && !is_wordy(part.as_bytes()));
-    has_field || text.contains("&#x") || has_syntax && has_word(text.as_bytes()) && !has_long_random_part
+    // Generators of passwords use these symbols, and code rarely has two kinds of them without a blank between.
+    let has_symbols = "@#%^*$".chars().filter(|symbol| text.contains(*symbol)).count() >= 2;
+    has_field || text.contains("&#x") || has_syntax && !has_symbols && has_word(text.as_bytes()) && !has_long_random_part
 }
 
 /// A random value may start with such a prefix by chance.
@@ -204,8 +217,8 @@ fn is_location(text: &str) -> bool {
         .count();
     let has_extension = text.rsplit_once('.').is_some_and(|(_, end)| {
         [
-            "pem", "key", "json", "txt", "crt", "p12", "pfx", "jks", "yaml", "yml", "png", "jpg", "js", "gpg", "com", "org",
-            "net", "io",
+            "pem", "key", "json", "txt", "crt", "p12", "pfx", "jks", "yaml", "yml", "png", "jpg", "js", "css", "svg", "html",
+            "gpg", "com", "org", "net", "io",
         ]
         .contains(&end)
     });

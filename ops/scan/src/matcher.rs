@@ -6,8 +6,9 @@ use regex_automata::{Anchored, Input};
 
 use crate::{
     assignment::{self, Assignment},
-    credential, decode,
+    context, credential, decode,
     detector::Detector,
+    layout,
     limits::{CONTEXT_BYTES, DECODE_DEPTH},
     literals::Literals,
     names::{self, Kind},
@@ -88,7 +89,14 @@ impl Matcher {
 
     /// The matches in order of position. No two overlap.
     pub(crate) fn find(&self, text: &[u8], origin: Origin) -> Vec<Match> {
-        without_overlaps(self.find_nested(text, origin, 0))
+        let mut found = self.find_nested(text, origin, 0);
+        found.extend(layout::named_values(text, origin).into_iter().filter_map(|(kind, span)| {
+            let value = &text[span.clone()];
+            let confidence =
+                credential::judge(kind, value)?.min(if origin.is_test { Confidence::Low } else { Confidence::Medium });
+            Some(Match::new(generic_rule(kind), Rank::Assignment, confidence, span, value))
+        }));
+        without_overlaps(found)
     }
 
     fn find_nested(&self, text: &[u8], origin: Origin, depth: usize) -> Vec<Match> {
@@ -145,31 +153,17 @@ impl Matcher {
 
     /// Judges an assignment. A provider's name nearby, with a value in its format, gives that provider's rule.
     fn assigned(&self, text: &[u8], assignment: &Assignment, origin: Origin) -> Option<Match> {
-        let (name, value, span) = (&text[assignment.name.clone()], &text[assignment.value.clone()], assignment.value.clone());
-        let kind = names::classify(name)?;
+        let (value, span) = (&text[assignment.value.clone()], assignment.value.clone());
+        let kind = context::kind(text, assignment)?;
         let confidence = credential::judge(kind, value)?;
-        let is_hex = value.iter().all(u8::is_ascii_hexdigit);
-        let is_prose = assignment.is_loose && !starts_setting(text, assignment);
-        // `pass` is also a verb, and a test result.
-        let is_verb = name.eq_ignore_ascii_case(b"pass")
-            && (assignment.is_loose || text[assignment.name.end] == b'(' || name != b"pass" && text[assignment.name.end] == b':');
-        let is_doubtful = match kind {
-            _ if origin.is_test && (is_hex || value.len() < 12 || randomness::is_wordy(value)) => true,
-            Kind::Password | Kind::Secret => {
-                is_verb
-                    || is_prose
-                        && (randomness::is_wordy(value) || randomness::has_word(value) && value.len() < 20 || value.len() < 12)
-            }
-            Kind::BareKey => !matches!(text[..assignment.name.start].last(), Some(b'?' | b'&')),
-            // In source code these are mostly test vectors.
-            Kind::NamedKey => is_prose || origin.is_source_code && is_hex && name.iter().any(u8::is_ascii_lowercase),
-            Kind::Token => false,
-        };
+        if origin.is_lock_file && value.iter().all(u8::is_ascii_hexdigit) {
+            return None;
+        }
         if let Some(rule) = self.provider(text, assignment).filter(|_| confidence > Confidence::Low && kind != Kind::Password) {
             return Some(Match::new((&rule.id, &rule.name), Rank::Context, Confidence::Medium, span, value));
         }
-        let rule = if kind == Kind::Password { GENERIC_PASSWORD } else { GENERIC_SECRET };
-        Some(Match::new(rule, Rank::Assignment, if is_doubtful { Confidence::Low } else { confidence }, span, value))
+        let confidence = if context::is_doubtful(text, assignment, kind, origin) { Confidence::Low } else { confidence };
+        Some(Match::new(generic_rule(kind), Rank::Assignment, confidence, span, value))
     }
 
     /// The rule whose word is nearest before the value, and whose format the value has.
@@ -198,14 +192,8 @@ fn spellings(word: &str) -> Vec<Vec<u8>> {
     all
 }
 
-/// Whether the name is a flag, or name and value are all of a setting, as in `requirepass VALUE` and `ENV NAME VALUE`.
-fn starts_setting(text: &[u8], assignment: &Assignment) -> bool {
-    let line = text[..assignment.name.start].iter().rev().take(80).take_while(|byte| **byte != b'\n');
-    let before: Vec<u8> = line.copied().collect();
-    text[assignment.name.start] == b'-'
-        || !before.iter().any(u8::is_ascii_lowercase)
-            && matches!(text.get(assignment.value.end), None | Some(b'\r' | b'\n' | b';'))
-        || before.windows(7).any(|word| word == b" nigol ")
+fn generic_rule(kind: Kind) -> (&'static str, &'static str) {
+    if kind == Kind::Password { GENERIC_PASSWORD } else { GENERIC_SECRET }
 }
 
 /// Whether a token can begin here: not within a word, and not within a long run of base64.

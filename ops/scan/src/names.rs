@@ -16,13 +16,22 @@ pub(crate) enum Kind {
 }
 
 /// Every name that `classify` accepts contains one of these, in lower, upper or title case.
-pub(crate) const ANCHORS: &[&str] = &["key", "token", "secret", "pass", "pwd", "_pw", "psk", "auth", "cred", "bearer", "_pat"];
+pub(crate) const ANCHORS: &[&str] =
+    &["key", "token", "secret", "pass", "pwd", "_pw", "psk", "auth", "cred", "bearer", "_pat", "pepper", "bindpw", "rootpw"];
 
 /// Words that may follow the deciding word: `DB_PASSWORD_PROD`.
 #[rustfmt::skip]
 const QUALIFIERS: &[&str] = &[
     "prod", "production", "live", "staging", "stage", "dev", "qa", "old", "new", "value", "val", "string", "str", "plain", "plaintext",
     "raw", "b", "base", "hex", "v", "backup", "primary", "secondary", "current", "previous", "default", "ro", "rw", "eu", "us", "data",
+    "equals",
+];
+
+/// Last words that make `API_KEY_…` a property of a secret, rather than the secret of some system.
+#[rustfmt::skip]
+const PROPERTIES: &[&str] = &[
+    "id", "ids", "uuid", "guid", "sid", "kid", "name", "label", "file", "path", "dir", "url", "uri", "arn", "ref", "version", "type", "prefix",
+    "suffix", "header", "field", "length", "sha", "md", "crc", "salt", "nonce", "iv", "etag", "thumbprint", "hint", "owner", "regex", "re", "pattern", "chars", "charset", "characters", "alphabet", "format", "template",
 ];
 
 /// Words that make a value public, derived or an example, wherever they are in the name.
@@ -30,6 +39,7 @@ const QUALIFIERS: &[&str] = &[
 const HARMLESS: &[&str] = &[
     "public", "pub", "pubkey", "publishable", "hash", "hashed", "encrypted", "sealed", "example", "sample", "fake", "dummy", "mock",
     "placeholder", "csrf", "xsrf", "authenticity", "expected", "invalid", "wrong", "bad", "anon", "fingerprint", "checksum", "digest",
+    "wrapped", "ciphertext",
 ];
 
 /// Words before `key` or `token` that make it an identifier.
@@ -39,6 +49,7 @@ const IDENTIFIERS: &[&str] = &[
     "dedup", "unique", "hash", "shard", "range", "map", "group", "translation", "project", "issue", "verify", "verifying", "verification",
     "page", "next", "continuation", "pagination", "cursor", "sync", "cancellation", "change", "resume", "lock", "request", "websocket",
     "socket", "storage", "s", "file", "build", "asset", "message", "record", "item", "query", "state", "etag", "trace", "correlation", "recv",
+    "kms", "dedupe", "commit", "revision", "image", "tenant", "apt", "peer", "mint", "ephemeral", "hot", "mon",
 ];
 
 /// Words before `key` that make it a secret.
@@ -66,30 +77,52 @@ pub(crate) fn words(name: &[u8]) -> Vec<String> {
     words
 }
 
+/// Whether the word makes a following `key` a secret.
+pub(crate) fn qualifies_key(word: &str) -> bool {
+    word == "authorization" || SECRET_KEYS.contains(&word)
+}
+
 pub(crate) fn classify(name: &[u8]) -> Option<Kind> {
     let words = words(name);
-    let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
     // A host name or a package may precede the name: `com.example.db.password`.
     let own_words = self::words(name.rsplit(|byte| *byte == b'.').next()?);
     if own_words.iter().any(|word| HARMLESS.contains(&word.as_str())) {
         return None;
     }
+    let is_constant = name.iter().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || *byte == b'_');
+    by_last_word(words.clone()).or_else(|| match words[..] {
+        // A variable may name its system last: `PASSWORD_DB`, `API_KEY_BILLING`.
+        ["password" | "apikey", system] | ["api" | "secret", "key", system] if is_constant && !PROPERTIES.contains(&system) => {
+            by_last_word(words[..words.len() - 1].to_vec())
+        }
+        _ => None,
+    })
+}
+
+fn by_last_word(mut words: Vec<&str>) -> Option<Kind> {
     while words.len() > 1 && words.last().is_some_and(|word| QUALIFIERS.contains(word)) {
         words.pop();
     }
-    let last = words.pop()?;
+    let last = match (words.pop()?, words.last()) {
+        ("keys", Some(&("api" | "access" | "secret"))) => "key",
+        ("tokens", Some(&("api" | "access" | "auth"))) => "token",
+        (last, _) => last,
+    };
     let ends_with = |endings: &[&str]| endings.iter().find_map(|ending| last.strip_suffix(ending));
     let before = |joined: &'_ str| {
         if joined.is_empty() { words.last().copied().unwrap_or_default().to_owned() } else { joined.to_owned() }
     };
-    if ends_with(&["password", "passwd", "passphrase", "passcode", "pwd"]).is_some()
+    if ends_with(&["password", "passwd", "passphrase", "passcode", "passwort", "pwd"]).is_some()
         || ["pass", "pw", "psk", "dbpass", "requirepass", "masterauth", "storepass", "keypass", "sshpass", "rootpw", "bindpw"]
             .contains(&last)
     {
-        return Some(Kind::Password);
+        let is_derived = words.last().is_some_and(|word| ["md", "sha", "enc", "crypted", "bcrypt"].contains(word));
+        return (!is_derived).then_some(Kind::Password);
     }
-    if ends_with(&["secret"]).is_some() {
-        return Some(Kind::Secret);
+    if let Some(before) = ends_with(&["secret", "pepper"]).map(before) {
+        // These name a Kubernetes Secret.
+        return (!["pull", "tls", "existing"].contains(&before.as_str())).then_some(Kind::Secret);
     }
     if let Some(before) = ends_with(&["token"]).map(before) {
         return (!IDENTIFIERS.contains(&before.as_str())).then_some(Kind::Token);

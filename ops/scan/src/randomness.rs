@@ -15,7 +15,7 @@ const PLACEHOLDER_WORDS: &[&str] = &[
     "example", "exampl3", "sample", "placeholder", "redacted", "dummy", "fake", "your", "changeme", "change_me", "change-me",
     "changeit", "changethis", "replace", "insert", "removed", "notreal", "notareal", "not-a-real", "not_a_real", "invalid", "foobar",
     "mock", "todo", "fixme", "goeshere", "_here", "-here", "deadbeef", "qwerty", "lorem", "hidden", "masked", "xxxx", "****", "...", "…",
-    "••", "testtest", "testkey", "testtoken", "testing",
+    "••", "testtest", "testkey", "testtoken", "testing", "abc123", "generate",
     // Published by their makers: Azure's storage and Cosmos DB emulators, Stripe's manual, and the TOTP example.
     "eby8vdm02xno", "c2y6ydjf5/r+", "4ec39hqlyjwd", "bqokikjovbii", "jbswy3dpehpk",
     // The examples of OAuth 2.0 (RFC 6749 and 6750).

@@ -61,7 +61,8 @@ pub(crate) fn scan(
         let is_last = !matches!(filled, Ok(false));
         let owned_to = if is_last { buffer.len() } else { buffer.len() - CONTEXT_BYTES };
         report.summary.bytes += (owned_to - owned_from) as u64;
-        let mut matches = job.matcher.find(buffer, origin);
+        // Only the first chunk has a table's headings.
+        let mut matches = job.matcher.find(buffer, Origin { is_table: origin.is_table && owned_from == 0, ..origin });
         matches.retain(|one| one.span.start + EDGE_BYTES >= owned_from && one.span.start < owned_to + EDGE_BYTES);
         matches.sort_by_key(|one| one.at);
         let mut position = start;

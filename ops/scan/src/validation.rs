@@ -26,6 +26,8 @@ pub(crate) enum Check {
     /// A token whose format is no provider's own.
     Token,
     Password,
+    /// Words that were chosen at random.
+    Phrase,
     /// Base64 of `user:password`.
     Basic,
     Jwt,
@@ -66,6 +68,7 @@ impl Check {
             Check::None => Some(Confidence::High),
             Check::Token => credential::judge(Kind::Token, value),
             Check::Password => credential::judge(Kind::Password, value),
+            Check::Phrase => (!is_placeholder(value)).then_some(Confidence::Medium),
             Check::Basic => basic(value),
             Check::Jwt => jwt(value),
             _ => (is_random(body) && !has_placeholder_word(value)).then_some(Confidence::High),

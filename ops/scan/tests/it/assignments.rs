@@ -46,6 +46,48 @@ const FORMS: &[(&str, &str)] = &[
     ("a.php", "'secret' => '@@',"),
     ("a.c", "#define WIFI_PASSWORD \"@@\""),
     ("a.sql", "ALTER ROLE app WITH PASSWORD '@@';"),
+    ("a.sql", "CREATE LOGIN app WITH PASSWORD = N'@@';"),
+    (".env", "PASSWORD_DB=@@"),
+    (".env", "SECRET_KEY_JWT=@@"),
+    (".env", "PASSWORD_PEPPER=@@"),
+    ("a.txt", "API key: @@"),
+    ("a.yml", "api:\n  key: @@"),
+    ("a.yml", "api_keys:\n  - @@"),
+    ("a.yml", "args:\n  - --api-key\n  - @@"),
+    ("a.yml", "password: !!str @@"),
+    ("a.yml", "password: &shared @@"),
+    ("a.yml", "DBPassword:\n  Type: String\n  NoEcho: true\n  Default: @@"),
+    ("a.json", "{\"Jwt\": {\"Key\": \"@@\"}}"),
+    ("a.json", "{\"apiKeys\": [\"@@\"]}"),
+    ("a.json", "{\"adminPassword\": {\n  \"value\": \"@@\"}}"),
+    ("a.json", "{\"ParameterKey\": \"DBPassword\", \"ParameterValue\": \"@@\"}"),
+    ("a.xml", "<string name=\"client_secret\" translatable=\"false\">@@</string>"),
+    ("a.xml", "<meta-data android:name=\"com.acme.API_KEY\" android:value=\"@@\" />"),
+    ("a.xml", "<setting name=\"ApiKey\" serializeAs=\"String\">\n  <value>@@</value>"),
+    ("a.xml", "<url>jdbc:mysql://db/app?user=app&amp;password=@@</url>"),
+    ("a.cs", "public string ApiKey { get; set; } = @\"@@\";"),
+    ("a.cs", "Open(\"Server=db;User Id=app;Password=@@;\");"),
+    ("a.ts", "const apiKey: string = `@@`;"),
+    ("a.py", "password: str | None = (\n    \"@@\"\n)"),
+    ("a.py", "api_key: str = Field(default=\"@@\")"),
+    ("a.py", "headers = {\"Authorization\": \"Bearer \" + \"@@\"}"),
+    ("a.rb", "@token ||= \"@@\""),
+    ("a.rb", "ENV.fetch(\"API_TOKEN\") { \"@@\" }"),
+    ("a.c", "char password[64] = \"@@\";"),
+    ("a.cpp", "const std::string api_key{\"@@\"};"),
+    ("a.java", "if (password.equals(\"@@\")) {"),
+    ("a.kt", "buildConfigField(\"String\", \"API_KEY\", \"\\\"@@\\\"\")"),
+    ("a.csv", "name,password,note\r\n\"Smith, A\",@@,none\r\n"),
+    ("a.csv", "\"User\";\"API key\"\n\"app\";\"@@\""),
+    ("a.js", "const secret = Buffer.from('@@', 'base64');"),
+    ("a.jsx", "<Map apiKey={\"@@\"} />"),
+    ("a.cs", "var secret = Encoding.UTF8.GetBytes(\"@@\");"),
+    ("a.java", "String password = new String(\"@@\");"),
+    ("a.rs", "let secret = SecretString::new(\"@@\".into());"),
+    ("a.conf", "bindpw @@"),
+    ("a.xml", "<password><![CDATA[@@]]></password>"),
+    ("config/master.key", "@@\n"),
+    ("secrets/db_password.txt", "@@"),
 ];
 
 const PLACEHOLDERS: &[&str] = &[
@@ -92,7 +134,18 @@ fn a_placeholder_is_found_in_no_form() {
 
 #[test]
 fn nearly_all_generated_passwords_are_found() {
-    for value in ["<alnum:12>", "<alnum:16>", "<alpha:20>", "<lower:16>", "<base64:24>", "<base64:43>=", "<upper:20>"] {
+    for value in [
+        "<alnum:10>",
+        "<alnum:5>%fE<alnum:8>",
+        "<lower:9>(<lower:9>#<lower:9>=<lower:9>^",
+        "<alnum:12>",
+        "<alnum:16>",
+        "<alpha:20>",
+        "<lower:16>",
+        "<base64:24>",
+        "<base64:43>=",
+        "<upper:20>",
+    ] {
         let found: usize = (0..300).map(|seed| count("a.yml", &text(&format!("password: \"{value}\""), seed))).sum();
         assert!(found >= 294, "{value}: {found} of 300");
     }
@@ -102,6 +155,14 @@ fn nearly_all_generated_passwords_are_found() {
 fn a_password_that_a_person_chose_is_found() {
     for parts in [["Harbor", "Lantern", "47!"], ["Wint3r", "-Orchard-", "2031"], ["maple-otter", "-violin", "-candle"]] {
         assert_eq!(count("a.yml", &format!("password: {}", parts.concat())), 1, "{parts:?}");
+    }
+}
+
+#[test]
+fn a_variable_that_is_only_called_key_needs_a_long_value_that_is_no_digest() {
+    for (template, expected) in [("KEY=<base64:43>=", 1), ("key = \"<alnum:40>\"", 1), ("KEY=<hex:40>", 0), ("KEY=<alnum:20>", 0)]
+    {
+        assert_eq!(count("a", &text(template, 1)), expected, "{template}");
     }
 }
 
@@ -124,6 +185,33 @@ fn ciphertext_digests_public_keys_and_code_are_not_secrets() {
         ("a.env", "STRIPE_KEY=pk_live_<alnum:24>"),
         ("a.env", "DB_SECRET_ARN=arn:aws:secretsmanager:eu-west-1:<digit:12>:secret:prod/db-<alnum:6>"),
         ("a.yml", "token: dmF1bHQ6djE6azdIcTJ4UDltVjRzTDh3WjNuQjZ0UjVj"),
+        ("Podfile.lock", "SPEC CHECKSUMS:\n  FirebaseAuth: <hex:40>"),
+        (".gitconfig", "signingkey = <HEX:40>"),
+        ("a.tf", "kms_key = \"<uuid>\""),
+        ("a.json", "\"productKey\": \"<uuid>\""),
+        ("a.yml", "password: md5<hex:32>"),
+        ("a.yml", "md5_password: <hex:32>"),
+        ("a.yml", "wrapped_key: <base64:54>=="),
+        ("a.yml", "imagePullSecret: regcred-<lower:10>"),
+        ("a.yml", "cache:\n  key: <hex:40>"),
+        ("a.yml", "DBPassword:\n  Type: String\nBucket:\n  Default: <alnum:20>"),
+        ("a.env", "API_KEY_ID=<hex:32>"),
+        ("a.env", "SECRET_KEY=generate-with-openssl-rand-hex-32"),
+        ("a.py", "token = \"pm_<alnum:24>\""),
+        ("Jenkinsfile", "TOKEN = credentials('<uuid>')"),
+        ("a.csv", "id,password_hash,password\n<hex:32>,<hex:64>,"),
+        ("a.py", "password = f\"by-hand-{uuid.uuid4()}\""),
+        ("a.txt", "Signing key: <HEX:40>"),
+        ("a.json", "{\"auth\": \"<hex:40>\", \"token\": \"token.<hex:16>.css\"}"),
+        ("a.html", "<span class=\"token\"><hex:40></span>"),
+        ("a.def", "MODULE_PASS(\"pre-isel-intrinsic-lowering\", Lowering)"),
+        ("a.h", "user_pwd *SRP_VBASE_get1_by_user(SRP_VBASE *base);"),
+        ("a.pm", "my $pwd = CPAN::anycwd();"),
+        ("a.java", "password = bundle.getString(\"<alnum:20>\");"),
+        ("a.txt", "mongodb+srv://app:<password>@cluster0.<lower:5>.<lower:5>/shop"),
+        ("a.yml", "app:\n  key: <uuid>"),
+        ("a.rs", "let secret = b\"\\x9b\\xbe\\x43\\x6b\\xa9\\x40\\xf0\\x17\";"),
+        ("public.key", "<base64:43>="),
         ("a.log", "PASS: ld-x86-64/pr23486b"),
         ("a.txt", "Even though we pass PEM_STRING_PKCS7 as the type"),
         ("a.txt", "{password:!0,range:!0,search:!0}"),
