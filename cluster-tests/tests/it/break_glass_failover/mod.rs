@@ -196,7 +196,8 @@ fn check_report(report: &Value, keys: &Path) {
         report["exposures"].as_array().unwrap().iter().map(|known| format!("{} {}", text(&known["path"]), text(&known["state"])));
     assert_eq!(exposures.collect::<Vec<_>>(), ["db/password rotated", "vendor/key needs-replacement"]);
     let undo = "holdfast secret rollback vendor/key v1 -e production";
-    assert!(report["changes"].as_array().unwrap().iter().any(|change| change["undo_command"] == undo), "{report}");
+    let change = report["changes"].as_array().unwrap().iter().find(|change| change["undo_command"] == undo);
+    assert!(change.is_some_and(|change| text(&change["undo_note"]).contains("restores a value that was exposed")), "{report}");
     assert!(!report.to_string().contains("hunter2"));
     std::fs::write(keys.join("signers"), text(&report["allowed_signers"])).unwrap();
     let approvals = report["request"]["approvals"].as_array().unwrap();

@@ -4,7 +4,7 @@ use super::service::{BreakGlassService, break_glass};
 use super::{signatures, undo, views};
 use node_domain::State;
 use node_domain::areas::break_glass::{
-    Action, BreakGlassCommand, Effect, Exposure, ExposureKey, ExposureState, Incident, Tally, audit_tag,
+    Action, Activity, BreakGlassCommand, Effect, Exposure, ExposureKey, ExposureState, Incident, Tally, audit_tag,
 };
 use node_domain::operation::Operation;
 use node_domain::secret::Secret;
@@ -28,8 +28,8 @@ impl BreakGlassService {
             cluster: hex::encode(state.cluster()),
             generated_at_ms: state.stamp().as_ms(),
             exposures,
-            changes: changes.into_iter().map(|(known, tally)| action(known, tally)).collect(),
-            other_actions: others.into_iter().map(|(known, tally)| action(known, tally)).collect(),
+            changes: changes.into_iter().map(|(known, tally)| action(&activity, known, tally)).collect(),
+            other_actions: others.into_iter().map(|(known, tally)| action(&activity, known, tally)).collect(),
             omitted: incident.omitted,
             signature_namespace: signatures::NAMESPACE.to_owned(),
             allowed_signers: allowed_signers(incident),
@@ -73,6 +73,7 @@ fn progress(
             ("it was replaced or destroyed; make sure that the old value no longer works", String::new())
         }
         (ExposureState::Exposed, _) if incident.closure.is_none() => ("the clean-up starts when the grant ends", String::new()),
+        (ExposureState::Exposed, _) if incident.cleaned_up.is_none() => ("the clean-up is about to start", String::new()),
         (ExposureState::Exposed, Some(_)) => ("its rotation starts when the previous one has ended", hurry()),
         (ExposureState::Exposed, None) => ("its rotation starts as soon as its environment is unsealed", String::new()),
         (ExposureState::Rotating, Some(run)) if run.failures > 0 => {
@@ -85,6 +86,9 @@ fn progress(
         (ExposureState::NeedsReplacement, _) if secret.live().is_some() && home.schedule_on_request(secret).is_some() => {
             ("it was not rotated automatically, or its rotation was cancelled", command("rotate now", ""))
         }
+        (ExposureState::NeedsReplacement, _) if secret.live().is_none() => {
+            ("it was deleted in Holdfast, but may still work where it was issued: revoke it there", String::new())
+        }
         (ExposureState::NeedsReplacement, _) => {
             ("Holdfast cannot rotate it: change it where it was issued, then store the new value", command("put", ""))
         }
@@ -92,9 +96,9 @@ fn progress(
     (detail.to_owned(), command)
 }
 
-fn action(action: &Action, tally: &Tally) -> v1::BreakGlassAction {
+fn action(activity: &Activity, action: &Action, tally: &Tally) -> v1::BreakGlassAction {
     let operation = Operation::from_number(action.operation);
-    let (undo_command, undo_note) = operation.map(|operation| undo::of(operation, action)).unwrap_or_default();
+    let (undo_command, undo_note) = operation.map(|operation| undo::of(operation, action, activity)).unwrap_or_default();
     v1::BreakGlassAction {
         record: tally.record.0,
         at_ms: tally.at.as_ms(),

@@ -41,7 +41,14 @@ impl BreakGlassService {
         let (caller, message) = self.0.receive(call, Operation::BreakGlassList);
         let done = self.0.submit(&caller, &message, Ok(break_glass(BreakGlassCommand::List))).await?;
         let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
-        let mut wanted = state.areas().break_glass.incidents().rev().filter(|incident| {
+        let known = &state.areas().break_glass;
+        let profiles = known.profiles().filter(|profile| state.may_see_profile(&asking, profile));
+        let requested = known.incidents().filter(|incident| state.may_see_incident(&asking, incident));
+        let mut names = profiles.chain(requested.map(|incident| &incident.request.profile)).map(|profile| profile.name.as_str());
+        if !message.profile.is_empty() && !names.any(|name| name == message.profile) {
+            return Err(Rejection::not_found("break-glass profile", &message.profile).into());
+        }
+        let mut wanted = known.incidents().rev().filter(|incident| {
             let is_of_profile = message.profile.is_empty() || incident.request.profile.name.as_str() == message.profile;
             is_of_profile && (!message.open_only || needs_attention(state, incident)) && state.may_see_incident(&asking, incident)
         });

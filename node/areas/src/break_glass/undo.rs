@@ -1,26 +1,38 @@
 //! The commands that undo changes made under a grant. People paste them into a shell, so every value is quoted.
 
-use node_domain::areas::break_glass::{Action, Effect};
+use node_domain::areas::break_glass::{Action, Activity, Effect};
 use node_domain::operation::Operation;
 use proto_text::shell_word;
 
 const SEE_AUDIT_LOG: &str = "no single command undoes it: its audit record has the details";
+const RESTORES_EXPOSED: &str =
+    "its undo command restores a value that was exposed: store a new value instead, or rotate it afterwards";
 
 /// The command that undoes an action, and a note. Either may be empty.
-pub(super) fn of(operation: Operation, action: &Action) -> (String, &'static str) {
+pub(super) fn of(operation: Operation, action: &Action, activity: &Activity) -> (String, &'static str) {
     use Operation as O;
     let Action { environment, subject, version, effect, .. } = action;
     let on_secret = |verb: &str, rest: String| secret_command(verb, environment, subject, &rest);
     let versions = |numbers: &[u64]| format!(" --versions {}", numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(","));
+    let note_if_exposed = |numbers: &[u64]| {
+        let is_exposed = activity.exposures.iter().any(|(key, exposure)| {
+            numbers.contains(&key.version) && key.environment.as_str() == environment && exposure.path.as_str() == subject
+        });
+        if is_exposed { RESTORES_EXPOSED } else { "" }
+    };
     match (effect, operation) {
         (Effect::Unchanged, _) => (String::new(), ""),
         (Effect::Derived(_), _) => (String::new(), "it ends with the grant"),
         (Effect::LastingToken(accessor), _) => (format!("holdfast token revoke {accessor}"), ""),
-        (Effect::Overwrote(previous), _) => (on_secret("secret rollback", format!(" v{previous}")), ""),
+        (Effect::Overwrote(previous), _) => {
+            (on_secret("secret rollback", format!(" v{previous}")), note_if_exposed(&[*previous]))
+        }
         (Effect::Created, O::PolicyPut) => (format!("holdfast policy delete {}", shell_word(subject)), ""),
         (Effect::Created, O::RolePut) => (format!("holdfast role delete {}", shell_word(subject)), ""),
         (Effect::Created, _) => (on_secret("secret delete", versions(&[*version])), ""),
-        (Effect::Versions(numbers), O::SecretDelete) => (on_secret("secret undelete", versions(numbers)), ""),
+        (Effect::Versions(numbers), O::SecretDelete) => {
+            (on_secret("secret undelete", versions(numbers)), note_if_exposed(numbers))
+        }
         (Effect::Versions(numbers), O::SecretUndelete) => (on_secret("secret delete", versions(numbers)), ""),
         (Effect::Versions(_), _) => (String::new(), "destroyed values can only be restored from a snapshot"),
         (Effect::MovedTo(to), _) => {

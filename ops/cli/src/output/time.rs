@@ -89,7 +89,7 @@ pub(crate) fn parse_duration_ms(text: &str) -> Result<u64, String> {
 /// As `parse_duration_ms`, for a bound: none at all would be taken for no bound.
 pub(crate) fn parse_bound_ms(text: &str) -> Result<u64, String> {
     match parse_duration_ms(text)? {
-        0 => Err(format!("`{text}` is zero: omit the option if you want no limit")),
+        0 => Err(format!("`{text}` is zero: give a longer duration, or omit the option for its default")),
         ms => Ok(ms),
     }
 }

@@ -53,7 +53,7 @@ words! {
         NeedsReplacement "needs-replacement",
         /// A rotation has replaced and revoked it.
         Rotated "rotated",
-        /// A person has replaced or destroyed it.
+        /// A person has replaced it, or destroyed it before the review.
         Replaced "replaced",
     }
 }

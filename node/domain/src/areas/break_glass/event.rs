@@ -21,7 +21,7 @@ pub enum BreakGlassEvent {
         subject: String,
         name: IdentityName,
     },
-    /// These people could log in as the approver from now on, so the approver cannot approve for them until the profile is written again.
+    /// These people could log in as the approver from now on, so the approver cannot approve for them until someone else sets the password.
     PasswordReset {
         subject: String,
         profile: IdentityName,

@@ -116,6 +116,11 @@ impl Profile {
         self.approvers.iter().find(|approver| approver.name == *name)
     }
 
+    /// Whether it names this person as an approver or a reviewer.
+    pub(crate) fn is_approver_or_reviewer(&self, name: &PrincipalName) -> bool {
+        self.approver(name).is_some() || self.reviewers.contains(name)
+    }
+
     /// Who may sign off a review.
     #[must_use]
     pub fn all_reviewers(&self) -> Vec<&PrincipalName> {

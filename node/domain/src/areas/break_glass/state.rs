@@ -15,7 +15,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct BreakGlass {
     profiles: OrdMap<IdentityName, Arc<Profile>>,
-    /// Profile, approver, and who has set that approver's password since the profile was written.
+    /// Profile, approver, and who set that approver's password last while the profile named them.
     resets: OrdSet<(IdentityName, PrincipalName, PrincipalName)>,
     incidents: OrdMap<u64, Arc<Incident>>,
     activities: OrdMap<u64, Activity>,
@@ -70,9 +70,14 @@ impl BreakGlass {
         self.incidents.get(self.credentials.get(credential)?)
     }
 
-    /// Whether `by` has set the approver's password since the profile was written.
+    /// Whether `by` set the approver's password last while the profile named them.
     pub(crate) fn has_reset(&self, profile: &IdentityName, approver: &PrincipalName, by: &PrincipalName) -> bool {
         self.resets.contains(&(profile.clone(), approver.clone(), by.clone()))
+    }
+
+    /// Everyone who is recorded as having set this user's password.
+    pub(crate) fn password_setters<'a>(&'a self, user: &'a PrincipalName) -> impl Iterator<Item = &'a PrincipalName> {
+        self.resets.iter().filter(move |(_, approver, _)| approver == user).map(|(.., by)| by)
     }
 
     fn step(&mut self, id: u64, step: &Step, now: Stamp, digest: &mut Digest) -> Result<(), &'static str> {
@@ -169,12 +174,16 @@ impl BreakGlass {
         }
     }
 
-    fn remove_profile(&mut self, name: &IdentityName, digest: &mut Digest) {
-        let resets: Vec<_> = self.resets.iter().filter(|(profile, ..)| profile == name).cloned().collect();
+    fn remove_resets(&mut self, name: &IdentityName, of: impl Fn(&PrincipalName) -> bool, digest: &mut Digest) {
+        let resets: Vec<_> = self.resets.iter().filter(|(profile, user, _)| profile == name && of(user)).cloned().collect();
         for reset in resets {
             self.resets.remove(&reset);
             digest.subtract(Self::ROWS, &reset_row(reset));
         }
+    }
+
+    fn remove_profile(&mut self, name: &IdentityName, digest: &mut Digest) {
+        self.remove_resets(name, |_| true, digest);
         if let Some(old) = self.profiles.remove(name) {
             digest.subtract(Self::ROWS, &BreakGlassRow::Profile(old));
         }
@@ -203,11 +212,12 @@ impl Area for BreakGlass {
     fn fold(&mut self, event: &BreakGlassEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             BreakGlassEvent::ProfilePut { profile, .. } => {
-                self.remove_profile(&profile.name, digest);
+                self.remove_resets(&profile.name, |user| !profile.is_approver_or_reviewer(user), digest);
                 self.put(BreakGlassRow::Profile(profile.clone()), digest);
             }
             BreakGlassEvent::ProfileDeleted { name, .. } => self.remove_profile(name, digest),
             BreakGlassEvent::PasswordReset { profile, approver, by, .. } => {
+                self.remove_resets(profile, |user| user == approver, digest);
                 for by in by {
                     self.put(BreakGlassRow::PasswordReset(profile.clone(), approver.clone(), by.clone()), digest);
                 }

@@ -77,7 +77,7 @@ async fn wrap(
     Ok(json!({
         "token": made.token,
         "accessor": made.accessor,
-        "ttl": ttl_ms / 1000,
+        "ttl": made.expires_at_ms.saturating_sub(made.created_at_ms) / 1000,
         "creation_time": moment_ms(made.created_at_ms),
         "creation_path": path,
     }))

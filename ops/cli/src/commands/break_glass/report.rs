@@ -54,6 +54,10 @@ enum ReportFormat {
 impl Report {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         let id = self.id;
+        let format = match (self.format, &self.out) {
+            (None, Some(path)) => format_of(path)?,
+            (format, _) => format.unwrap_or(ReportFormat::Markdown),
+        };
         let report = client.break_glass().report(v1::GetBreakGlassRequest { id }).await;
         let report = report.doing(|| format!("get the report of the request {id}"))?;
         let request = report.request.clone().unwrap_or_default();
@@ -64,7 +68,7 @@ impl Report {
         if self.format.is_none() && self.out.is_none() && is_document {
             return session.out.show(&content::document(&report, &request), |_| Ok(()));
         }
-        let text = match self.format.or_else(|| format_of(self.out.as_deref()?)).unwrap_or(ReportFormat::Markdown) {
+        let text = match format {
             ReportFormat::Markdown => render::markdown(&content::blocks(&report, &request)),
             ReportFormat::Html => render::html(&content::blocks(&report, &request)),
             ReportFormat::Json => document::json(&content::document(&report, &request)) + "\n",
@@ -84,11 +88,16 @@ impl Report {
     }
 }
 
-fn format_of(path: &Path) -> Option<ReportFormat> {
-    match path.extension()?.to_str()?.to_ascii_lowercase().as_str() {
-        "html" | "htm" => Some(ReportFormat::Html),
-        "json" => Some(ReportFormat::Json),
-        _ => None,
+fn format_of(path: &Path) -> Result<ReportFormat, Failure> {
+    match path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase().as_str() {
+        "html" | "htm" => Ok(ReportFormat::Html),
+        "json" => Ok(ReportFormat::Json),
+        "" | "md" | "markdown" | "txt" => Ok(ReportFormat::Markdown),
+        _ => Err(Failure::usage(
+            format!("cannot write the report to {}", path.display()),
+            "a report is HTML, Markdown or JSON",
+            "use the extension .html, .md or .json, or give --format. For a PDF, print the HTML page",
+        )),
     }
 }
 

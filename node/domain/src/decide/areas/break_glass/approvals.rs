@@ -23,7 +23,8 @@ impl State {
         let mut valid: Vec<&PrincipalName> = Vec::new();
         for name in given {
             let is_eligible = |approver: &Approver| readiness::why_ineligible(self, profile, approver, Some(requester)).is_none();
-            let is_another = !valid.iter().copied().chain([requester]).any(|other| self.are_one(name, other, now));
+            let is_another =
+                !valid.iter().copied().chain([requester]).any(|other| readiness::are_one(self, profile, name, other, now));
             if is_another && profile.approver(name).is_some_and(is_eligible) {
                 valid.push(name);
             }
@@ -80,9 +81,14 @@ pub(super) fn check_approve<'a>(desk: &Desk<'_>, incident: &'a Incident) -> Resu
     if incident.approvals.iter().any(|approval| approval.by == *who) {
         return Err(denied("you have already approved it, and each person counts once".to_owned()));
     }
-    match state.valid_approvals(incident, now).into_iter().find(|other| state.are_one(who, other, now)) {
+    match state
+        .valid_approvals(incident, now)
+        .into_iter()
+        .find(|other| readiness::are_one(state, &request.profile, who, other, now))
+    {
         Some(other) => Err(denied(format!(
-            "{other} has already approved it, and you count as one person: one created the other's login, or both are logins of one entity"
+            "{other} has already approved it, and you count as one person: one created the other's login or set its password, or both \
+             are logins of one entity"
         ))),
         None => Ok(approver),
     }

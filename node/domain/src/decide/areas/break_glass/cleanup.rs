@@ -127,6 +127,10 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
     let secret = state.environment(environment).ok()?.secret_by_id(key.secret)?;
     let (newest, home) = (secret.versions.last()?, state.rotation.of(environment));
     let run = home.runs.get(&secret.id);
+    if newest.state == VersionState::Destroyed {
+        // The value still works where it was issued. Only a reviewer can confirm that the secret is retired.
+        return Some((if incident.review.is_some() { ExposureState::Replaced } else { ExposureState::NeedsReplacement }, None));
+    }
     if !is_known_to_requester(incident, key, exposure, newest) {
         // The old value still logs in until the rotation's grace period is over.
         let is_in_grace = run.is_some_and(|run| {
@@ -154,7 +158,7 @@ fn is_known_to_requester(incident: &Incident, key: &ExposureKey, exposure: &Expo
     let is_same = version.number == key.version || (version.reuse.is_some() && version.reuse == exposure.fingerprint);
     let is_during_grant = incident.closure.as_ref().is_some_and(|closure| version.created <= closure.at);
     let is_theirs = version.created_by == incident.request.requester && version.number > key.version && is_during_grant;
-    version.state != VersionState::Destroyed && (is_same || is_theirs)
+    is_same || is_theirs
 }
 
 fn rotation(incident: &Incident, key: &ExposureKey, secret: &Secret) -> Event {

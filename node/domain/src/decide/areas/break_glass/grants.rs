@@ -1,7 +1,7 @@
 //! Activating, ending and reviewing a grant.
 
 use super::{alerts, check_status, cleanup, is_control, people, readiness, requests, stepped};
-use crate::areas::break_glass::{Closure, Ending, Grant, Incident, RequestKind, Review, Status, Step};
+use crate::areas::break_glass::{Closure, Effect, Ending, Grant, Incident, RequestKind, Review, Status, Step};
 use crate::decide::identity::admit;
 use crate::decide::{Answer, Decided, Desk};
 use crate::guard::Severity;
@@ -138,11 +138,8 @@ fn why_not_reviewer(desk: &Desk<'_>, incident: &Incident) -> Option<&'static str
     let (state, token, request) = (desk.state, &**desk.token, &incident.request);
     let (profile, who) = (&request.profile, &token.principal);
     let is_requester = match request.kind {
-        RequestKind::Root => state.lineage(token).any(|token| Some(token.accessor) == incident.token()),
-        _ => {
-            state.hands(token).contains(&request.requester)
-                || state.areas.break_glass.has_reset(&profile.name, who, &request.requester)
-        }
+        RequestKind::Root => state.lineage(token).any(|token| is_from_root_token(desk, incident, token.accessor)),
+        _ => state.hands(token).contains(&request.requester) || readiness::has_reset(state, profile, who, &request.requester),
     };
     let is_named = profile.all_reviewers().contains(&who) && people::is_approver_or_reviewer(state, profile, token);
     if is_requester || state.restricting_grant(&token.accessor).is_some() {
@@ -153,4 +150,11 @@ fn why_not_reviewer(desk: &Desk<'_>, incident: &Incident) -> Option<&'static str
         (!is_named && !people::governs(desk, profile))
             .then_some("only the profile's reviewers and callers with governance on it can")
     }
+}
+
+/// Whether this is the root token under review, or a token that it created.
+fn is_from_root_token(desk: &Desk<'_>, incident: &Incident, token: Accessor) -> bool {
+    let activity = desk.state.areas.break_glass.activity(incident.id());
+    let mut actions = activity.into_iter().flat_map(|activity| activity.actions.keys());
+    Some(token) == incident.token() || actions.any(|action| action.effect == Effect::LastingToken(token))
 }

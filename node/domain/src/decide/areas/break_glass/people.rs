@@ -67,7 +67,7 @@ pub(super) fn is_requester(state: &State, profile: &Profile, token: &Token) -> b
 
 pub(super) fn is_approver_or_reviewer(state: &State, profile: &Profile, token: &Token) -> bool {
     let who = &token.principal;
-    let is_named = profile.approver(who).is_some() || profile.reviewers.contains(who);
+    let is_named = profile.is_approver_or_reviewer(who);
     is_named && is_login(token) && readiness::is_present(state, profile, who)
 }
 

@@ -73,6 +73,9 @@ fn check_people(desk: &Desk<'_>, profile: &Profile) -> Result<(), Rejection> {
                     "{name} cannot request emergency access: that needs an enabled user, or a login through a directory or an issuer"
                 )));
             }
+            Requester::Person(name) if profile.reviewers == std::slice::from_ref(name) => {
+                return Err(Rejection::invalid(format!("{name} cannot review their own request: add another reviewer")));
+            }
             Requester::Person(name) => readiness::check_threshold(state, profile, Some(name))?,
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::areas::break_glass::{Approver, Profile, Requester};
 use crate::identity::{LoginSource, user_principal};
-use crate::ids::PrincipalName;
+use crate::ids::{PrincipalName, Stamp};
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::cmp::Reverse;
@@ -14,12 +14,7 @@ impl State {
     pub fn break_glass_warnings(&self, profile: &Profile) -> Vec<String> {
         let missing = profile.policies.iter().filter(|name| self.policy(name).is_none());
         let mut warnings: Vec<String> = missing.map(|name| format!("policy {name} does not exist")).collect();
-        for approver in &profile.approvers {
-            let lacks_mfa =
-                matches!(self.identity.login_source(&approver.name), Some(LoginSource::User(user)) if user.totp.is_none());
-            let without_mfa = (profile.require_mfa && lacks_mfa).then(|| format!("{} has no second factor", approver.name));
-            warnings.extend(why_unavailable(self, profile, approver).or(without_mfa));
-        }
+        warnings.extend(profile.approvers.iter().filter_map(|approver| why_unavailable(self, profile, approver)));
         let gone = profile.reviewers.iter().filter(|name| !is_present(self, profile, name));
         warnings.extend(gone.map(|name| format!("the reviewer {name} was disabled or deleted")));
         match check_threshold(self, profile, None) {
@@ -69,7 +64,10 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     candidates.sort_by_key(|(_, hands)| Reverse(hands.len()));
     let mut people: Vec<(&PrincipalName, BTreeSet<PrincipalName>)> = Vec::new();
     for (name, hands) in candidates {
-        match people.iter().find(|(other, theirs)| theirs.contains(name) || hands.contains(*other)) {
+        let is_related = |other, theirs: &BTreeSet<_>| {
+            theirs.contains(name) || hands.contains(other) || share_a_password(state, profile, name, other)
+        };
+        match people.iter().find(|(other, theirs)| is_related(*other, theirs)) {
             Some((other, _)) => reasons.push(format!("{name} and {other} count as one person")),
             None => people.push((name, hands)),
         }
@@ -101,6 +99,9 @@ fn why_unavailable(state: &State, profile: &Profile, Approver { name, ssh_keys }
     if !is_present(state, profile, name) {
         return Some(format!("the approver {name} was disabled or deleted"));
     }
+    if profile.require_mfa && matches!(state.identity.login_source(name), Some(LoginSource::User(user)) if user.totp.is_none()) {
+        return Some(format!("{name} has no second factor"));
+    }
     (profile.require_signature && ssh_keys.is_empty()).then(|| format!("{name} has no SSH key"))
 }
 
@@ -118,11 +119,26 @@ pub(super) fn why_related(
         Some(format!("{requester} created the login of {approver}"))
     } else if state.hands_of_login(requester).contains(approver) {
         Some(format!("{approver} created the login of {requester}"))
+    } else if has_reset(state, profile, approver, requester) {
+        Some(format!("{requester} set the password of {approver}"))
     } else {
-        let has_reset =
-            logins.iter().chain([requester]).any(|name| state.areas.break_glass.has_reset(&profile.name, approver, name));
-        has_reset.then(|| format!("{requester} set the password of {approver} after the profile was written"))
+        has_reset(state, profile, requester, approver).then(|| format!("{approver} set the password of {requester}"))
     }
+}
+
+/// Whether two names count as one person at `now`.
+pub(super) fn are_one(state: &State, profile: &Profile, one: &PrincipalName, other: &PrincipalName, now: Stamp) -> bool {
+    share_a_password(state, profile, one, other) || state.are_one(one, other, now)
+}
+
+fn share_a_password(state: &State, profile: &Profile, one: &PrincipalName, other: &PrincipalName) -> bool {
+    has_reset(state, profile, one, other) || has_reset(state, profile, other, one)
+}
+
+/// Whether `by`, with any of their logins, set the password of `user`.
+pub(super) fn has_reset(state: &State, profile: &Profile, user: &PrincipalName, by: &PrincipalName) -> bool {
+    let logins = state.areas.entities.all_logins_of(by);
+    logins.iter().chain([by]).any(|login| state.areas.break_glass.has_reset(&profile.name, user, login))
 }
 
 /// The requesters that the state knows: those named, and users with one of the roles.

@@ -16,6 +16,9 @@ use crate::token::Token;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
+/// Hangul fillers: letters that show as blanks.
+const FILLERS: [char; 4] = ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'];
+
 pub(super) fn create(
     desk: &Desk<'_>,
     name: &IdentityName,
@@ -27,7 +30,7 @@ pub(super) fn create(
     let profile = state.areas.break_glass.profile(name).ok_or_else(|| profiles::not_found(name))?;
     check_requester(desk, profile, is_drill)?;
     let reason = one_line("reason", reason)?;
-    if reason.is_empty() {
+    if !reason.chars().any(|character| character.is_alphanumeric() && !FILLERS.contains(&character)) {
         return Err(Rejection::invalid("a request for emergency access needs a reason: say what is broken and what you will do"));
     }
     let ttl_ms = if ttl_ms == 0 { profile.ttl_ms_max } else { ttl_ms };

@@ -117,8 +117,8 @@ fn of_operation(operation: Operation) -> Needs {
         | O::SnapshotSave => Needs::LastingCredentials,
 
         // Each gives a login, or a key that opens the cluster or signs logins, that stays usable.
-        O::UserCreate | O::UserPassword | O::CertRolePut | O::IssuerPut | O::ClusterAddLearner | O::SealRekey | O::SshAuthorityPut
-        | O::PkiCreate | O::PkiImport => Needs::Both,
+        O::UserCreate | O::UserPassword | O::MachineCreate | O::CertRolePut | O::IssuerPut | O::ClusterAddLearner | O::SealRekey
+        | O::SshAuthorityPut | O::PkiCreate | O::PkiImport => Needs::Both,
 
         // Secrets and their rotation.
         O::SecretPut | O::SecretPatch | O::SecretRead | O::SecretSetMetadata | O::SecretList | O::SecretSearch | O::SecretHistory

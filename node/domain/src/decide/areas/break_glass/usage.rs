@@ -10,10 +10,11 @@ use crate::ids::{EnvironmentName, PrincipalName, Revision, SecretId, SecretPath}
 use crate::limits;
 use crate::operation::Operation;
 use crate::quoting::without_tokens;
-use crate::secret::{About, AboutChange, Secret};
+use crate::secret::{About, AboutChange, Secret, VersionState};
 use crate::state::State;
 use crate::token::Token;
 use proto_record::leaf::Outcome;
+use std::collections::BTreeSet;
 
 /// The source of a decision's records. It names the grant from which the presented token derives, even after the grant has ended.
 pub(crate) fn tagged_source(state: &State, token: Option<&Token>, source: String) -> String {
@@ -100,8 +101,9 @@ fn exposed(state: &State, event: &Event) -> Vec<(ExposureKey, SecretPath, Option
             std::iter::once(copy).chain(source).collect()
         }
         Event::SecretRenamed { environment, from, secret, .. } => {
-            let moved = secret_by_id(state, environment, *secret);
-            moved.map(|moved| stored(environment, from, *secret, moved.newest)).into_iter().collect()
+            let versions = secret_by_id(state, environment, *secret).into_iter().flat_map(|moved| moved.versions.iter());
+            let moved = versions.filter(|version| version.state != VersionState::Destroyed);
+            moved.map(|version| stored(environment, from, *secret, version.number)).collect()
         }
         _ => Vec::new(),
     }
@@ -188,11 +190,13 @@ fn password_resets(state: &State, token: &Token, user: &str) -> Vec<Event> {
     if token.principal == approver && people::is_login(token) {
         return Vec::new();
     }
-    let profiles = state.areas.break_glass.profiles();
-    let naming = profiles.filter(|profile| profile.approver(&approver).is_some() || profile.reviewers.contains(&approver));
+    let (known, callers) = (&state.areas.break_glass, state.leading_to(token));
+    // The caller may be someone who logged in with a password that they had set.
+    let setters: BTreeSet<_> = callers.iter().flat_map(|caller| known.password_setters(caller).chain([caller])).collect();
+    let naming = known.profiles().filter(|profile| profile.is_approver_or_reviewer(&approver));
     naming
         .map(|profile| {
-            let (subject, by) = (profile_path(profile.name.as_str()), state.leading_to(token).into_iter().collect());
+            let (subject, by) = (profile_path(profile.name.as_str()), setters.iter().copied().cloned().collect());
             recorded(BreakGlassEvent::PasswordReset { subject, profile: profile.name.clone(), approver: approver.clone(), by })
         })
         .collect()

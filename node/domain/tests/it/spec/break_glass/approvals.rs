@@ -18,8 +18,9 @@ fn a_request_needs_two_approvals_and_is_activated_once() {
 fn bad_requests_are_refused_and_change_nothing() {
     let unknown =
         BreakGlassCommand::Request { profile: name("web"), reason: "x".into(), ttl_ms: 0, is_drill: false, nonce: [0; 16] };
-    let cases: [(&str, Request, &str); 7] = [
+    let cases: [(&str, Request, &str); 8] = [
         ("ana", request_for(" \t", 0, false), "needs a reason"),
+        ("ana", request_for("\u{200e}\u{3164}", 0, false), "needs a reason"),
         ("ana", request_for("down\napprover: ben", 0, false), "one line without control characters"),
         ("ana", request_for("a\u{202e}b", 0, false), "one line without control characters"),
         ("ana", request_for("down", 2 * HOUR_MS, false), "allows a duration of 1s to 1h"),
@@ -46,6 +47,33 @@ fn neither_the_requester_nor_a_login_under_their_control_approves() {
     let world = world.and(holds_token("cat", &["emergency"], 0));
     let world = world.when("cat", approve()).then_fails_with("with the token of their own login");
     assert!(newest(&world).approvals.is_empty());
+}
+
+#[test]
+fn an_approver_who_set_the_password_of_another_does_not_approve_twice() {
+    let named = Profile { approvers: approvers(&["ben", "cat", "eve"]), ..profile() };
+    let world = given([people(), done(create_user("eve", &["basic", "user-admin"])), logged_in("eve"), done(put_profile(named))]);
+    let world = world.and(by("ana", request())).and(by("eve", set_password("ben"))).and(logged_in("ben"));
+    for (first, second) in [("eve", "ben"), ("ben", "eve")] {
+        world.clone().and(by(first, approve())).when(second, approve()).then_fails_with("you count as one person");
+    }
+}
+
+#[test]
+fn a_password_reset_is_remembered_until_someone_else_sets_the_password() {
+    let world = with_profile(profile()).and(by("ana", set_password("dan"))).and(done(put_profile(profile())));
+    let world = world.and(by("ana", request())).and(logged_in("dan"));
+    let world = world.when("dan", approve()).then_fails_with("ana set the password of dan");
+    world.and(done(set_password("dan"))).and(logged_in("dan")).when("dan", approve()).then_is_done();
+}
+
+#[test]
+fn a_password_reset_through_a_login_that_was_taken_over_counts_for_who_took_it_over() {
+    let named = Profile { approvers: approvers(&["ben", "cat", "dan", "eve"]), ..profile() };
+    let world = given([people(), done(create_user("eve", &["basic", "user-admin"])), done(put_profile(named))]);
+    let world = world.and(by("ana", set_password("eve"))).and(logged_in("eve")).and(by("eve", set_password("dan")));
+    let world = world.and(logged_in("dan")).and(by("ana", request()));
+    world.when("dan", approve()).then_fails_with("ana set the password of dan");
 }
 
 #[test]
@@ -90,7 +118,9 @@ fn a_request_expires_when_what_the_approvers_saw_changes() {
 
 #[test]
 fn a_profile_can_require_a_second_factor_or_a_signature() {
-    with_profile(Profile { require_mfa: true, ..profile() }).when("ana", request()).then_fails_with("second factor");
+    let enrolled = ["ben", "cat"].into_iter().fold(given([people()]), |world, who| world.and(with_second_factor(who)));
+    let world = enrolled.and(done(put_profile(Profile { require_mfa: true, ..profile() })));
+    world.when("ana", request()).then_fails_with("requires a login with a second factor");
     let signers = ["ben", "cat"].map(|who| Approver { name: principal(who), ssh_keys: vec![format!("ssh-ed25519 {who}")] });
     let signed = |key: &str| {
         let signature = Some(Signature { armored: "signature".into(), text: "text".into(), key: format!("ssh-ed25519 {key}") });

@@ -54,6 +54,21 @@ fn other_secrets_stay_listed_until_someone_stores_another_value() {
 }
 
 #[test]
+fn destroying_what_was_read_does_not_count_as_replacing_it_until_the_review() {
+    let world = scheduled().and(activated()).and(by("grant", read("db/password"))).and(by("grant", destroy("db/password")));
+    let world = world.and(by("ana", end())).and(settled());
+    assert_eq!(states(&world), [ExposureState::NeedsReplacement]);
+    assert_eq!(states(&world.and(by("ben", review())).and(settled())), [ExposureState::Replaced]);
+}
+
+#[test]
+fn a_move_exposes_the_older_versions_too() {
+    let world = with_profile(profile()).and(done(put("db/password"))).and(activated());
+    let world = world.and(by("grant", rename("db/password", "public/db")));
+    assert_eq!(activity(&world).exposures.keys().map(|key| key.version).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
 fn a_value_that_the_requester_wrote_under_the_grant_does_not_prevent_the_rotation() {
     let world = scheduled().and(activated()).and(by("grant", read("db/password"))).and(by("grant", put("db/password")));
     assert_eq!(states(&world.and(by("ana", end())).and(settled())), [ExposureState::Rotating]);
@@ -95,6 +110,16 @@ fn a_root_token_from_the_unseal_keys_opens_a_review_and_is_not_restricted() {
     let world = world.and(granted("gus", "governance", "break-glass/*")).and(by("gus", review())).and(settled());
     assert_eq!((status(&world), states(&world)), (Status::Reviewed, vec![ExposureState::NeedsReplacement]));
     assert_eq!(world.when("minted", read("db/password")).lines().len(), 1);
+}
+
+#[test]
+fn a_token_that_the_root_token_created_does_not_review_it() {
+    let mut world = with_profile(profile()).and(done(keys::upkeep(KeysUpkeep::MintRoot { token: [8; 32], ttl_ms: 0 })));
+    world.hold("minted", [8; 32]);
+    world.hold("zed", [9; 32]);
+    let wish = TokenWish { orphan: true, ..TokenWish::plain([9; 32], principal("zed"), vec![policy("root")], HOUR_MS) };
+    world.establish_as("minted", Command::CreateToken(Box::new(wish)));
+    world.when("zed", review()).then_fails_with("a person other than the requester must");
 }
 
 #[test]

@@ -55,6 +55,13 @@ fn set_password(who: &str) -> Request {
     identity(IdentityCommand::SetPassword(PasswordChange { name: name(who), password: password(), proven: None }))
 }
 
+fn with_second_factor(who: &'static str) -> Fact {
+    Box::new(move |world| {
+        by(who, super::identity::enrol(who))(world);
+        by(who, super::identity::confirm(who, 0))(world);
+    })
+}
+
 fn disable(who: &str) -> Request {
     identity(IdentityCommand::DisableUser { name: name(who) })
 }

@@ -22,6 +22,8 @@ fn a_profile_that_could_not_work_is_refused_with_the_cause() {
         (Profile { approvers: approvers(&["ben", "machine/ci"]), ..profile() }, "machine/ci cannot approve"),
         (Profile { approvers: vec![key("ben"), key("cat")], ..profile() }, "an SSH key of cat is listed twice"),
         (Profile { require_signature: true, ..profile() }, "ben has no SSH key"),
+        (Profile { require_mfa: true, ..profile() }, "ben has no second factor"),
+        (Profile { reviewers: vec![principal("ana")], ..profile() }, "ana cannot review their own request"),
         (Profile { requesters: vec![Requester::Person(principal("zoe"))], ..profile() }, "zoe cannot request"),
         (Profile { requesters: vec![Requester::Role(role("sre"))], ..profile() }, "role sre does not exist"),
         (Profile { policies: vec![policy("missing")], ..profile() }, "policy missing does not exist"),

@@ -91,7 +91,7 @@ fn with_code(name: &'static str, offset: i64) -> Request {
     logs_in(name, true, move |world| SecondFactor::Code(vec![step_of(world, offset)]))
 }
 
-fn enrol(name: &str) -> Request {
+pub(super) fn enrol(name: &str) -> Request {
     let recovery = (0..10).map(|at| [at; 32]).collect();
     asks(IdentityCommand::EnrolTotp(TotpWish {
         name: called(name),
@@ -100,7 +100,7 @@ fn enrol(name: &str) -> Request {
     }))
 }
 
-fn confirm(name: &'static str, offset: i64) -> Request {
+pub(super) fn confirm(name: &'static str, offset: i64) -> Request {
     Box::new(move |world| {
         let pending = world.state.identity().user(&called(name)).and_then(|user| user.totp_pending.clone());
         let digest = pending.map_or([0; 32], |pending| pending.digest);
