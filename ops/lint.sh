@@ -5,7 +5,10 @@
 set -euo pipefail
 
 : "${CLIPPY_ARGS:?ops/test.sh sets it}"
-clippy-driver "$@"
+# Optimizing a crate in one piece takes less processor time than optimizing 16 pieces and joining them.
+tuning=()
+case " $* " in *" opt-level="[1-3]" "*) tuning=(-C codegen-units=1) ;; esac
+clippy-driver "$@" "${tuning[@]}"
 
 case " $* " in
     *" --crate-type lib "*) ;;
