@@ -68,6 +68,8 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.Fields",
     "holdfast.v1.CreateTokenResponse",
     "holdfast.v1.ActivateBreakGlassResponse",
+    "holdfast.v1.BeginPipelineRunRequest",
+    "holdfast.v1.BeginPipelineRunResponse",
     "holdfast.v1.WebhookSink",
     "holdfast.v1.SmtpSink",
     "holdfast.v1.SlackSink",

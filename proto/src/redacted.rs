@@ -87,6 +87,8 @@ redacted! {
     WrapRequest shows about;
     CreateCredentialsResponse shows username, lease;
     ActivateBreakGlassResponse shows request;
+    BeginPipelineRunRequest shows name;
+    BeginPipelineRunResponse shows run;
     UnwrapResponse shows about, created_by, contents;
 }
 

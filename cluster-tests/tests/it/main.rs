@@ -34,6 +34,7 @@ mod moved_databases;
 mod notifications;
 mod older_disk;
 mod outside;
+mod pipelines;
 mod planted;
 mod postgres;
 mod races;

@@ -6,7 +6,9 @@
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
 
 mod break_glass;
+mod derived_token;
 mod feature;
+mod pipelines;
 mod scan;
 mod ssh;
 pub mod web;
@@ -22,8 +24,13 @@ use node_services::health::{Indicator, IndicatorSource};
 use node_services::request::grpc::Routes;
 
 /// Every feature.
-const FEATURES: &[Registration] =
-    &[register::<ssh::Ssh>(), register::<web::Web>(), register::<scan::Scan>(), register::<break_glass::BreakGlass>()];
+const FEATURES: &[Registration] = &[
+    register::<ssh::Ssh>(),
+    register::<web::Web>(),
+    register::<scan::Scan>(),
+    register::<break_glass::BreakGlass>(),
+    register::<pipelines::Pipelines>(),
+];
 
 /// The metrics of all features.
 pub fn metrics() -> Vec<&'static Metric> {

@@ -5,6 +5,7 @@
 mod break_glass;
 mod entities;
 mod leases;
+mod pipelines;
 mod pki;
 mod ssh;
 mod transit;
@@ -12,6 +13,7 @@ mod transit;
 pub use break_glass::*;
 pub use entities::*;
 pub use leases::*;
+pub use pipelines::*;
 pub use pki::*;
 pub use ssh::*;
 pub use transit::*;

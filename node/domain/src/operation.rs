@@ -10,6 +10,8 @@ mod break_glass;
 #[macro_use]
 mod entities;
 #[macro_use]
+mod pipelines;
+#[macro_use]
 mod pki;
 #[macro_use]
 mod scan;
@@ -39,7 +41,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan]
+    [transit ssh pki entities break_glass scan pipelines]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

@@ -3,6 +3,7 @@
 mod break_glass;
 mod identity;
 mod leases;
+mod pipelines;
 mod pki;
 mod rotation;
 mod scan;
@@ -12,6 +13,7 @@ mod transit;
 pub use break_glass::{Approvals, BreakGlass};
 pub use identity::{CertRoles, Issuers, Login, Machines, Users, Wrapping};
 pub use leases::{LeasedCredentials, Leases};
+pub use pipelines::Pipelines;
 pub use pki::Pki;
 pub use rotation::{Connections, Rotations, Schedules};
 pub use scan::Scan;

@@ -3,6 +3,7 @@
 use super::profiles::parse_name;
 use super::service::{BreakGlassService, break_glass};
 use super::{signatures, views};
+use crate::derived_token::derived_token;
 use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
@@ -11,7 +12,7 @@ use node_domain::operation::Operation;
 use node_domain::{Answer, Rejection, State};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
-use storage_crypto::entropy::{Entropy, random};
+use storage_crypto::entropy::random;
 use zeroize::Zeroizing;
 
 /// How many requests a listing shows if the caller names no limit.
@@ -148,17 +149,7 @@ impl BreakGlassService {
     fn grant_token(&self, call: &Call<v1::ActivateBreakGlassRequest>) -> Zeroizing<String> {
         let sealing = &self.0.sealing;
         let Some(login) = call.bearer_token() else { return new_token(sealing.entropy()) };
-        let context = Zeroizing::new(format!("break-glass grant {} {login}", call.message.id));
-        new_token(&Seed(Zeroizing::new(sealing.token_hash(&context))))
-    }
-}
-
-/// Expands a secret key into the bytes of one token.
-struct Seed(Zeroizing<[u8; 32]>);
-
-impl Entropy for Seed {
-    fn fill(&self, bytes: &mut [u8]) {
-        blake3::Hasher::new_keyed(&self.0).finalize_xof().fill(bytes);
+        derived_token(&self.0, &Zeroizing::new(format!("break-glass grant {} {login}", call.message.id)))
     }
 }
 

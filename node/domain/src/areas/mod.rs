@@ -9,6 +9,7 @@ pub mod break_glass;
 mod contract;
 pub mod entities;
 pub mod leases;
+pub mod pipelines;
 #[macro_use]
 mod plumbing;
 pub mod pki;
@@ -35,6 +36,7 @@ macro_rules! each_area {
             Entities entities: entities::Entities;
             Scan scan: scan::Scan;
             BreakGlass break_glass: break_glass::BreakGlass;
+            Pipelines pipelines: pipelines::Pipelines;
         }
     };
 }

@@ -143,6 +143,7 @@ pub(crate) fn decide_as(
     areas::break_glass::check_report_has_room(&desk, &command)?;
     let (events, answer) = decide_first(&desk, command)?;
     areas::break_glass::check_effects(&desk, &events)?;
+    areas::pipelines::check_effects(&desk, &events)?;
     new_names::check(state, &events)?;
     Ok((events, answer))
 }
@@ -210,6 +211,7 @@ fn log_in(state: &State, context: &Context, login: &LoginCommand) -> Result<(Vec
         LoginCommand::SshPassword { environment, folder, hash } => {
             areas::log_in_once(state, context, (environment, folder), hash)
         }
+        LoginCommand::Pipeline(asked) => areas::pipelines::begin(state, context, asked),
         login => identity::login::log_in(state, context, login),
     }
 }

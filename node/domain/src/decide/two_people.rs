@@ -3,6 +3,7 @@
 //! A token is in the hands of everybody who led to it. Whoever made it can make another, and whoever made the user or machine that logged in
 //! for it can log in as that. Two people are two only if neither is behind the token of the other. Logins of one entity are one person.
 
+use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::decide::Desk;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
 use crate::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
@@ -142,7 +143,7 @@ impl State {
 
 /// Whether the state does not tell which person logs in under this name.
 pub(crate) fn is_vouched_name(principal: &PrincipalName) -> bool {
-    ["machine/", "cert/", "jwt/"].iter().any(|prefix| principal.as_str().starts_with(prefix))
+    ["machine/", "cert/", "jwt/", PRINCIPAL_PREFIX].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 
 /// Whoever made the user or machine of this name, or what it logs in with.

@@ -1,6 +1,8 @@
 //! Whom an issuer or a certificate role lets in beside those that were meant: what is known of issuers that sign for everybody.
 
+use super::claim_patterns::is_open_ended;
 use super::{CertRole, Issuer, IssuerKeys};
+use std::collections::BTreeMap;
 
 /// An issuer that signs a token for everybody who has an account there, for any audience that he asks for.
 struct Public {
@@ -58,9 +60,15 @@ const PUBLIC: [Public; 3] = [
 /// Claims that are alike in all tokens for one audience, whoever issues them.
 const SAYING_NOTHING: [&str; 8] = ["iss", "aud", "exp", "iat", "nbf", "typ", "ver", "email_verified"];
 
-/// Whether none of these claims says whose a token is.
-pub fn say_nothing<'a>(mut claims: impl Iterator<Item = &'a String>) -> bool {
-    claims.all(|claim| SAYING_NOTHING.contains(&claim.as_str()))
+/// Whether this claim has the same value in all tokens for one audience.
+pub(crate) fn is_same_for_all(claim: &str) -> bool {
+    SAYING_NOTHING.contains(&claim)
+}
+
+/// Whether none of these bound claims says whose a token is.
+#[must_use]
+pub fn say_nothing(claims: &BTreeMap<String, String>) -> bool {
+    claims.iter().all(|(claim, wanted)| is_same_for_all(claim) || is_open_ended(wanted))
 }
 
 /// Where Kubernetes puts what it says of a service account.
@@ -130,7 +138,7 @@ impl Issuer {
     /// Whether no claim that it binds says who: everybody for whom it signs a token for its audience may log in.
     #[must_use]
     pub fn lets_everybody_in(&self) -> bool {
-        say_nothing(self.bound_claims.keys())
+        say_nothing(&self.bound_claims)
     }
 
     /// Whom it lets in that was perhaps not meant to log in, in words.
@@ -140,7 +148,9 @@ impl Issuer {
         if self.is_directory() {
             return Vec::new();
         }
-        let bound = |claims: &[&str]| self.bound_claims.keys().any(|claim| claims.contains(&claim.as_str()));
+        let bound = |claims: &[&str]| {
+            self.bound_claims.iter().any(|(claim, wanted)| claims.contains(&claim.as_str()) && !is_open_ended(wanted))
+        };
         let url = self.url.trim_end_matches('/');
         if let Some(public) = PUBLIC.iter().find(|public| public.url == url && !bound(public.telling)) {
             let (name, advice, audience) = (public.name, public.advice, &self.audience);

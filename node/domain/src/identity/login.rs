@@ -1,6 +1,6 @@
 //! What can be asked without a token, and what a node has verified of it.
 
-use super::{CertificateLogin, FailedBy};
+use super::{BeginRun, CertificateLogin, FailedBy, pipeline_path};
 use crate::ids::{EnvironmentName, IdentityName, Stamp, TokenHash};
 use crate::operation::Operation;
 use crate::rejection::Rejection;
@@ -43,6 +43,8 @@ pub enum LoginCommand {
     },
     /// Somebody whose password a directory (LDAP) has taken.
     Directory(Box<DirectoryLogin>),
+    /// A CI job asks for a run of a pipeline.
+    Pipeline(Box<BeginRun>),
 }
 
 /// What the door verified. It holds no password and no code.
@@ -125,6 +127,7 @@ impl LoginCommand {
             LoginCommand::Jwt(login) => (Operation::LoginJwt, login.subject.clone()),
             LoginCommand::Directory(login) => (Operation::LoginJwt, login.person.subject.clone()),
             LoginCommand::JwtRefused { issuer, .. } => (Operation::LoginJwt, issuer.to_string()),
+            LoginCommand::Pipeline(asked) => (Operation::PipelineBegin, pipeline_path(asked.pipeline.as_str())),
             LoginCommand::Unwrap { .. } => (Operation::Unwrap, String::new()),
             LoginCommand::LookupWrapped { .. } => (Operation::WrapLookup, String::new()),
             LoginCommand::Flawed { operation, subject, .. } => (*operation, subject.clone()),
@@ -143,6 +146,7 @@ impl LoginCommand {
             LoginCommand::Certificate(login) => Some(&login.token),
             LoginCommand::Jwt(login) => Some(&login.token),
             LoginCommand::Directory(login) => Some(&login.person.token),
+            LoginCommand::Pipeline(asked) => Some(&asked.token),
             LoginCommand::Unwrap { .. }
             | LoginCommand::LookupWrapped { .. }
             | LoginCommand::Flawed { .. }
@@ -156,7 +160,9 @@ impl LoginCommand {
             LoginCommand::Password(_) => Login::Password,
             LoginCommand::Machine(_) => Login::Machine,
             LoginCommand::Certificate(_) => Login::Certificate,
-            LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } | LoginCommand::Directory(_) => Login::Jwt,
+            LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } | LoginCommand::Directory(_) | LoginCommand::Pipeline(_) => {
+                Login::Jwt
+            }
             LoginCommand::Unwrap { .. }
             | LoginCommand::LookupWrapped { .. }
             | LoginCommand::Flawed { .. }

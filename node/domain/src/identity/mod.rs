@@ -2,6 +2,7 @@
 
 mod bindings;
 mod certificates;
+mod claim_patterns;
 mod command;
 mod cubbyhole;
 mod event;
@@ -10,13 +11,16 @@ mod login;
 mod login_source;
 pub mod mount_names;
 mod note;
+mod pipeline_login;
 mod rows;
 mod state;
 mod table;
 
+pub(crate) use bindings::is_same_for_all;
 pub use bindings::{ANY_ISSUER, GROUPS, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, PERSON, say_nothing};
 pub(crate) use certificates::folded;
 pub use certificates::{CertificateLogin, NameGlob, SIGNED_BY};
+pub use claim_patterns::GLOB_PREFIX;
 pub use command::{
     CubbyholeWish, IdentityAnswer, IdentityCommand, IdentityUpkeep, PasswordChange, SecretIdWish, TotpWish, UserWish, WrapWish,
 };
@@ -26,6 +30,7 @@ pub use grants::Grants;
 pub use login::{DirectoryLogin, JwtLogin, LoginCommand, MachineLogin, PasswordLogin, SecondFactor};
 pub(crate) use login_source::LoginSource;
 pub use note::{NotedWish, TokenNote};
+pub use pipeline_login::{BeginRun, IdentityToken, Job, PIPELINES_FOLDER, pipeline_path};
 pub use rows::{
     CertRole, Failures, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdTerms, Totp, User, Wrapped, WrappedOf,
     certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,

@@ -139,6 +139,8 @@ impl Asked {
             | Operation::UserPassword
             | Operation::UserTotpEnrol
             | Operation::UserTotpConfirm
+            | Operation::PipelineEnd
+            | Operation::PipelineRelease
             | Operation::LeaseRenew
             | Operation::LeaseRevoke
             | Operation::SshPasswordRevoke => Asked::Unknown,

@@ -143,6 +143,7 @@ impl State {
         let name = match token.login {
             // Without a latest expiry, it was exempt when it was created.
             Login::Token if token.terms.expires_latest.is_some() => return self.token_store_limits(),
+            Login::Jwt if self.areas.pipelines.run_of_token(&token.accessor).is_some() => return TokenLimits::default(),
             Login::Password => principal,
             Login::Machine => principal.strip_prefix("machine/").unwrap_or(principal),
             _ => principal.split('/').nth(1).unwrap_or_default(),

@@ -5,6 +5,7 @@
 use crate::api::convert;
 use crate::request::Asked;
 use node_domain::areas::break_glass::{audit_tag, profile_path};
+use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::ssh::Part;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -33,9 +34,10 @@ impl Asked for v1::SignSshKeyRequest {
 }
 
 convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
+convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
 
 /// `Message: field by function`, where the function turns the field into the subject of its records.
-macro_rules! asked_of_break_glass {
+macro_rules! asked_with_subject {
     ($($message:ty: $field:ident by $subject:expr),* $(,)?) => {
         $(impl Asked for $message {
             fn recorded_subject(&self, _operation: Operation) -> String {
@@ -45,13 +47,20 @@ macro_rules! asked_of_break_glass {
     };
 }
 
-asked_of_break_glass! {
+asked_with_subject! {
     v1::PutBreakGlassProfileRequest: name by profile_path, v1::GetBreakGlassProfileRequest: name by profile_path,
     v1::DeleteBreakGlassProfileRequest: name by profile_path, v1::CreateBreakGlassRequest: profile by profile_path,
     v1::GetBreakGlassRequest: id by request_tag, v1::ApproveBreakGlassRequest: id by request_tag, v1::CloseBreakGlassRequest: id by request_tag,
     v1::ActivateBreakGlassRequest: id by request_tag, v1::ReviewBreakGlassRequest: id by request_tag,
+    v1::PutPipelineRequest: name by pipeline_path, v1::DeletePipelineRequest: name by pipeline_path,
+    v1::BeginPipelineRunRequest: name by pipeline_path, v1::EndPipelineRunRequest: id by run_tag, v1::PipelineRunRequest: id by run_tag,
+    v1::RecordPipelineDeploymentRequest: id by run_tag,
 }
 
 fn request_tag(id: &u64) -> String {
     audit_tag(*id)
+}
+
+fn run_tag(id: &u64) -> String {
+    run_path(*id)
 }

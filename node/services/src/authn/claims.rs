@@ -1,5 +1,6 @@
 //! What a signed token has to say, as clients of Vault write it.
 
+use node_domain::identity::GLOB_PREFIX;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -33,6 +34,32 @@ pub fn any_of(texts: &[String]) -> String {
         [only] => only.clone(),
         texts => json!(texts).to_string(),
     }
+}
+
+/// The opposite of [`any_of`].
+#[must_use]
+pub fn alternatives(wanted: &str) -> Vec<String> {
+    serde_json::from_str(wanted).unwrap_or_else(|_| vec![wanted.to_owned()])
+}
+
+/// The same bound value, with `*` standing for any text.
+#[must_use]
+pub fn as_patterns(wanted: &str) -> String {
+    if wanted.contains('*') {
+        format!("{}{}", GLOB_PREFIX.trim_end_matches('['), json!(alternatives(wanted)))
+    } else {
+        wanted.to_owned()
+    }
+}
+
+/// The patterns of a bound value, if it has some.
+pub(crate) fn patterns(wanted: &str) -> Option<Vec<String>> {
+    serde_json::from_str(&format!("[{}", wanted.strip_prefix(GLOB_PREFIX)?)).ok()
+}
+
+/// The value of a claim as text, or its items if it is a list.
+pub fn texts(value: &Value) -> Vec<String> {
+    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter_map(text).collect()
 }
 
 fn text(value: &Value) -> Option<String> {

@@ -1,11 +1,13 @@
 //! Signed tokens of other issuers: signature, times, issuer, audience, bound claims.
 
+use super::claims::{alternatives, patterns, texts};
 use super::jwt_rules::{JwtRules, SUPPORTED};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
 use jsonwebtoken::{DecodingKey, Header, Validation};
+use node_domain::glob;
 use node_domain::identity::{FailedBy, Issuer};
 use node_domain::ids::Stamp;
 use serde_json::{Map, Value};
@@ -141,7 +143,7 @@ fn signed_claims(issuer: &Issuer, jwt: &str, key: &Jwk) -> Result<Map<String, Va
     let mut required = vec!["exp"];
     validation.validate_aud = issuer.has_audience();
     if issuer.has_audience() {
-        validation.set_audience(&[&issuer.audience]);
+        validation.set_audience(&alternatives(&issuer.audience));
         required.push("aud");
     }
     if issuer.is_named() {
@@ -197,10 +199,10 @@ pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value
 
 /// Whether a claim is what it has to be. A list of texts, as JSON, stands for any one of them.
 fn fits(found: &Value, wanted: &str) -> bool {
-    if let Ok(any) = serde_json::from_str::<Vec<String>>(wanted) {
-        return any.iter().any(|wanted| is(found, wanted));
+    match patterns(wanted) {
+        Some(patterns) => texts(found).iter().any(|text| patterns.iter().any(|pattern| glob::fits(pattern, text))),
+        None => alternatives(wanted).iter().any(|wanted| is(found, wanted)),
     }
-    is(found, wanted)
 }
 
 fn is(found: &Value, wanted: &str) -> bool {

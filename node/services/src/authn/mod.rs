@@ -5,6 +5,7 @@ pub mod certificate;
 pub mod claims;
 pub(crate) mod codes;
 pub mod directories;
+pub mod job_tokens;
 pub mod jwt;
 pub mod jwt_rules;
 pub mod key_sets;

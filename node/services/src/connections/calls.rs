@@ -26,7 +26,8 @@ use tonic::codegen::http::{HeaderMap, HeaderValue, Request, Response, Uri, Versi
 use zeroize::Zeroizing;
 
 /// Services that strangers log in by: a connection is no stranger's any more once one of them has given what was asked for.
-const INTRODUCING: [&str; 3] = ["/holdfast.v1.Login/", "/holdfast.v1.Wrapping/", "/holdfast.v1.Ssh/UsePassword"];
+const INTRODUCING: [&str; 4] =
+    ["/holdfast.v1.Login/", "/holdfast.v1.Wrapping/", "/holdfast.v1.Ssh/UsePassword", "/holdfast.v1.Pipelines/Begin"];
 
 /// Where clients of Vault show their token.
 const VAULT_TOKEN: &str = "x-vault-token";

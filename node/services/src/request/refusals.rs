@@ -255,6 +255,8 @@ fn is_no_guess(command: &Command, rejection: &Rejection) -> bool {
     let Command::Login(login) = command else { return false };
     match **login {
         LoginCommand::Unwrap { .. } | LoginCommand::LookupWrapped { .. } => !matches!(rejection, Rejection::NotLoggedIn(_)),
+        // The node may not know the newest version of the pipeline yet.
+        LoginCommand::Pipeline(_) => matches!(rejection, Rejection::Limit(_) | Rejection::Conflict { .. }),
         _ => matches!(rejection, Rejection::Limit(_)),
     }
 }

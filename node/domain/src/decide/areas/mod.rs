@@ -4,6 +4,7 @@ mod archive;
 pub(crate) mod break_glass;
 mod entities;
 mod leases;
+pub(super) mod pipelines;
 mod pki;
 mod scan;
 mod ssh;
@@ -44,6 +45,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
     match command {
         AreaCommand::Leases(command) => return leases::permit_again(desk, command),
         AreaCommand::BreakGlass(command) => return break_glass::permit_again(desk, command),
+        AreaCommand::Pipelines(command) => return pipelines::permit(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
         AreaCommand::Scan(command) => return scan::permit(desk, command),
         // Callers revoke their own passwords without any right, and learn at most their number.

@@ -45,6 +45,7 @@ fn judge(state: &State, context: &Context, command: &LoginCommand) -> Option<Res
         LoginCommand::Unwrap { .. }
         | LoginCommand::LookupWrapped { .. }
         | LoginCommand::Flawed { .. }
+        | LoginCommand::Pipeline(_)
         | LoginCommand::SshPassword { .. } => return None,
     })
 }
@@ -88,7 +89,9 @@ fn refusal(command: &LoginCommand) -> Rejection {
         }
         LoginCommand::Machine(_) => "the role id or the secret id is wrong, has expired, or is not allowed from this address",
         LoginCommand::Certificate(_) => "the certificate matches no role, or is not allowed from this address",
-        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } => "the identity provider's token was not accepted",
+        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } | LoginCommand::Pipeline(_) => {
+            "the identity provider's token was not accepted"
+        }
         LoginCommand::Directory(_) => "the LDAP login was not accepted",
         LoginCommand::Unwrap { .. }
         | LoginCommand::LookupWrapped { .. }

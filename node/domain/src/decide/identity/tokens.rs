@@ -51,7 +51,8 @@ impl Desk<'_> {
         // The mount may have been tuned since the token was created.
         let limits = self.state.token_limits(token);
         let increment = limits.max_ms().map_or(increment, |max_ms| increment.min(max_ms));
-        let ends = [Some(now.plus_ms(increment)), token.terms.expires_latest, parents, limits.deadline(token.created)];
+        let of_run = self.state.areas.pipelines.run_of_token(&token.accessor).map(|run| run.expires_latest);
+        let ends = [Some(now.plus_ms(increment)), token.terms.expires_latest, parents, limits.deadline(token.created), of_run];
         // Never shorter than it is: what it has made would outlive it.
         let expires = ends.into_iter().flatten().min().max(token.expires).unwrap_or(now);
         done(IdentityEvent::TokenRenewed { accessor: token.accessor, principal: token.principal.clone(), expires })

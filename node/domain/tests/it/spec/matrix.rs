@@ -176,8 +176,7 @@ fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to
         };
         let allowed: Vec<_> = HOLDERS.iter().filter(|(who, _)| *who != "root" && CELLS[&(*operation, *who)] == "yes").collect();
         let Some(capability) = operation.capability() else {
-            let needed =
-                allowed.len() < HOLDERS.len() - 2 && !UNMAPPED.contains(operation) && !break_glass::BY_NAME.contains(operation);
+            let needed = allowed.len() < HOLDERS.len() - 2 && !UNMAPPED.contains(operation) && !is_by_identity(operation);
             assert!(!needed, "{} needs something, and the map names nothing", operation.word());
             continue;
         };
@@ -187,6 +186,11 @@ fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to
             assert!(fresh || holds(capability.word()), "{who} {}", operation.word());
         }
     }
+}
+
+/// Whether it depends on who the caller is, and on no capability.
+fn is_by_identity(operation: &Operation) -> bool {
+    break_glass::BY_NAME.contains(operation) || pipelines::BY_RUN.contains(operation)
 }
 
 /// What is not for everybody with a token though no one capability decides: founding again, and plans, which are for whom they concern.
@@ -203,7 +207,8 @@ fn every_capability_that_the_map_names_is_held_by_somebody_in_the_table_who_may_
 }
 
 /// What needs two rights that nobody in the table has together.
-const ROOTS: &[Operation] = &[Operation::PolicySimulate, Operation::SnapshotRestore, Operation::SchedulePut];
+const ROOTS: &[Operation] =
+    &[Operation::PolicySimulate, Operation::SnapshotRestore, Operation::SchedulePut, Operation::PipelinePut];
 
 /// `policy simulate` judges by the record alone what was decided by the request.
 #[test]
@@ -253,9 +258,7 @@ fn whoever_has_lost_his_rights_is_shown_nothing_of_any_area_by_asking_again() {
     world.rule("eve", None, &every, "*", false);
     // Some requests give on what she has to hold herself.
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
-    for operation in
-        Operation::ALL.iter().filter(|operation| !ANSWERED_AGAIN.contains(operation) && !break_glass::BY_NAME.contains(operation))
-    {
+    for operation in Operation::ALL.iter().filter(|operation| !ANSWERED_AGAIN.contains(operation) && !is_by_identity(operation)) {
         let Sample::Asked(request) = sample(*operation) else { continue };
         let mut world = world.clone();
         let command = request(&mut world);

@@ -19,6 +19,7 @@ mod matrix;
 mod meeting;
 pub(crate) mod members;
 mod moving;
+mod pipelines;
 mod pki;
 mod policies;
 mod quoting;
@@ -46,4 +47,4 @@ use words::*;
 use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
-const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation, break_glass::of_operation];
+const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation, break_glass::of_operation, pipelines::of_operation];

@@ -356,6 +356,14 @@ impl Asked {
         self.answer.clone().expect_err("it should be refused")
     }
 
+    /// It is refused with a message that contains these words.
+    #[track_caller]
+    pub(crate) fn then_fails_with(self, words: &str) -> World {
+        let message = self.rejection().to_string();
+        assert!(message.contains(words), "{message}");
+        self.world
+    }
+
     /// It is done, whatever the answer says.
     #[track_caller]
     pub(crate) fn then_is_done(self) -> World {

@@ -87,7 +87,7 @@ mod tests {
             &["rotate_every_ms"],
             &["backdate_ms"],
             &["crl_ttl_ms", "backdated_ms"],
-            &["review_within_ms"],
+            &["review_within_ms", "hold_ms", "heartbeat_ms"],
         ]
         .concat();
         for message in contract::messages() {

@@ -42,7 +42,7 @@ fn description() -> Value {
 }
 
 /// Services and calls that need no token.
-const OPEN: [&str; 5] = ["Login", "Seal", "Cluster.Health", "Wrapping.Lookup", "Wrapping.Unwrap"];
+const OPEN: [&str; 6] = ["Login", "Seal", "Cluster.Health", "Wrapping.Lookup", "Wrapping.Unwrap", "Pipelines.Begin"];
 
 /// What programs call an operation. One that is about the caller's own token says so.
 fn id(operation: &Operation, method: &MethodDescriptor) -> String {

@@ -65,7 +65,10 @@ fn kept_of(view: &View, issuer: &Issuer) -> Vec<Arc<Secret>> {
 fn named_in(kept: &v1::Fields) -> Result<BTreeMap<String, String>, String> {
     let text: Option<String> = kept.json.get("text").and_then(|json| serde_json::from_str(json).ok());
     let said: Option<Map<String, Value>> = text.and_then(|text| serde_json::from_str(&text).ok());
-    match said.ok_or("the stored settings of the role cannot be parsed")?.get("bound_claims") {
+    let said = said.ok_or("the stored settings of the role cannot be parsed")?;
+    match said.get("bound_claims") {
+        // Releases that did not understand the text refused patterns.
+        _ if said.get("bound_claims_type").is_some_and(|kind| kind == "glob") => Ok(BTreeMap::new()),
         Some(text @ Value::String(_)) => claims::bound(text),
         _ => Ok(BTreeMap::new()),
     }

@@ -117,7 +117,7 @@ fn of_operation(operation: Operation) -> Needs {
         | O::SnapshotSave => Needs::LastingCredentials,
 
         // Each gives a login, or a key that opens the cluster or signs logins, that stays usable.
-        O::UserCreate | O::UserPassword | O::MachineCreate | O::CertRolePut | O::IssuerPut | O::ClusterAddLearner | O::SealRekey
+        O::UserCreate | O::UserPassword | O::MachineCreate | O::PipelinePut | O::CertRolePut | O::IssuerPut | O::ClusterAddLearner | O::SealRekey
         | O::SshAuthorityPut | O::PkiCreate | O::PkiImport => Needs::Both,
 
         // Secrets and their rotation.
@@ -127,7 +127,7 @@ fn of_operation(operation: Operation) -> Needs {
         // What ends with the grant, and revocations.
         | O::TokenRenew | O::TokenRevoke | O::Wrap | O::WrapEnd | O::CubbyholeWrite | O::CubbyholeRead | O::CubbyholeList
         | O::CubbyholeDelete | O::CredsCreate | O::LeaseRenew | O::LeaseRevoke | O::SshPasswordCreate | O::SshPasswordRevoke
-        | O::MachineRevokeSecretId | O::PkiRevoke | O::BreakGlassEnd
+        | O::MachineRevokeSecretId | O::PkiRevoke | O::BreakGlassEnd | O::PipelineEnd | O::PipelineRelease
         // Using keys, and operating the cluster.
         | O::TransitEncrypt | O::TransitDecrypt | O::TransitRewrap | O::TransitDataKey | O::TransitSign | O::TransitVerify
         | O::TransitHmac | O::TransitRotate | O::ClusterTransferLeader | O::ClusterSnapshot | O::ClusterDrain | O::ClusterResume
@@ -140,7 +140,7 @@ fn of_operation(operation: Operation) -> Needs {
         | O::RotationStatus | O::CredsRoleList | O::LeaseList | O::TransitRead | O::TransitList | O::EntityRead | O::GroupRead
         | O::PkiRead | O::PkiList | O::PkiCrl | O::SshAuthorityRead | O::SshRoleRead | O::SshRoleList | O::SshPasswordList
         | O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList | O::BreakGlassReport
-        | O::ApprovalList => Needs::Nothing,
+        | O::ApprovalList | O::PipelineList | O::PipelineRunList | O::PipelineRunRead => Needs::Nothing,
 
         _ => Needs::PermissionChanges,
     }

@@ -10,7 +10,7 @@ mod samples;
 
 pub(super) use samples::{BY_NAME, of_operation};
 
-use super::world::{Asked, HOME};
+use super::world::HOME;
 use super::*;
 use node_domain::areas::break_glass::{
     Activity, Approver, BreakGlassCommand, BreakGlassUpkeep, Incident, Profile, Requester, Status,
@@ -235,14 +235,4 @@ fn unwrap(hash: TokenHash) -> Request {
 fn alerts(world: &World) -> Vec<String> {
     let start = format!("break-glass {} ", newest(world).id());
     world.state.guard().outbox.alerts().filter_map(|alert| alert.subject.strip_prefix(&start).map(str::to_owned)).collect()
-}
-
-impl Asked {
-    /// It is refused with a message that contains these words.
-    #[track_caller]
-    fn then_fails_with(self, words: &str) -> World {
-        let message = self.rejection().to_string();
-        assert!(message.contains(words), "{message}");
-        self.world
-    }
 }

@@ -38,6 +38,7 @@ const NAMING: &[Operation] = &[
     Operation::PkiRolePut,
     Operation::BreakGlassProfilePut,
     Operation::ScanConsent,
+    Operation::PipelinePut,
 ];
 
 #[test]

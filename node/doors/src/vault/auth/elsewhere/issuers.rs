@@ -7,7 +7,7 @@ use crate::vault::call::Call;
 use crate::vault::identity::{are_own, own_keys};
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
 use node_services::authn::browsers::{FOUND as FOUND_PLACES, places};
-use node_services::authn::claims::{any_of, bound};
+use node_services::authn::claims::{any_of, as_patterns, bound};
 use node_services::authn::jwt_rules::ca_pem;
 use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use proto::v1;
@@ -21,8 +21,8 @@ const FOUND: &str = "found_jwks_url";
 /// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
 const FOUND_ISSUER: &str = "found_issuer";
 /// Why a role is refused for its audiences.
-const ONE_AUDIENCE: &str =
-    "bound_audiences has to name one audience: Holdfast rejects tokens that may be meant for another service";
+const NEEDS_AUDIENCE: &str =
+    "bound_audiences has to name an audience: Holdfast rejects tokens that may be meant for another service";
 /// Why a mount is refused for where its keys are.
 const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set";
 /// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
@@ -176,7 +176,7 @@ pub(super) fn issuer(
         url,
         keys: Some(keys),
         // Where the client binds nothing it means everybody.
-        any_subject: say_nothing(bound_claims.keys()),
+        any_subject: say_nothing(&bound_claims),
         bound_claims,
         grants: Some(grants),
         ..Default::default()
@@ -254,9 +254,9 @@ fn named_issuer(mount: &Call) -> Result<Option<String>, Refusal> {
 fn check_binding(keys: Option<&v1::issuer::Keys>, issuer: Option<&String>, (audience, claims): &Bound) -> Result<(), Refusal> {
     let is_here = keys.is_none_or(is_here);
     if audience.is_none() && !is_here {
-        return Err(Refusal::bad(ONE_AUDIENCE));
+        return Err(Refusal::bad(NEEDS_AUDIENCE));
     }
-    let says_who = !say_nothing(claims.keys()) || (is_here && issuer.is_none() && claims.contains_key("iss"));
+    let says_who = !say_nothing(claims) || (is_here && issuer.is_none() && claims.contains_key("iss"));
     if says_who || (audience.is_some() && claims.is_empty()) {
         return Ok(());
     }
@@ -291,11 +291,8 @@ fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
 }
 
 fn of_tokens(role: &Call) -> Result<Bound, Refusal> {
-    let mut audiences = role.texts("bound_audiences")?.unwrap_or_default();
-    if audiences.len() > 1 {
-        return Err(Refusal::bad(ONE_AUDIENCE));
-    }
-    Ok((audiences.pop(), bound_claims(role)?))
+    let audiences = role.texts("bound_audiences")?.filter(|audiences| !audiences.is_empty());
+    Ok((audiences.as_deref().map(any_of), bound_claims(role)?))
 }
 
 /// What a role says of the claims of those who log in.
@@ -303,10 +300,12 @@ fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
     if role.nonempty_text("groups_claim")?.is_some() {
         return Err(Refusal::bad("groups_claim is not supported by Holdfast: name the members of groups in identity/group"));
     }
-    if role.text("bound_claims_type")?.is_some_and(|kind| !["", "string"].contains(&kind.as_str())) {
-        return Err(Refusal::bad("bound_claims_type has to be string: Holdfast does not support glob patterns in claims"));
-    }
     let mut claims = bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::bad)?;
+    match role.text("bound_claims_type")?.as_deref() {
+        None | Some("" | "string") => {}
+        Some("glob") => claims.values_mut().for_each(|wanted| *wanted = as_patterns(wanted)),
+        Some(_) => return Err(Refusal::bad("bound_claims_type has to be string or glob")),
+    }
     let subject = role.nonempty_text("bound_subject")?;
     if claims.contains_key("sub") && subject.is_some() {
         return Err(Refusal::bad("bound_subject and the claim \"sub\" are the same in Holdfast: name one of them"));
@@ -443,6 +442,17 @@ mod tests {
             json!({ "bound_claims": { "sub": "a" }, "bound_subject": "b" }),
         ] {
             assert_eq!(put(wrong.clone()).await.unwrap_err().code, 400, "{wrong}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_role_binds_patterns_and_several_audiences_but_not_a_pattern_that_everyone_matches() {
+        let role =
+            |pattern| json!({ "bound_audiences": "a,b", "bound_claims_type": "glob", "bound_claims": { "repository": pattern } });
+        let made = put(role("shop/*")).await.unwrap();
+        assert_eq!((made.audience.as_str(), made.bound_claims["repository"].as_str()), (r#"["a","b"]"#, r#"glob:["shop/*"]"#));
+        for open in ["*", "*/app", "repo:*", "repo:shop*"] {
+            assert_eq!(put(role(open)).await.unwrap_err().code, 400, "{open}");
         }
     }
 

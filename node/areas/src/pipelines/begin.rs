@@ -1,0 +1,97 @@
+//! Opening a run. The identity token is checked against this node's view, and the leader checks that the pipeline has not changed since.
+
+use super::definitions::parse_name;
+use super::runs::show;
+use super::service::PipelinesService;
+use crate::derived_token::derived_token;
+use node_core::engine::sealing::new_token;
+use node_core::status::Refused;
+use node_domain::areas::pipelines::{BeginRun, pipeline_path};
+use node_domain::identity::LoginCommand;
+use node_domain::ids::{Accessor, TokenHash};
+use node_domain::operation::Operation;
+use node_domain::{Command, Rejection, State};
+use node_services::authn::job_tokens::Refusal;
+use node_services::request::{Call, Caller, Reply};
+use proto::v1;
+use zeroize::Zeroizing;
+
+/// How often a request is checked again because its pipeline changed meanwhile, or is new to this node.
+const TRIES: usize = 3;
+const RETRY_KEY_BYTES_MIN: usize = 16;
+const KEYS_UNAVAILABLE: &str = "the CI system's keys cannot be fetched right now: try again. The node's log has the cause";
+
+impl PipelinesService {
+    pub(super) async fn begin(&self, call: Call<v1::BeginPipelineRunRequest>) -> Reply<v1::BeginPipelineRunResponse> {
+        let (caller, message) = self.0.receive_login(call, Operation::PipelineBegin);
+        let opened = self.open_run(&caller, &message).await;
+        let result = if opened.is_ok() { "opened" } else { "refused" };
+        metrics::counter!("holdfast_pipeline_begins_total", "result" => result).increment(1);
+        opened
+    }
+
+    async fn open_run(&self, caller: &Caller, message: &v1::BeginPipelineRunRequest) -> Reply<v1::BeginPipelineRunResponse> {
+        let text = match message.retry_key.as_str() {
+            "" => new_token(self.0.sealing.entropy()),
+            key => derived_token(&self.0, &Zeroizing::new(format!("pipeline run {} {} {key}", message.name, message.jwt.trim()))),
+        };
+        let hash = self.0.sealing.token_hash(&text);
+        let mut tries = TRIES;
+        loop {
+            tries -= 1;
+            let login = self.check(caller, message, hash).await.unwrap_or_else(|rejection| LoginCommand::Flawed {
+                operation: Operation::PipelineBegin,
+                subject: parse_name(&message.name).map(|name| pipeline_path(name.as_str())).unwrap_or_default(),
+                rejection,
+            });
+            match self.0.decided(caller, message, Ok(Command::Login(Box::new(login)))).await? {
+                Ok(done) => return response(&done.view.state, &text, &hash),
+                Err(Rejection::Conflict { .. }) if tries > 0 => {}
+                Err(Rejection::NotLoggedIn(why)) if why == KEYS_UNAVAILABLE => return Err(Refused::unavailable(why)),
+                Err(rejection) => return Err(rejection.into()),
+            }
+        }
+    }
+
+    async fn check(
+        &self,
+        caller: &Caller,
+        message: &v1::BeginPipelineRunRequest,
+        token: TokenHash,
+    ) -> Result<LoginCommand, Rejection> {
+        caller.admitted()?;
+        let name = parse_name(&message.name)?;
+        if (1..RETRY_KEY_BYTES_MIN).contains(&message.retry_key.len()) {
+            return Err(Rejection::invalid(format!("retry_key must have at least {RETRY_KEY_BYTES_MIN} random bytes")));
+        }
+        let known = self.0.view().state.areas().pipelines.get(&name).cloned();
+        let verdict = match &known {
+            Some(pipeline) => self.0.authn.verify_job(pipeline, message.jwt.trim()).await.map_err(|refusal| match refusal {
+                Refusal::Invalid(why) => why,
+                Refusal::KeysUnavailable => KEYS_UNAVAILABLE.to_owned(),
+            }),
+            // The leader refuses the version, or says that there is no such pipeline.
+            None => Err(String::new()),
+        };
+        let version = known.map_or(0, |pipeline| pipeline.version);
+        Ok(LoginCommand::Pipeline(Box::new(BeginRun {
+            pipeline: name,
+            version,
+            verdict,
+            heartbeat_ms: message.heartbeat_ms,
+            token,
+        })))
+    }
+}
+
+fn response(state: &State, token: &str, hash: &TokenHash) -> Reply<v1::BeginPipelineRunResponse> {
+    let known = &state.areas().pipelines;
+    let found = known.run_of_token(&Accessor::of(hash)).and_then(|run| Some((run, known.get(&run.pipeline)?)));
+    let (run, pipeline) = found.ok_or_else(|| Refused::unauthenticated("the run was ended as soon as it had been opened"))?;
+    Ok(v1::BeginPipelineRunResponse {
+        token: token.to_owned(),
+        run: Some(show(run)),
+        read_folders: pipeline.read_folders.clone(),
+        write_folders: pipeline.write_folders.clone(),
+    })
+}

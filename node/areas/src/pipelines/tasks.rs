@@ -1,0 +1,19 @@
+//! The leader records the end of runs whose token has expired. Their access has ended by then without this task.
+
+use crate::feature::FeatureContext;
+use node_core::engine::{Engine, View};
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::pipelines::PipelinesUpkeep;
+use node_services::tasks::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
+use std::time::Duration;
+
+const EXPIRE: PeriodicTask =
+    PeriodicTask { name: "pipelines", period: Duration::from_secs(1), failed: "the end of a pipeline run could not be recorded" };
+
+pub(super) async fn expire_runs(FeatureContext { services, replica, clock, .. }: FeatureContext) {
+    let plan = move |_: &Engine, view: &View| -> Vec<AreaUpkeep> {
+        let expired = view.state.expired_pipeline_runs(view.state.stamp().max(clock.now()));
+        expired.take(STEPS_MAX).map(|id| AreaUpkeep::Pipelines(PipelinesUpkeep::Expire { id })).collect()
+    };
+    run_periodically(services.engine.clone(), replica, EXPIRE, plan).await;
+}

@@ -1,0 +1,67 @@
+//! What callers, jobs and the leader ask of pipelines.
+
+use super::{Deployment, Outcome, PIPELINES_FOLDER, Pipeline, RUNS_FOLDER, pipeline_path, run_path};
+use crate::areas::Described;
+use crate::ids::IdentityName;
+use crate::operation::Operation;
+use serde::{Deserialize, Serialize};
+
+/// What callers with a token ask.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum PipelinesCommand {
+    Put {
+        pipeline: Box<Pipeline>,
+    },
+    List,
+    Delete {
+        name: IdentityName,
+    },
+    /// `may_hold` is false if a failed run is to lose its access at once.
+    End {
+        id: u64,
+        outcome: Outcome,
+        may_hold: bool,
+    },
+    Release {
+        id: u64,
+    },
+    RecordDeployment {
+        id: u64,
+        deployment: Deployment,
+    },
+    ListRuns,
+    ReadRun {
+        id: u64,
+    },
+}
+
+/// What the leader asks by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum PipelinesUpkeep {
+    Expire { id: u64 },
+}
+
+impl Described for PipelinesCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        let (operation, subject) = match self {
+            PipelinesCommand::Put { pipeline } => (Operation::PipelinePut, pipeline_path(pipeline.name.as_str())),
+            PipelinesCommand::List => (Operation::PipelineList, PIPELINES_FOLDER.to_owned()),
+            PipelinesCommand::Delete { name } => (Operation::PipelineDelete, pipeline_path(name.as_str())),
+            PipelinesCommand::End { id, .. } => (Operation::PipelineEnd, run_path(*id)),
+            PipelinesCommand::Release { id } => (Operation::PipelineRelease, run_path(*id)),
+            PipelinesCommand::RecordDeployment { id, .. } => (Operation::PipelineDeploy, run_path(*id)),
+            PipelinesCommand::ListRuns => (Operation::PipelineRunList, RUNS_FOLDER.to_owned()),
+            PipelinesCommand::ReadRun { id } => (Operation::PipelineRunRead, run_path(*id)),
+        };
+        (operation, String::new(), subject)
+    }
+}
+
+impl Described for PipelinesUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        let PipelinesUpkeep::Expire { id } = self;
+        (Operation::PipelineExpire, String::new(), run_path(*id))
+    }
+}

@@ -1,0 +1,144 @@
+//! What each CI system puts into its identity tokens.
+
+use crate::identity::Job;
+use crate::limits;
+use crate::rejection::Rejection;
+use crate::words::words;
+use serde::{Deserialize, Serialize};
+
+/// The values of a claim as text: none if it is missing, several if it is a list.
+pub type Claims<'a> = &'a dyn Fn(&str) -> Vec<String>;
+
+words! {
+    /// A CI system.
+    Provider, "the issuer" {
+        /// GitHub Actions.
+        GitHub "github",
+        /// GitLab CI/CD.
+        GitLab "gitlab",
+        /// Buildkite.
+        Buildkite "buildkite",
+        /// CircleCI.
+        CircleCi "circleci",
+        /// Any other issuer of signed tokens, such as Jenkins.
+        Other "other",
+    }
+}
+
+/// Claims that can have the same value in anyone's repository. Each name covers those that begin with it.
+const SHARED_CLAIMS: [&str; 16] = [
+    "ref",
+    "environment",
+    "event_name",
+    "workflow",
+    "job_workflow",
+    "runner_",
+    "run_",
+    "sha",
+    "pipeline_source",
+    "head_ref",
+    "base_ref",
+    "branch",
+    "build_",
+    "git_branch",
+    "repository_visibility",
+    "project_visibility",
+];
+
+impl Provider {
+    /// The hosted service whose tokens have this `iss`.
+    #[must_use]
+    pub fn of_url(url: &str) -> Option<Provider> {
+        let url = url.trim_end_matches('/');
+        let is_below = |own: &str| url.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+        let hosted = Provider::ALL.iter().copied().find(|provider| provider.hosted_url().is_some_and(is_below));
+        hosted.or_else(|| is_below("https://oidc.circleci.com").then_some(Provider::CircleCi))
+    }
+
+    /// The `iss` of the hosted service, if it is the same for all customers.
+    #[must_use]
+    pub fn hosted_url(self) -> Option<&'static str> {
+        match self {
+            Provider::GitHub => Some("https://token.actions.githubusercontent.com"),
+            Provider::GitLab => Some("https://gitlab.com"),
+            Provider::Buildkite => Some("https://agent.buildkite.com"),
+            Provider::CircleCi | Provider::Other => None,
+        }
+    }
+
+    /// Where the issuer at `url` publishes its keys, if that is known.
+    #[must_use]
+    pub fn keys_url(self, url: &str) -> Option<String> {
+        let path = match self {
+            Provider::GitHub | Provider::Buildkite => ".well-known/jwks",
+            Provider::GitLab => "oauth/discovery/keys",
+            Provider::CircleCi => ".well-known/jwks-pub.json",
+            Provider::Other => return None,
+        };
+        Some(format!("{}/{path}", url.trim_end_matches('/')))
+    }
+
+    /// The ids of a repository and of its owner. Unlike names, nobody else can register them later.
+    #[must_use]
+    pub fn stable_ids(self) -> &'static [&'static str] {
+        match self {
+            Provider::GitHub => &["repository_id", "repository_owner_id"],
+            Provider::GitLab => &["project_id", "namespace_id"],
+            Provider::Buildkite => &["pipeline_id", "organization_id"],
+            Provider::CircleCi => &["oidc.circleci.com/project-id"],
+            Provider::Other => &[],
+        }
+    }
+
+    /// Whether an exact value of this claim keeps other people's repositories out.
+    pub(super) fn is_identifying(self, claim: &str) -> bool {
+        match self {
+            Provider::Other => {
+                let claim = claim.trim_start_matches('/');
+                !crate::identity::is_same_for_all(claim) && !SHARED_CLAIMS.iter().any(|shared| claim.starts_with(shared))
+            }
+            _ => self.stable_ids().contains(&claim),
+        }
+    }
+
+    /// The claim that shows that a pull request started the job. Its code or its input may then come from a fork.
+    pub(super) fn pull_request_claim(claims: Claims<'_>) -> Option<&'static str> {
+        let signs: [(&'static str, &[&str]); 5] = [
+            ("event_name", &["pull_request*", "workflow_run", "issue_comment"]),
+            ("pipeline_source", &["merge_request_event", "external_pull_request_event"]),
+            ("ref", &["refs/pull/*", "refs/merge-requests/*"]),
+            // Buildkite writes a fork's branch as OWNER:BRANCH or pull/N/head.
+            ("build_branch", &["*:*", "pull/*"]),
+            ("oidc.circleci.com/vcs-ref", &["refs/pull/*", "refs/heads/pull/*"]),
+        ];
+        let matches = |value: &String, patterns: &[&str]| patterns.iter().any(|pattern| crate::glob::fits(pattern, value));
+        signs
+            .into_iter()
+            .find(|(claim, patterns)| claims(claim).iter().any(|value| matches(value, patterns)))
+            .map(|(claim, _)| claim)
+    }
+
+    /// What a token says about its job.
+    pub(super) fn job(self, claims: Claims<'_>) -> Job {
+        let names = match self {
+            Provider::GitHub => ["repository", "ref", "sha", "actor", "run_id", "run_attempt", "check_run_id"],
+            Provider::GitLab => ["project_path", "ref", "sha", "user_login", "pipeline_id", "", "job_id"],
+            Provider::Buildkite => ["pipeline_slug", "build_branch", "build_commit", "", "build_number", "", "job_id"],
+            Provider::CircleCi => [
+                "oidc.circleci.com/vcs-origin",
+                "oidc.circleci.com/vcs-ref",
+                "",
+                "sub",
+                "oidc.circleci.com/workflow-id",
+                "",
+                "oidc.circleci.com/job-id",
+            ],
+            Provider::Other => ["sub", "git_branch", "git_commit", "actor", "build_number", "", ""],
+        };
+        let [repository, git_ref, commit, actor, ci_run, attempt, ci_job] = names.map(|name| {
+            let value = claims(name).into_iter().next().filter(|_| !name.is_empty());
+            limits::cut(value.unwrap_or_default(), limits::PIPELINE_CLAIM_BYTES_MAX)
+        });
+        Job { repository, git_ref, commit, actor, ci_run, attempt, ci_job }
+    }
+}

@@ -1,0 +1,70 @@
+//! What no request may do to a pipeline's policy, and what a run may not do, whatever its policies allow.
+//!
+//! The check looks at the records that a request would write, so it covers every API.
+
+use super::denied;
+use crate::areas::AreaEvent;
+use crate::areas::pipelines::Pipeline;
+use crate::decide::Desk;
+use crate::event::Event;
+use crate::identity::IdentityEvent;
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+
+pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let known = &desk.state.areas.pipelines;
+    if known.all().len() == 0 || matches!(events.first(), Some(Event::Area(AreaEvent::Pipelines(_)))) {
+        return Ok(());
+    }
+    let own = known.run_of_token(&desk.token.accessor);
+    for event in events {
+        match event {
+            Event::PolicyPut { name, .. } | Event::PolicyDeleted { name } => {
+                if let Some(pipeline) = Pipeline::name_of_policy(name).filter(|pipeline| known.get(pipeline).is_some()) {
+                    let why =
+                        format!("policy {name} is generated from pipeline {pipeline}: change it with `holdfast pipeline put`");
+                    return Err(Rejection::invalid(why));
+                }
+            }
+            Event::Identity(IdentityEvent::TokenRenewed { accessor, .. })
+                if known.run_of_token(accessor).is_some_and(|run| run.end.is_some()) =>
+            {
+                return Err(denied(
+                    desk,
+                    "renew",
+                    &accessor.to_string(),
+                    "its pipeline run has failed, and a hold is never extended",
+                ));
+            }
+            _ => {}
+        }
+        let why = match own {
+            Some(_) if event.new_token().is_some() || is_wrapping(event) => {
+                "a pipeline run cannot create tokens or wrap values, because their use would be missing from its records"
+            }
+            Some(run) if run.end.is_some() && !is_allowed_on_hold(event) => "the run has failed, and is held for reading only",
+            _ => continue,
+        };
+        return Err(Rejection::Denied {
+            principal: desk.token.principal.to_string(),
+            capability: "perform".to_owned(),
+            subject: event.operation().word().to_owned(),
+            environment: "its run".to_owned(),
+            why: why.to_owned(),
+        });
+    }
+    Ok(())
+}
+
+fn is_wrapping(event: &Event) -> bool {
+    matches!(event, Event::Identity(IdentityEvent::Wrapped { .. } | IdentityEvent::SecretWrapped { .. }))
+}
+
+/// Reads of secrets, and giving up what the run has. Operations of keys change no state either, but they sign and decrypt.
+fn is_allowed_on_hold(event: &Event) -> bool {
+    use Operation as O;
+    let operation = event.operation();
+    matches!(operation, O::SecretRead | O::SecretList | O::SecretSearch | O::SecretHistory | O::SecretWatch | O::EnvironmentList)
+        || matches!(operation, O::CatchUp | O::TokenLookupSelf | O::TokenLookup | O::PolicyRead | O::PolicyTest | O::LeaseList)
+        || matches!(operation, O::TokenRevoke | O::LeaseRevoke | O::PipelineEnd)
+}

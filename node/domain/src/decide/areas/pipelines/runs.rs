@@ -1,0 +1,85 @@
+//! Deployments, the end of a run, and its hold. Access ends with the run's token, so it never waits for the leader's task.
+
+use super::stepped;
+use crate::areas::pipelines::{Deployment, DeploymentResult, Outcome, PipelinesUpkeep, Run, RunStep};
+use crate::decide::{Answer, Context, Decided, Desk};
+use crate::event::Event;
+use crate::identity::IdentityEvent;
+use crate::ids::Stamp;
+use crate::limits;
+use crate::rejection::Rejection;
+use crate::state::State;
+use crate::token::Token;
+
+impl State {
+    /// The runs whose token has expired or was revoked by `now`, without a record that says so.
+    pub fn expired_pipeline_runs(&self, now: Stamp) -> impl Iterator<Item = u64> + '_ {
+        self.areas.pipelines.open_runs().filter(move |run| valid_token(self, run, now).is_none()).map(|run| run.id)
+    }
+}
+
+pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &PipelinesUpkeep) -> Decided {
+    let PipelinesUpkeep::Expire { id } = upkeep;
+    let run =
+        state.areas.pipelines.run(*id).filter(|run| run.revoked.is_none() && valid_token(state, run, context.stamp).is_none());
+    Ok((revoke(state, run.ok_or_else(|| Rejection::not_found("expired pipeline run", id))?, RunStep::Expired), Answer::Done))
+}
+
+/// Ending a run that has ended changes nothing: a job's clean-up step does not know whether an earlier step did it.
+pub(super) fn end(desk: &Desk<'_>, run: &Run, outcome: Outcome, may_hold: bool) -> Result<Vec<Event>, Rejection> {
+    let (state, now) = (desk.state, desk.context.stamp);
+    if outcome == Outcome::Abandoned {
+        return Err(Rejection::invalid("the outcome must be one of succeeded, failed, cancelled"));
+    }
+    if run.end.is_some() {
+        return if may_hold { Ok(Vec::new()) } else { release(desk, run) };
+    }
+    let hold_ms = state.areas.pipelines.get(&run.pipeline).map_or(0, |pipeline| pipeline.hold_ms);
+    let held = valid_token(state, run, now).filter(|_| outcome == Outcome::Failed && may_hold && hold_ms > 0);
+    let Some(token) = held else { return Ok(revoke(state, run, RunStep::Ended { outcome, expires: None })) };
+    // The pipeline may have got a longer hold since the run began.
+    let expires = now.plus_ms(hold_ms).min(token.terms.expires_latest.unwrap_or(now));
+    let renewed = IdentityEvent::TokenRenewed { accessor: token.accessor, principal: token.principal.clone(), expires };
+    Ok(vec![stepped(run.id, RunStep::Ended { outcome, expires: Some(expires) }), Event::Identity(renewed)])
+}
+
+pub(super) fn release(desk: &Desk<'_>, run: &Run) -> Result<Vec<Event>, Rejection> {
+    match (run.end, run.revoked) {
+        (None, _) => Err(wrong_state(run, "held")),
+        (Some(_), None) => Ok(revoke(desk.state, run, RunStep::Released)),
+        (Some(_), Some(_)) => Ok(Vec::new()),
+    }
+}
+
+pub(super) fn record_deployment(desk: &Desk<'_>, run: &Run, deployment: Deployment) -> Result<Vec<Event>, Rejection> {
+    if run.end.is_some() {
+        return Err(wrong_state(run, "running"));
+    }
+    if !(run.id + 1..=desk.state.revision.0).contains(&deployment.record) {
+        return Err(Rejection::invalid(format!("record {} was not written during run {}", deployment.record, run.id)));
+    }
+    match run.deployments.iter().find(|known| known.record == deployment.record) {
+        Some(known) if known.result != DeploymentResult::Verifying => {
+            Err(Rejection::Exists { what: "result of the deployment".into(), name: deployment.record.to_string() })
+        }
+        None if run.deployments.len() >= limits::PIPELINE_DEPLOYMENTS_MAX => {
+            Err(Rejection::Limit(format!("a run has at most {} deployments", limits::PIPELINE_DEPLOYMENTS_MAX)))
+        }
+        _ => Ok(vec![stepped(run.id, RunStep::Deployed(deployment))]),
+    }
+}
+
+/// The last step of a run, and the revocation of its token. Its leases end with the token.
+pub(super) fn revoke(state: &State, run: &Run, step: RunStep) -> Vec<Event> {
+    let token = state.token_by_accessor(&run.token);
+    let revoked = token.map(|token| Event::TokenRevoked { accessor: token.accessor, principal: token.principal.clone() });
+    std::iter::once(stepped(run.id, step)).chain(revoked).collect()
+}
+
+fn valid_token<'a>(state: &'a State, run: &Run, now: Stamp) -> Option<&'a Token> {
+    state.token_by_accessor(&run.token).filter(|token| token.is_valid_at(now))
+}
+
+fn wrong_state(run: &Run, expected: &str) -> Rejection {
+    Rejection::invalid(format!("pipeline run {} is {}, not {expected}", run.id, run.state()))
+}
