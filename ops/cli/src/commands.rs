@@ -20,6 +20,7 @@ pub(crate) mod lease;
 pub(crate) mod login;
 pub(crate) mod machine;
 pub(crate) mod operator;
+pub(crate) mod pipeline;
 pub(crate) mod policy;
 pub(crate) mod program;
 pub(crate) mod promote;
@@ -135,6 +136,9 @@ pub(crate) enum Command {
     /// Copy values from one environment to another, with approvals.
     #[command(subcommand)]
     Promote(promote::Command),
+    /// Give CI jobs their secrets for one run.
+    #[command(subcommand)]
+    Pipeline(pipeline::Command),
     /// Request, approve and review emergency access.
     #[command(subcommand, alias = "breakglass")]
     BreakGlass(break_glass::Command),
@@ -209,6 +213,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Drill(command) => command.run(session).await,
         Command::Alert(command) => command.run(session).await,
         Command::Promote(command) => command.run(session).await,
+        Command::Pipeline(command) => command.run(session).await,
         Command::BreakGlass(command) => command.run(session).await,
         Command::Approvals(command) => command.run(session).await,
         Command::Rule(command) => command.run(session).await,

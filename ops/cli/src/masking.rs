@@ -7,7 +7,7 @@
 
 // Explicit paths, because the benchmark includes this file from another folder.
 #[path = "masking/encodings.rs"]
-mod encodings;
+pub(crate) mod encodings;
 #[path = "masking/patterns.rs"]
 mod patterns;
 #[cfg(test)]

@@ -6,6 +6,7 @@ mod records;
 mod verify;
 
 pub(crate) use readers::Readers;
+pub(super) use records::document as record_document;
 
 use clap::Subcommand;
 

@@ -30,7 +30,7 @@ pub(crate) enum Command {
         /// The issuer URL, which the `iss` claim must equal.
         #[arg(long, value_name = "URL")]
         url: String,
-        /// The audience, which the `aud` claim must contain.
+        /// The audience, which the `aud` claim must contain. '["a","b"]' accepts either.
         #[arg(long, value_name = "AUDIENCE")]
         audience: String,
         /// File with its JSON Web Key Set.
@@ -42,6 +42,9 @@ pub(crate) enum Command {
         /// A claim that must have exactly this value. Bind at least one claim that identifies the caller.
         #[arg(long = "bound-claim", value_name = "NAME=VALUE", value_parser = claim)]
         bound_claims: Vec<(String, String)>,
+        /// Treat * in the values of bound claims as any text.
+        #[arg(long, requires = "bound_claims")]
+        glob: bool,
         /// Allow anyone with a token from this issuer for this audience to log in.
         #[arg(long)]
         any_subject: bool,
@@ -59,7 +62,7 @@ pub(crate) enum Command {
     },
 }
 
-fn claim(text: &str) -> Result<(String, String), String> {
+pub(super) fn claim(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
     let parts = parts.filter(|(name, value)| !name.is_empty() && !value.is_empty());
     let (name, value) = parts.ok_or("write NAME=VALUE")?;
@@ -70,7 +73,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         match self {
-            Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, any_subject, grants } => {
+            Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, glob, any_subject, grants } => {
                 let grants = v1::Grants::from(*grants);
                 if grants.ttl_ms_max > grants.ttl_ms {
                     return Err(Failure::usage(
@@ -88,7 +91,7 @@ impl Command {
                     url,
                     audience,
                     keys,
-                    bound_claims: bound_claims.into_iter().collect(),
+                    bound_claims: bound_claims.into_iter().map(|claim| bound(session, claim, glob)).collect(),
                     grants: Some(grants),
                     any_subject,
                     ..Default::default()
@@ -118,6 +121,19 @@ impl Command {
             }
         }
     }
+}
+
+/// A bound claim as the API takes it.
+fn bound(session: &Session, (name, value): (String, String), is_glob: bool) -> (String, String) {
+    if !value.contains('*') || value.starts_with("glob:[") {
+        return (name, value);
+    }
+    if !is_glob {
+        session.out.warn(&format!("the * in the claim {name} matches only a *; give --glob to make it a pattern"));
+        return (name, value);
+    }
+    let patterns: Vec<String> = serde_json::from_str(&value).unwrap_or_else(|_| vec![value]);
+    (name, format!("glob:{}", json!(patterns)))
 }
 
 /// Names issuers that let in whom nobody may have meant.

@@ -1,6 +1,6 @@
 //! `holdfast run`: a program with secrets as variables of its environment.
 
-mod launch;
+pub(super) mod launch;
 mod supervisor;
 
 use std::{ffi::OsString, os::unix::process::CommandExt, path::PathBuf, time::Duration};

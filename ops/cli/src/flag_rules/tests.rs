@@ -59,7 +59,8 @@ fn samples(argument: &Arg) -> Option<[String; 2]> {
     if !argument.get_action().takes_values() {
         return None;
     }
-    if let [first, .., last] = argument.get_possible_values().as_slice() {
+    let possible = argument.get_possible_values();
+    if let Some((first, last)) = possible.first().zip(possible.last()) {
         return Some([first, last].map(|value| value.get_name().to_owned()));
     }
     let alone = Command::new("test").arg(Arg::new("value").value_parser(argument.get_value_parser().clone()));

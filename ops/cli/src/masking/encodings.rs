@@ -5,7 +5,7 @@
 const URL_SAFE: [&[u8]; 5] = [b"~", b"~/", b"~!*'()", b"*", b""];
 
 /// Every form of `value`, without duplicates.
-pub(super) fn all(value: &[u8]) -> Vec<Vec<u8>> {
+pub(crate) fn all(value: &[u8]) -> Vec<Vec<u8>> {
     let mut forms = lines(value);
     // A shell's `$(…)` drops the newline that a value ends with.
     let trimmed = Some(value.trim_ascii()).filter(|trimmed| *trimmed != value && trimmed.len() >= super::VALUE_BYTES_MIN);

@@ -6,6 +6,7 @@ use std::{
 };
 
 use proto_client::Token;
+use proto_text::shell_word;
 use serde::{Deserialize, Serialize};
 
 use super::{Session, TIMEOUT, credentials::TokenFrom, home};
@@ -17,6 +18,14 @@ pub(crate) struct Connection {
     ca_file: Option<PathBuf>,
     server_name: Option<String>,
     certificate: Option<(PathBuf, PathBuf)>,
+}
+
+impl Connection {
+    /// The variables with which a shell reaches the same cluster.
+    pub(crate) fn shell_assignments(&self) -> String {
+        let ca_file = self.ca_file.as_ref().map(|file| format!(" HOLDFAST_CA_FILE={}", shell_word(&file.display().to_string())));
+        format!("HOLDFAST_ADDR={}{}", shell_word(&self.addresses.join(",")), ca_file.unwrap_or_default())
+    }
 }
 
 impl Session {
@@ -63,6 +72,11 @@ impl Session {
     /// The same settings with `environment` instead of the profile's. `-e` and `HOLDFAST_ENV` still come first.
     pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
         Session { environment: Some(self.given_environment().unwrap_or(environment).to_owned()), ..self.clone() }
+    }
+
+    /// The same settings with `environment`, whatever `-e` says.
+    pub(crate) fn with_environment(self, environment: &str) -> Session {
+        Session { environment: Some(environment.to_owned()), ..self }
     }
 
     /// The same settings for a stored connection and its token, which was read from `file`.

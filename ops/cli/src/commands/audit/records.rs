@@ -285,7 +285,7 @@ fn summary(detail: &str) -> String {
     }
 }
 
-fn document(record: &v1::AuditRecord, with_detail: bool) -> Value {
+pub(in crate::commands) fn document(record: &v1::AuditRecord, with_detail: bool) -> Value {
     let request = unhex::<16>(&hex(&record.request_id)).map(|bytes| uuid::Uuid::from_bytes(bytes).to_string());
     let mut document = json!({
         "seq": record.seq,

@@ -1,12 +1,14 @@
 //! `holdfast rotate now`.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, builder::NonEmptyStringValueParser};
 use proto_client::{Client, v1};
 use serde_json::json;
 
 use super::emergency;
 use crate::{
-    commands::{confirm, located, secrets},
+    commands::{confirm, located, pipeline::secrets_read, secrets},
     exit::{Doing, Exit, Failure},
     output::{table, time},
     settings::Session,
@@ -16,6 +18,7 @@ const EXAMPLES: &str = "\
 Examples:
   holdfast rotate now db/orders db/billing -e production
   holdfast rotate now --folder db --type password -e production
+  holdfast rotate now --run 57
   holdfast rotate now --seen-by ci/build --since 3d -e production --emergency --reason 'the build server was broken into'
 
 In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
@@ -27,7 +30,7 @@ The exit code is 9 if some secrets cannot be rotated, and 6 if none can.";
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Now {
     /// Secrets to rotate, at most 1,000.
-    #[arg(value_name = "PATH", required_unless_present_any = ["folder", "kind", "seen_by"])]
+    #[arg(value_name = "PATH", required_unless_present_any = ["folder", "kind", "seen_by", "run"])]
     paths: Vec<String>,
     /// Also rotate all secrets below this folder.
     #[arg(long)]
@@ -41,6 +44,9 @@ pub(crate) struct Now {
     /// With --seen-by: only reads since this time: 3d (ago), 2026-11-22, or RFC 3339 (default: all).
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment, requires = "seen_by")]
     since: Option<u64>,
+    /// Also rotate all secrets that this pipeline run has read, in its environment.
+    #[arg(long, value_name = "RUN")]
+    run: Option<u64>,
     /// The values may be compromised: rotate them first, and revoke the old values immediately.
     #[arg(long, requires = "reason")]
     emergency: bool,
@@ -86,11 +92,27 @@ impl Now {
             }
             places.push(path);
         }
+        let folder = self.folder.and_then(|_| places.pop());
+        if let Some(id) = self.run {
+            let (place, read) = secrets_read(client, id).await?;
+            if environment.as_deref().or(session.given_environment()).is_some_and(|named| named != place) {
+                return Err(Failure::usage(
+                    "cannot rotate them together",
+                    format!("run {id} has read in {place}"),
+                    format!("give -e {place}"),
+                ));
+            }
+            if read.is_empty() {
+                return Err(Failure::new(Exit::NotFound, "there is nothing to rotate", format!("run {id} has read no secret"))
+                    .next(format!("`holdfast pipeline show {id}` lists what it did")));
+            }
+            places = read.into_iter().chain(places).collect::<BTreeSet<_>>().into_iter().collect();
+            environment = Some(place);
+        }
         let environment = match environment {
             Some(environment) => environment,
             None => session.environment()?,
         };
-        let folder = self.folder.and_then(|_| places.pop());
         Ok(v1::RotateNowRequest {
             environment,
             paths: places,

@@ -8,9 +8,12 @@ use std::{
 };
 
 use proto_client::Token;
+use zeroize::Zeroizing;
 
 use crate::{
+    delivery::Snapshot,
     exit::{Exit, Failure},
+    masking::VALUE_BYTES_MIN,
     output::Output,
     process::withhold_credentials,
     transfer::several,
@@ -18,22 +21,22 @@ use crate::{
 };
 
 /// A program to start.
-pub(super) struct Launch<'a> {
-    pub(super) program: &'a OsStr,
+pub(crate) struct Launch<'a> {
+    pub(crate) program: &'a OsStr,
     arguments: &'a [OsString],
-    pub(super) token: Option<&'a Token>,
+    pub(crate) token: Option<&'a Token>,
     passes_token: bool,
 }
 
 impl<'a> Launch<'a> {
-    pub(super) fn new(words: &'a [OsString], token: Option<&'a Token>, passes_token: bool) -> Result<Launch<'a>, Failure> {
+    pub(crate) fn new(words: &'a [OsString], token: Option<&'a Token>, passes_token: bool) -> Result<Launch<'a>, Failure> {
         let [program, arguments @ ..] = words else {
             return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
         };
         Ok(Launch { program, arguments, token, passes_token })
     }
 
-    pub(super) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
+    pub(crate) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
         let mut command = Command::new(self.program);
         command.args(self.arguments);
         if self.passes_token {
@@ -50,7 +53,7 @@ impl<'a> Launch<'a> {
     }
 
     /// Why the program did not start.
-    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+    pub(crate) fn failure(&self, error: &io::Error) -> Failure {
         let (exit, why, next) = match error.kind() {
             ErrorKind::NotFound if self.program.as_bytes().contains(&b' ') => {
                 (Exit::NoProgram, "there is no such program".to_owned(), "to run a shell command, write -- sh -c 'LINE'")
@@ -73,14 +76,14 @@ impl<'a> Launch<'a> {
 }
 
 /// Refuses a value that no environment variable can hold.
-pub(super) fn check(variables: &Variables) -> Result<(), Failure> {
+pub(crate) fn check(variables: &Variables) -> Result<(), Failure> {
     let Some((name, _)) = variables.iter().find(|(_, value)| value.contains(&0)) else { return Ok(()) };
     let next = "name the variables it needs with --only; `holdfast get PATH > FILE` writes bytes to a file";
     Err(Failure::usage(format!("cannot set the variable {name}"), "its value contains a zero byte", next))
 }
 
 /// Says where the program's environment differs from what the shell shows.
-pub(super) fn explain(out: &Output, variables: &Variables) {
+pub(crate) fn explain(out: &Output, variables: &Variables) {
     let without_value = variables.without_value();
     if !without_value.is_empty() {
         out.note(&format!("the program gets no variable {}: the field is null", several(&without_value)));
@@ -90,4 +93,20 @@ pub(super) fn explain(out: &Output, variables: &Variables) {
     if !names.is_empty() {
         out.note(&format!("{} had another value here; the program gets the secret", names.join(", ")));
     }
+}
+
+/// Every value and field that was read. Says which are too short to mask.
+pub(crate) fn masked_values(out: &Output, snapshot: &Snapshot) -> Vec<Zeroizing<Vec<u8>>> {
+    let mut values = Vec::new();
+    for (id, entry) in &snapshot.secrets {
+        values.push((id.path.clone(), entry.plain.raw()));
+        let field = |name: &str| Some((format!("{}#{name}", id.path), entry.plain.field(name)?));
+        values.extend(entry.plain.field_names().into_iter().filter_map(field));
+    }
+    let short: Vec<_> =
+        values.iter().filter(|(_, value)| (1..VALUE_BYTES_MIN).contains(&value.len())).map(|(name, _)| name).collect();
+    if !short.is_empty() {
+        out.note(&format!("not masked, because shorter than {VALUE_BYTES_MIN} bytes: {}", several(&short)));
+    }
+    values.into_iter().map(|(_, value)| value).collect()
 }

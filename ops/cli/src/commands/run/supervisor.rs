@@ -16,9 +16,8 @@ use crate::{
     delivery::{Reader, Selection, Snapshot, Watcher},
     dev_session::Access,
     exit::{Exit, Failure},
-    masking::{Patterns, VALUE_BYTES_MIN},
+    masking::Patterns,
     process::{Child, Signals, exit_like},
-    transfer::several,
     variables::Variables,
 };
 
@@ -142,27 +141,13 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Every value and field that was read, and the token. Warns of those that are too short to mask.
+    /// Every value and field that was read, and the token.
     fn masked_values(&self, snapshot: &Snapshot) -> Vec<Zeroizing<Vec<u8>>> {
         if !self.is_masked {
             return Vec::new();
         }
-        let mut values = Vec::new();
-        for (id, entry) in &snapshot.secrets {
-            values.push((id.path.clone(), entry.plain.raw()));
-            let field = |name: &str| Some((format!("{}#{name}", id.path), entry.plain.field(name)?));
-            values.extend(entry.plain.field_names().into_iter().filter_map(field));
-        }
-        let short: Vec<_> =
-            values.iter().filter(|(_, value)| (1..VALUE_BYTES_MIN).contains(&value.len())).map(|(name, _)| name).collect();
-        if !short.is_empty() {
-            self.access
-                .settings
-                .out
-                .note(&format!("not masked, because shorter than {VALUE_BYTES_MIN} bytes: {}", several(&short)));
-        }
         let token = self.launch.token.map(|token| Zeroizing::new(token.expose().as_bytes().to_vec()));
-        values.into_iter().map(|(_, value)| value).chain(token).collect()
+        launch::masked_values(&self.access.settings.out, snapshot).into_iter().chain(token).collect()
     }
 }
 

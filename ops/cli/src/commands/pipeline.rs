@@ -1,0 +1,66 @@
+//! `holdfast pipeline`: secrets for one run of a CI job.
+
+mod definition;
+mod deploy;
+mod github;
+mod history;
+mod identity;
+mod job;
+mod open_run;
+mod step;
+mod store;
+
+pub(super) use history::secrets_read;
+
+use clap::Subcommand;
+
+use crate::{exit::Failure, settings::Session};
+
+/// CI pipelines.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Add or replace a pipeline: which CI jobs may open a run, and what a run may read and write.
+    Put(Box<definition::Put>),
+    /// List pipelines.
+    #[command(after_help = "Examples:\n  holdfast pipeline list")]
+    List,
+    /// Delete a pipeline, and end its runs.
+    #[command(after_help = "Examples:\n  holdfast pipeline delete shop")]
+    Delete {
+        /// The pipeline.
+        name: String,
+    },
+    /// In a CI job: open a run, start a program with its secrets, mask them in the output, and end the run.
+    Run(job::Run),
+    /// In a CI job: open a run for several steps.
+    Begin(job::Begin),
+    /// In a CI job: write secrets in one transaction, verify them, and roll back if that fails.
+    Deploy(deploy::Deploy),
+    /// End a run, and revoke its token and leases.
+    End(job::End),
+    /// List recent runs.
+    Runs(history::Runs),
+    /// Show a run with every read and write.
+    #[command(after_help = "Examples:\n  holdfast pipeline show 57")]
+    Show {
+        /// The id of the run.
+        #[arg(value_name = "RUN")]
+        id: u64,
+    },
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::Put(command) => command.run(session).await,
+            Command::List => definition::list(session).await,
+            Command::Delete { name } => definition::delete(session, name).await,
+            Command::Run(command) => command.run(session).await,
+            Command::Begin(command) => command.run(session).await,
+            Command::Deploy(command) => command.run(session).await,
+            Command::End(command) => command.run(session).await,
+            Command::Runs(command) => command.run(session).await,
+            Command::Show { id } => history::show(session, id).await,
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! `holdfast pipeline deploy`.
+
+use std::ffi::OsString;
+
+use clap::Args;
+use proto_client::v1::{self, expectation::Kind, get_many_result, transact_item::Change};
+use serde_json::json;
+
+use super::{
+    identity::IdentityFlags,
+    open_run::{self, OpenRun},
+    step::{self, Finished, Purpose, VariableFlags},
+};
+use crate::{
+    commands::{secrets, within},
+    delivery::Selection,
+    exit::{self, Doing, Exit, Failure},
+    input,
+    process::Signals,
+    settings::Session,
+    value::Plain,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast pipeline deploy app/api-key @key.txt --verify ./smoke.sh
+  holdfast pipeline deploy --pipeline shop app/tls/cert @cert.pem app/tls/key @key.pem --verify 'curl --fail https://shop.example.org'
+
+The verification gets the run's secrets as variables, with the new values. If it fails, the old values are written back, unless someone
+else has changed one of the secrets meanwhile. The exit code is 1 after a rollback, and 6 if the new values had to stay for that reason.";
+
+/// New values, and their verification.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Deploy {
+    /// Pairs of a path and its new value, which is @FILE, or - for standard input.
+    #[arg(value_name = "PATH VALUE", required = true)]
+    pairs: Vec<String>,
+    /// A shell command that exits with 0 if the deployment works.
+    #[arg(long, value_name = "COMMAND", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    verify: String,
+    /// The values are JSON objects: store their members as fields.
+    #[arg(long)]
+    json: bool,
+    /// The pipeline. If this job has not begun a run of it, one is opened for this command [default: that of `pipeline begin`].
+    #[arg(long, value_name = "NAME")]
+    pipeline: Option<String>,
+    #[command(flatten)]
+    identity: IdentityFlags,
+    #[command(flatten)]
+    variables: VariableFlags,
+}
+
+/// One secret of a deployment.
+struct Item {
+    path: String,
+    new: Plain,
+    /// The newest version before, with its value.
+    old: Option<(u64, Plain)>,
+}
+
+impl Deploy {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (items, selection) = (self.items(session)?, self.variables.selection()?);
+        let mut signals = Signals::listen()?;
+        let run = OpenRun::for_step(session, &self.pipeline_name()?, &self.identity).await?;
+        let mut outcome = "failed";
+        let result = self.deploy(&run, items, selection, (&mut signals, &mut outcome)).await;
+        run.finish(outcome).await;
+        result
+    }
+
+    async fn deploy(
+        &self,
+        run: &OpenRun,
+        mut items: Vec<Item>,
+        selection: Selection,
+        (signals, outcome): (&mut Signals, &mut &'static str),
+    ) -> Result<(), Failure> {
+        for item in &mut items {
+            item.path = within(&run.client, &run.record.environment, &item.path).await?;
+            if !run.record.read_folders.iter().any(|folder| item.path.starts_with(folder)) {
+                run.settings
+                    .out
+                    .note(&format!("{} is in no --prefix of the pipeline, so it is no variable of the verification", item.path));
+            }
+        }
+        read_old_values(run, &mut items).await?;
+        let changes = items.iter().map(|item| {
+            change(item, item.old.as_ref().map_or(Kind::Absent(true), |(version, _)| Kind::Version(*version)), Some(&item.new))
+        });
+        let written = transact(run, changes.collect()).await.doing(|| format!("write {}", secrets(items.len())))?;
+        written.warnings.iter().for_each(|warning| run.settings.out.warn(warning));
+        record(run, written.index, "verifying").await;
+        let verified = self.verify(run, &items, selection, signals).await;
+        *outcome = verified.as_ref().map_or("failed", Finished::outcome);
+        let why = match verified {
+            Ok(finished) if finished.status.success() => {
+                record(run, written.index, "verified").await;
+                let paths =
+                    items.iter().zip(&written.versions).map(|(item, version)| json!({ "path": item.path, "version": version }));
+                let answer = json!({ "run": run.record.id, "secrets": paths.collect::<Vec<_>>(), "index": written.index });
+                return run.settings.out.done(&answer, &format!("deployed and verified {}", secrets(items.len())));
+            }
+            Ok(finished) => format!("the verification ended with {}", finished.status),
+            Err(failure) => format!("{failure:#}"),
+        };
+        Err(roll_back(run, &items, &written, why).await)
+    }
+
+    async fn verify(
+        &self,
+        run: &OpenRun,
+        items: &[Item],
+        selection: Selection,
+        signals: &mut Signals,
+    ) -> Result<Finished, Failure> {
+        let mut secrets = self.variables.read(selection, run).await?;
+        // The verification may print values that are not among its variables.
+        for plain in items.iter().flat_map(|item| item.old.iter().map(|(_, old)| old).chain([&item.new])) {
+            secrets.masked.extend(plain.field_names().into_iter().filter_map(|name| plain.field(name)).chain([plain.raw()]));
+        }
+        let words = ["sh", "-c", &self.verify].map(OsString::from);
+        step::execute(run, (&words, Purpose::Verification), &secrets, signals).await
+    }
+
+    fn items(&self, session: &Session) -> Result<Vec<Item>, Failure> {
+        let (pairs, rest) = self.pairs.as_chunks::<2>();
+        let from_input = pairs.iter().filter(|[_, value]| ["-", "@-"].contains(&value.as_str()) || value.ends_with("=-")).count();
+        if !rest.is_empty() || from_input > 1 {
+            let why = if rest.is_empty() { "standard input holds only one value" } else { "each path needs a value after it" };
+            return Err(Failure::usage("cannot use the arguments", why, "write PATH @FILE for each secret"));
+        }
+        let item = |[path, value]: &[String; 2]| {
+            let new = input::value(std::slice::from_ref(value), self.json, &session.out)?;
+            Ok(Item { path: path.clone(), new, old: None })
+        };
+        pairs.iter().map(item).collect()
+    }
+
+    fn pipeline_name(&self) -> Result<String, Failure> {
+        let why = match (&self.pipeline, open_run::begun(None)?.as_slice()) {
+            (Some(name), _) => return Ok(name.clone()),
+            (None, [only]) => return Ok(only.pipeline.clone()),
+            (None, []) => "this job has no open run",
+            (None, _) => "this job has runs of several pipelines",
+        };
+        Err(Failure::usage("no pipeline is named", why, "give --pipeline NAME"))
+    }
+}
+
+async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failure> {
+    let asked = items.iter().map(|item| v1::GetManyItem { path: item.path.clone(), version: 0 }).collect();
+    let request = v1::GetManyRequest { environment: run.record.environment.clone(), items: asked };
+    let answer = run.client.secrets().get_many(request).await.doing(|| "read the current values".to_owned())?;
+    for (item, result) in items.iter_mut().zip(answer.results) {
+        match result.result {
+            Some(get_many_result::Result::Found(found)) => {
+                item.old = Some((found.version.unwrap_or_default().version, found.value.into()))
+            }
+            Some(get_many_result::Result::Refused(refusal)) => {
+                let failure = exit::refused(&format!("deploy {}", item.path), refusal.code, &refusal.message);
+                // Missing or deleted. If there is a live secret all the same, the transaction refuses to replace it.
+                if ![Exit::NotFound, Exit::Conflict].contains(&failure.exit) {
+                    return Err(failure);
+                }
+            }
+            None => {}
+        }
+    }
+    Ok(())
+}
+
+/// All or nothing, so that secrets which belong together never come from different deployments.
+async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse, why: String) -> Failure {
+    let versions = items.iter().zip(&written.versions);
+    let changes = versions.map(|(item, version)| change(item, Kind::Version(*version), item.old.as_ref().map(|(_, old)| old)));
+    let undone = transact(run, changes.collect()).await.doing(|| "roll back".to_owned());
+    record(run, written.index, if undone.is_ok() { "rolled-back" } else { "not-rolled-back" }).await;
+    match undone {
+        Ok(_) => Failure::new(Exit::Unexpected, "the deployment was rolled back", why)
+            .next("the old values are in use again; fix the cause"),
+        Err(failure) => {
+            Failure::new(failure.exit, "the deployment failed, and was not rolled back", format!("{why}; {failure:#}")).next(
+                format!("see what is stored with `holdfast pipeline show {}` and `holdfast secret history PATH`", run.record.id),
+            )
+        }
+    }
+}
+
+/// Without a value, the secret is deleted.
+fn change(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
+    let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), metadata: None });
+    let (expect, change) = (v1::Expectation { kind: Some(expected) }, value.map_or(Change::Delete(true), put));
+    v1::TransactItem { path: item.path.clone(), expect: Some(expect), change: Some(change) }
+}
+
+async fn transact(run: &OpenRun, items: Vec<v1::TransactItem>) -> Result<v1::TransactResponse, proto_client::ClientError> {
+    run.client.secrets().transact(v1::TransactRequest { environment: run.record.environment.clone(), items }).await
+}
+
+/// A result that cannot be recorded must not keep the verification or the rollback from running.
+async fn record(run: &OpenRun, record: u64, result: &str) {
+    let request = v1::RecordPipelineDeploymentRequest { id: run.record.id, record, result: result.to_owned() };
+    if let Err(failure) =
+        run.client.pipelines().record_deployment(request).await.doing(|| format!("record the deployment as {result}"))
+    {
+        run.settings.out.warn(&format!("{failure:#}"));
+    }
+}

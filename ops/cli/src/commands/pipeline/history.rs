@@ -1,0 +1,169 @@
+//! `holdfast pipeline runs` and `show`.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use futures::TryStreamExt;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use crate::{
+    commands::audit::record_document,
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast pipeline runs
+  holdfast pipeline runs shop --open";
+
+const PAGE_RECORDS: u32 = 1_000;
+const PAGE_RUNS: u32 = 1_000;
+/// Heartbeats, and what a node asks for its own sake.
+const HOUSEKEEPING: [&str; 2] = ["token.renew", "door.catch-up"];
+
+/// Which runs.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Runs {
+    /// Only runs of this pipeline.
+    name: Option<String>,
+    /// Only runs that still have access: running or held.
+    #[arg(long)]
+    open: bool,
+    /// How many runs to list, the newest first.
+    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+}
+
+impl Runs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (client, mut runs, mut left) = (session.client().await?, Vec::<v1::PipelineRun>::new(), self.limit);
+        let more = loop {
+            let (pipeline, before) = (self.name.clone().unwrap_or_default(), runs.last().map_or(0, |run| run.id));
+            let request = v1::ListPipelineRunsRequest { pipeline, open_only: self.open, before, limit: left.min(PAGE_RUNS) };
+            let page = client.pipelines().list_runs(request).await.doing(|| "list the pipeline runs".to_owned())?;
+            runs.extend(page.runs);
+            left = left.saturating_sub(PAGE_RUNS);
+            if !page.more || left == 0 {
+                break page.more;
+            }
+        };
+        let row = |run: &v1::PipelineRun| {
+            let (started, commit) = (time::local(run.started_at_ms), run.commit.chars().take(12).collect());
+            [
+                run.id.to_string(),
+                run.pipeline.clone(),
+                started,
+                status(run),
+                run.repository.clone(),
+                run.git_ref.clone(),
+                commit,
+                run.actor.clone(),
+            ]
+        };
+        let titles = ["RUN", "PIPELINE", "STARTED", "OUTCOME", "REPOSITORY", "REF", "COMMIT", "ACTOR"];
+        let documents: Vec<_> = runs.iter().map(document).collect();
+        session.out.show(&json!({ "runs": documents, "more": more }), |out| table::rows(out, &titles, runs.iter().map(row)))?;
+        if more {
+            session.out.note("there are older runs: raise --limit");
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn show(session: &Session, id: u64) -> Result<(), Failure> {
+    let (run, records) = with_records(&session.client().await?, id).await?;
+    let mut answer = document(&run);
+    answer["records"] = records.iter().map(|record| record_document(record, false)).collect();
+    let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { time::local(stamp_ms) };
+    let deployments: Vec<_> = run.deployments.iter().map(|known| format!("record {}: {}", known.record, known.result)).collect();
+    let facts = [
+        ("run", id.to_string()),
+        ("pipeline", run.pipeline.clone()),
+        ("environment", run.environment.clone()),
+        ("outcome", status(&run)),
+        ("repository", run.repository.clone()),
+        ("ref", run.git_ref.clone()),
+        ("commit", run.commit.clone()),
+        ("actor", run.actor.clone()),
+        ("CI run", run.ci_run.clone()),
+        ("attempt", run.attempt.clone()),
+        ("CI job", run.ci_job.clone()),
+        ("started", moment(run.started_at_ms)),
+        ("ended", moment(run.ended_at_ms)),
+        ("held until", moment(run.hold_ends_at_ms)),
+        ("revoked", moment(run.revoked_at_ms)),
+        ("deployments", deployments.join(", ")),
+        ("accessor", run.accessor.clone()),
+    ];
+    let row = |record: &v1::AuditRecord| {
+        let version = if record.version == 0 { String::new() } else { format!("@v{}", record.version) };
+        let subject = format!("{}{version}", record.subject);
+        [record.seq.to_string(), time::local(record.stamp_ms), record.operation.clone(), record.outcome.clone(), subject]
+    };
+    session.out.show(&answer, |out| {
+        table::facts(out, facts)?;
+        writeln!(out)?;
+        table::rows(out, &["RECORD", "TIME", "OPERATION", "OUTCOME", "SUBJECT"], records.iter().map(row))
+    })
+}
+
+/// The environment of a run, and the paths of all secrets that it has read there.
+pub(in crate::commands) async fn secrets_read(client: &Client, id: u64) -> Result<(String, BTreeSet<String>), Failure> {
+    let (run, records) = with_records(client, id).await?;
+    let reads = records.into_iter().filter(|record| record.operation == "secret.read" && record.outcome == "done");
+    Ok((run.environment, reads.map(|record| record.subject).collect()))
+}
+
+/// A run, and the audit records of its token.
+async fn with_records(client: &Client, id: u64) -> Result<(v1::PipelineRun, Vec<v1::AuditRecord>), Failure> {
+    let run = client.pipelines().get_run(v1::PipelineRunRequest { id }).await.doing(|| format!("get pipeline run {id}"))?;
+    let (mut records, what) = (Vec::<v1::AuditRecord>::new(), || format!("search the audit log for run {id}"));
+    loop {
+        let (accessor, from_seq) = (run.accessor.clone(), records.last().map_or(id, |last| last.seq + 1));
+        let query = v1::QueryRequest { accessor, from_seq, oldest_first: true, limit: PAGE_RECORDS, ..Default::default() };
+        let page: Vec<_> = client.audit().query(query).await.doing(what)?.try_collect().await.doing(what)?;
+        let is_last = page.len() < PAGE_RECORDS as usize;
+        records.extend(page);
+        if is_last {
+            records.retain(|record| !HOUSEKEEPING.contains(&record.operation.as_str()));
+            return Ok((run, records));
+        }
+    }
+}
+
+fn status(run: &v1::PipelineRun) -> String {
+    match run.state.as_str() {
+        "running" => run.state.clone(),
+        "held" => format!("{} (held)", run.outcome),
+        _ => run.outcome.clone(),
+    }
+}
+
+fn document(run: &v1::PipelineRun) -> Value {
+    let deployments = run.deployments.iter().map(|known| json!({ "record": known.record, "result": known.result }));
+    json!({
+        "id": run.id,
+        "pipeline": run.pipeline,
+        "environment": run.environment,
+        "state": run.state,
+        "outcome": Some(&run.outcome).filter(|outcome| !outcome.is_empty()),
+        "accessor": run.accessor,
+        "repository": run.repository,
+        "git_ref": run.git_ref,
+        "commit": run.commit,
+        "actor": run.actor,
+        "ci_run": run.ci_run,
+        "attempt": run.attempt,
+        "ci_job": run.ci_job,
+        "started_at": time::utc(run.started_at_ms),
+        "expires_at": time::utc(run.expires_at_ms),
+        "ended_at": time::utc(run.ended_at_ms),
+        "hold_ends_at": time::utc(run.hold_ends_at_ms),
+        "revoked_at": time::utc(run.revoked_at_ms),
+        "deployments": deployments.collect::<Vec<_>>(),
+    })
+}

@@ -1,0 +1,157 @@
+//! One step of a job: the run's secrets as variables, and a program that gets them.
+
+use std::{
+    ffi::OsString,
+    path::PathBuf,
+    pin::pin,
+    process::ExitStatus,
+    sync::{Arc, RwLock},
+    time::Duration,
+};
+
+use clap::Args;
+use futures::FutureExt;
+use zeroize::Zeroizing;
+
+use super::{identity, open_run::OpenRun};
+use crate::{
+    commands::run::launch::{self, Launch},
+    delivery::{Reader, Selection},
+    exit::{Exit, Failure},
+    masking::Patterns,
+    process::{Child, Signals, is_stop},
+    variables::Variables,
+};
+
+/// Between SIGTERM and SIGKILL. GitHub kills a cancelled step after 10 seconds.
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Which variables a step gets.
+#[derive(Args)]
+pub(super) struct VariableFlags {
+    /// A dotenv file whose values are holdfast:// references or plain text. It overrides the pipeline's folders.
+    #[arg(long, value_name = "FILE")]
+    env_file: Vec<PathBuf>,
+    /// Set only these variables. Nothing else is read.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    only: Vec<String>,
+    /// Let folders set these variables although they control how programs run.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    allow: Vec<String>,
+    /// Do not convert names to upper case, as TF_VAR_db_password needs.
+    #[arg(long)]
+    keep_case: bool,
+    /// Do not mask the values of these variables, such as a user name or a port.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    unmasked: Vec<String>,
+}
+
+/// The variables of a step, and the values to hide in its output.
+pub(super) struct Secrets {
+    pub(super) variables: Variables,
+    pub(super) masked: Vec<Zeroizing<Vec<u8>>>,
+}
+
+/// Why a program runs.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    /// It gets the signals of this process, and decides what they mean.
+    Step { passes_token: bool },
+    /// When the job is cancelled, it is stopped with all its children, so that the rollback has time to finish.
+    Verification,
+}
+
+/// How a step's program ended.
+pub(super) struct Finished {
+    pub(super) status: ExitStatus,
+    /// Whether this process was asked to stop meanwhile.
+    pub(super) is_cancelled: bool,
+}
+
+impl VariableFlags {
+    /// Reads the env files, so that a mistake in them does not use up the identity token.
+    pub(super) fn selection(&self) -> Result<Selection, Failure> {
+        let (only, allow) = (self.only.clone(), self.allow.clone());
+        let mut selection = Selection { only, allow, keep_case: self.keep_case, ..Selection::default() };
+        self.env_file.iter().try_for_each(|file| selection.add_env_file(file))?;
+        Ok(selection)
+    }
+
+    pub(super) async fn read(&self, mut selection: Selection, run: &OpenRun) -> Result<Secrets, Failure> {
+        let (out, mut reader) = (&run.settings.out, Reader::online(&run.settings, &run.client));
+        selection.prefixes =
+            run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
+        let selected = selection.read(&mut reader).await.map_err(|failure| match failure.exit {
+            Exit::NotAuthenticated => failure.next(format!("run {} has expired or was ended: run the job again", run.record.id)),
+            _ => failure,
+        })?;
+        selected.warnings.iter().for_each(|warning| out.warn(warning));
+        let (variables, mut masked) = (selected.variables, launch::masked_values(out, &reader.snapshot));
+        launch::check(&variables)?;
+        for name in &self.unmasked {
+            match variables.iter().find(|(known, _)| known == name) {
+                Some((_, shown)) => masked.retain(|value| value != shown),
+                None => out.warn(&format!("--unmasked names {name}, but there is no such variable")),
+            }
+        }
+        masked.push(Zeroizing::new(run.token.expose().as_bytes().to_vec()));
+        Ok(Secrets { variables, masked })
+    }
+}
+
+impl Finished {
+    pub(super) fn outcome(&self) -> &'static str {
+        match (self.is_cancelled, self.status.success()) {
+            (true, _) => "cancelled",
+            (false, true) => "succeeded",
+            (false, false) => "failed",
+        }
+    }
+}
+
+/// Runs a program to its end, with its output masked, and passes signals on to it.
+pub(super) async fn execute(
+    run: &OpenRun,
+    (words, purpose): (&[OsString], Purpose),
+    secrets: &Secrets,
+    signals: &mut Signals,
+) -> Result<Finished, Failure> {
+    let passes_token = matches!(purpose, Purpose::Step { passes_token: true });
+    let launch = Launch::new(words, Some(&run.token), passes_token)?;
+    launch::explain(&run.settings.out, &secrets.variables);
+    let mut command = launch.command(&secrets.variables)?;
+    command.env_remove(identity::VARIABLE);
+    if passes_token {
+        command.env("HOLDFAST_ENV", &run.record.environment);
+    }
+    let patterns = Arc::new(RwLock::new(Patterns::new(&secrets.masked)));
+    let mut child = Child::spawn(command, Some(&patterns)).map_err(|error| launch.failure(&error))?;
+    let (mut heartbeat, mut is_cancelled) = (pin!(run.keep_alive()), false);
+    let status = loop {
+        tokio::select! {
+            status = child.wait() => break status.map_err(|error| Failure::io("cannot wait for the program", &error))?,
+            signal = signals.next() => {
+                is_cancelled |= is_stop(signal);
+                if is_cancelled && matches!(purpose, Purpose::Verification) {
+                    // Its result comes from the next round of the loop.
+                    let _ = child.stop(STOP_TIMEOUT).await;
+                }
+                child.forward(signal);
+            }
+            never = &mut heartbeat => match never {},
+        }
+    };
+    // A signal to the whole process group may end the program before this process has looked at its own.
+    is_cancelled |= !status.success() && tokio::time::timeout(Duration::from_millis(20), signals.next_stop()).await.is_ok();
+    let stop = async {
+        if !is_cancelled {
+            signals.next_stop().await;
+        }
+    };
+    tokio::select! {
+        () = child.drain() => {}
+        // The reader of the output may have stalled.
+        () = stop.then(|()| tokio::time::sleep(Duration::from_secs(2))) => {}
+    }
+    Ok(Finished { status, is_cancelled })
+}

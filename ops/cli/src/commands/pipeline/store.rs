@@ -1,0 +1,103 @@
+//! Keeps a run between the steps of a job, in private files outside the workspace.
+
+use std::{fs, path::PathBuf, time::Duration};
+
+use proto_client::Token;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    delivery::write_private,
+    exit::Failure,
+    input,
+    output::document,
+    settings::{Connection, state_home},
+};
+
+/// Together they tell one job from all others that share a home folder.
+const JOB_VARIABLES: [&str; 11] = [
+    "HOLDFAST_JOB_ID",
+    "GITHUB_RUN_ID",
+    "GITHUB_RUN_ATTEMPT",
+    "GITHUB_JOB",
+    "RUNNER_NAME",
+    "RUNNER_TEMP",
+    "CI_JOB_ID",
+    "BUILDKITE_JOB_ID",
+    "CIRCLE_WORKFLOW_JOB_ID",
+    "CIRCLE_NODE_INDEX",
+    "BUILD_TAG",
+];
+/// The longest run and the longest hold. Older files hold dead tokens, which a killed runner left behind.
+const KEPT_MAX: Duration = Duration::from_secs(48 * 60 * 60);
+
+/// What later steps need to know of a run.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) id: u64,
+    pub(super) pipeline: String,
+    pub(super) environment: String,
+    pub(super) read_folders: Vec<String>,
+    pub(super) connection: Connection,
+    pub(super) expires_at_ms: u64,
+    pub(super) is_held: bool,
+}
+
+impl Record {
+    /// The runs of this job, the oldest first.
+    pub(super) fn all() -> Result<Vec<Record>, Failure> {
+        let Some(folder) = folder() else { return Ok(Vec::new()) };
+        let (job, mut records) = (job_key(), Vec::new());
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+            let age = entry.metadata().ok().and_then(|found| found.modified().ok()?.elapsed().ok());
+            if age > Some(KEPT_MAX) {
+                let _ = fs::remove_file(path);
+            } else if name.starts_with(&job) && path.extension().is_some_and(|extension| extension == "json") {
+                let damaged = |_| Failure::usage(format!("cannot read {}", path.display()), "it is damaged", "delete it");
+                records.push(serde_json::from_str::<Record>(&input::text_of(&path)?).map_err(damaged)?);
+            }
+        }
+        records.sort_by_key(|record| record.id);
+        Ok(records)
+    }
+
+    pub(super) fn save(&self, token: &Token) -> Result<(), Failure> {
+        write_private(&self.token_file()?, token.expose().as_bytes())?;
+        write_private(&self.file("json")?, document::json(self).as_bytes())
+    }
+
+    pub(super) fn token(&self) -> Result<Token, Failure> {
+        Ok(Token::parse(input::text_of(&self.token_file()?)?.as_str())?)
+    }
+
+    pub(super) fn token_file(&self) -> Result<PathBuf, Failure> {
+        self.file("token")
+    }
+
+    /// Removes its files, if it has any.
+    pub(super) fn forget(&self) {
+        for path in ["json", "token"].map(|extension| self.file(extension)).into_iter().flatten() {
+            let _ = fs::remove_file(path);
+        }
+    }
+
+    fn file(&self, extension: &str) -> Result<PathBuf, Failure> {
+        let no_place =
+            || Failure::usage("there is no place to keep the run", "neither XDG_STATE_HOME nor HOME is set", "set one of them");
+        Ok(folder().ok_or_else(no_place)?.join(format!("{}-{}-{}.{extension}", job_key(), self.pipeline, self.id)))
+    }
+}
+
+/// Whether another value of this variable would hide the job's runs.
+pub(super) fn locates_the_run(variable: &str) -> bool {
+    JOB_VARIABLES.contains(&variable) || ["HOME", "XDG_STATE_HOME"].contains(&variable)
+}
+
+fn folder() -> Option<PathBuf> {
+    state_home().map(|home| home.join("pipeline-runs"))
+}
+
+fn job_key() -> String {
+    let values = JOB_VARIABLES.map(|name| std::env::var(name).unwrap_or_default());
+    blake3::hash(values.join("\0").as_bytes()).to_hex()[..16].to_owned()
+}
