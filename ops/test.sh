@@ -19,7 +19,7 @@ first_lane=(doctests aws rotation chaos sdk delivery web)
 second_lane=(verify scripts packages alerts scan released newcomer compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
 # These need micromamba, and download several hundred MB.
-optional=(mysql kubernetes)
+optional=(pipelines mysql kubernetes)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
@@ -58,6 +58,7 @@ phase_sdk() { ops/checks/python-sdk.sh; }
 phase_delivery() { python3 -B -m unittest discover -s ops/cli/e2e; }
 phase_web() { ops/checks/web.sh | tee "$target/web.log"; not_checked_in "$target/web.log"; }
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
+phase_pipelines() { ops/drills/pipelines.sh | tee "$target/pipelines.log"; not_checked_in "$target/pipelines.log"; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
 
