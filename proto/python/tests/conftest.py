@@ -1,5 +1,6 @@
 import asyncio
 import contextlib
+import dataclasses
 import inspect
 import os
 import subprocess
@@ -9,6 +10,7 @@ import uuid
 import pytest
 
 import holdfast
+from issuer import Issuer
 from servers import Cluster, Relay
 
 
@@ -36,6 +38,11 @@ def pki(tmp_path_factory):
     ):
         subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
     return folder
+
+
+@pytest.fixture(scope="session")
+def issuer(tmp_path_factory):
+    return Issuer(tmp_path_factory.mktemp("issuer"))
 
 
 @pytest.fixture(scope="session")
@@ -95,8 +102,10 @@ class OnLoop:
 
     def __getattr__(self, name):
         member = getattr(self._target, name)
-        if name in ("rotation", "audit", "backups", "break_glass"):
+        if name in ("rotation", "audit", "backups", "break_glass", "pipelines"):
             return OnLoop(member, self._loop)
+        if name == "run":
+            return lambda *args, **kwargs: self._job(member(*args, **kwargs))
         if name == "watch":
             return lambda *args, **kwargs: self._iterate(member(*args, **kwargs))
         if inspect.iscoroutinefunction(member):
@@ -108,6 +117,13 @@ class OnLoop:
             return await awaitable
 
         return asyncio.run_coroutine_threadsafe(wait(), self._loop).result(60)
+
+    @contextlib.contextmanager
+    def _job(self, context):
+        job = self._run(context.__aenter__())
+        with contextlib.ExitStack() as stack:
+            stack.push(lambda *error: self._run(context.__aexit__(*error)))
+            yield dataclasses.replace(job, client=OnLoop(job.client, self._loop))
 
     def _iterate(self, items):
         try:

@@ -1,8 +1,6 @@
 import base64
 import hmac
-import json
 import re
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -29,14 +27,6 @@ def totp(seed, step):
     return f"{(int.from_bytes(digest[digest[-1] & 15 :][:4], 'big') & 0x7FFFFFFF) % 10**6:06}"
 
 
-def base64url(content):
-    return base64.urlsafe_b64encode(content).rstrip(b"=").decode()
-
-
-def openssl(*arguments, content=None):
-    return subprocess.run(["openssl", *arguments], input=content, capture_output=True, check=True).stdout
-
-
 def test_password_login_with_a_second_factor(connect, root, grants):
     user, password = root.environment, "correct horse battery staple"
     root.request("POST", "/users", json={"name": user, "password": password, "grants": grants})
@@ -56,27 +46,11 @@ def test_certificate_login(connect, root, grants, pki):
     assert client.get("key").reveal() == "value"
 
 
-def test_jwt_and_kubernetes_login(connect, root, grants, tmp_path):
-    openssl("genpkey", "-algorithm", "ed25519", "-out", "key.pem")
-    key = {
-        "kty": "OKP",
-        "crv": "Ed25519",
-        "kid": "k",
-        "x": base64url(openssl("pkey", "-in", "key.pem", "-pubout", "-outform", "DER")[-32:]),
-    }
+def test_jwt_and_kubernetes_login(connect, root, grants, issuer, tmp_path):
     url = f"https://{root.environment}.example.org"
-    issuer = {
-        "url": url,
-        "audience": "holdfast",
-        "jwks": json.dumps({"keys": [key]}),
-        "grants": grants,
-        "bound_claims": {"sub": "app"},
-    }
-    root.request("PUT", f"/issuers/{root.environment}", json=issuer)
-    claims = {"iss": url, "aud": "holdfast", "sub": "app", "iat": int(time.time()), "exp": int(time.time()) + 600}
-    signed = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "EdDSA", "kid": "k"}, claims))
-    (tmp_path / "signed").write_text(signed)
-    jwt = f"{signed}.{base64url(openssl('pkeyutl', '-sign', '-rawin', '-inkey', 'key.pem', '-in', 'signed'))}"
+    trusted = {"url": url, "audience": "holdfast", "jwks": issuer.jwks, "grants": grants, "bound_claims": {"sub": "app"}}
+    root.request("PUT", f"/issuers/{root.environment}", json=trusted)
+    jwt = issuer.sign(iss=url)
     assert connect(login=holdfast.JwtLogin(root.environment, jwt)).get("key").reveal() == "value"
 
     client = connect(login=holdfast.KubernetesLogin(root.environment, tmp_path / "token"))

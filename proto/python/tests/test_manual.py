@@ -10,17 +10,19 @@ from manual import examples
 
 
 @pytest.mark.parametrize("page", ["python.md", "python-compat.md"])
-def test_the_examples_of_a_page_run_in_order(page, configured, cluster, root, monkeypatch):
+def test_the_examples_of_a_page_run_in_order(page, configured, cluster, root, issuer, monkeypatch):
     name = root.environment
     root.request("POST", "/machines", json={"name": name, "grants": {"policies": ["root"], "ttl_ms": 600_000}})
     issued = root.request("POST", f"/machines/{name}/secret-ids", json={})
     Path("secret-id").write_text(issued["secret_id"])
-    monkeypatch.setattr(os, "environ", {**os.environ, "ROLE_ID": issued["role_id"]})
+    jwt = issuer.sign(iss="https://gitlab.com", project_id="815", ref_protected="true")
+    monkeypatch.setattr(os, "environ", {**os.environ, "ROLE_ID": issued["role_id"], "HOLDFAST_ID_TOKEN": jwt})
     names = {"__name__": "manual"}
     try:
         assert examples(page)
         for example in examples(page):
             example = example.replace("https://holdfast.example.com:7100", cluster.addresses[0]).replace("production", name)
+            example = example.replace('issuer="gitlab"', f'issuer="gitlab", jwks={issuer.jwks!r}')
             exec(example.replace("/etc/holdfast/ca.pem", str(cluster.ca_file)).replace("/run/secrets/", ""), names)
     finally:
         for value in names.values():

@@ -40,6 +40,7 @@ from ._models import (
     Version,
     Written,
 )
+from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
 from ._secret import Secret
 
 __all__ = [
@@ -54,6 +55,7 @@ __all__ = [
     "CertificateLogin",
     "Change",
     "Client",
+    "Deployment",
     "EnvironmentViolationError",
     "Exposure",
     "Grant",
@@ -65,8 +67,12 @@ __all__ = [
     "KubernetesLogin",
     "Login",
     "MachineLogin",
+    "OpenedRun",
     "PasswordLogin",
     "PendingApproval",
+    "Pipeline",
+    "PipelineJob",
+    "PipelineRun",
     "Restored",
     "RotationFailedError",
     "RotationStatus",

@@ -29,7 +29,7 @@ class PasswordLogin(Login):
     code: Credential = field(default="", repr=False)
 
     def request(self) -> tuple[str, dict[str, str]]:
-        return "password", {"user": self.user, "password": _read(self.password), "code": _read(self.code)}
+        return "password", {"user": self.user, "password": read_credential(self.password), "code": read_credential(self.code)}
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class MachineLogin(Login):
     secret_id: Credential = field(repr=False)
 
     def request(self) -> tuple[str, dict[str, str]]:
-        return "machine", {"role_id": self.role_id, "secret_id": _read(self.secret_id).strip()}
+        return "machine", {"role_id": self.role_id, "secret_id": read_credential(self.secret_id).strip()}
 
 
 @dataclass(frozen=True)
@@ -61,7 +61,7 @@ class JwtLogin(Login):
     jwt: Credential = field(repr=False)
 
     def request(self) -> tuple[str, dict[str, str]]:
-        return "jwt", {"issuer": self.issuer, "jwt": _read(self.jwt).strip()}
+        return "jwt", {"issuer": self.issuer, "jwt": read_credential(self.jwt).strip()}
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,7 @@ class KubernetesLogin(Login):
         return JwtLogin(self.issuer, read_text(self.token_file, "service account token")).request()
 
 
-def _read(credential: Credential) -> str:
+def read_credential(credential: Credential) -> str:
     if isinstance(credential, str):
         return credential
     if callable(credential):

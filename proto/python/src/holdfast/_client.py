@@ -4,22 +4,25 @@ import os
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TypeVar
 
 from ._api.audit import AsyncAudit
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
+from ._api.pipelines import AsyncPipelines
 from ._api.rotation import AsyncRotation
 from ._api.secrets import Secrets
 from ._auth import Login
 from ._errors import misconfigured
-from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_iterator
+from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_context, blocking_iterator
 from ._runtime import Runtime, run_blocking
+from ._secret import Secret
 from ._settings import File, Settings, discover, parse_addresses
 from ._transport import Transport
 from ._wire import Duration, seconds
 
-_Self = TypeVar("_Self")
+_Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
 
 
@@ -66,13 +69,23 @@ class _BaseClient(Wrapper[Secrets], ABC):
         if not seconds(timeout):
             raise ValueError("timeout must be positive")
         given = Settings(addresses, environment, token, token_file, login, ca_file, cert_file, key_file)
-        self._settings = discover(given, profile)
-        runtime = self._runtime(self._settings)
-        transport = Transport(self._settings, runtime, seconds(timeout))
-        super().__init__(Secrets(transport, seconds(cache_ttl), seconds(max_stale), push))
+        self._open(discover(given, profile), seconds(timeout), seconds(cache_ttl), seconds(max_stale), push)
+
+    def _open(self, settings: Settings, timeout: float, cache_ttl: float, max_stale: float, push: bool) -> None:
+        self._settings = settings
+        runtime = self._runtime(settings)
+        super().__init__(Secrets(Transport(settings, runtime, timeout), cache_ttl, max_stale, push))
         _open_clients.add(self._api)
         # Background tasks do not refer to this object, so a client that nobody closes still ends them.
         weakref.finalize(self, runtime.cancel)
+
+    def _for_run(self: _Self, token: Secret, environment: str) -> tuple[_Self, Transport]:
+        """A client of the same cluster. It has no cache, so that each read is recorded and none outlives the run."""
+        settings = replace(self._settings, environment=environment, token=token.reveal(), token_file=None, login=None)
+        # The constructor would look for settings again, and might find those of another cluster.
+        client = object.__new__(type(self))
+        client._open(settings, self._api.transport.timeout, cache_ttl=0, max_stale=0, push=False)
+        return client, client._api.transport
 
     @staticmethod
     @abstractmethod
@@ -95,7 +108,7 @@ class _BaseClient(Wrapper[Secrets], ABC):
     async def _close(self) -> None:
         self._api.transport.is_closed = True
         self.invalidate()
-        await self._api.transport.runtime.close()
+        await self._api.transport.close()
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {','.join(self._settings.addresses)} environment={self._settings.environment}>"
@@ -146,6 +159,24 @@ class BreakGlass(Wrapper[AsyncBreakGlass]):
     delete_profile = blocking(AsyncBreakGlass.delete_profile)
 
 
+_Pipelines = AsyncPipelines["Client"]
+
+
+class Pipelines(Wrapper[_Pipelines]):
+    """`Client.pipelines`."""
+
+    put = blocking(_Pipelines.put)
+    list = blocking(_Pipelines.list)
+    delete = blocking(_Pipelines.delete)
+    run = blocking_context(_Pipelines.run)
+    begin = blocking(_Pipelines.begin)
+    end = blocking(_Pipelines.end)
+    release = blocking(_Pipelines.release)
+    record_deployment = blocking(_Pipelines.record_deployment)
+    runs = blocking(_Pipelines.runs)
+    get_run = blocking(_Pipelines.get_run)
+
+
 class Client(_BaseClient):
     """A client for one environment of a cluster. Share one among threads; it also keeps working after `fork`.
 
@@ -185,6 +216,10 @@ class Client(_BaseClient):
     @property
     def break_glass(self) -> BreakGlass:
         return BreakGlass(AsyncBreakGlass(self._api.transport))
+
+    @property
+    def pipelines(self) -> Pipelines:
+        return Pipelines(_Pipelines(self._api.transport, self._for_run))
 
     def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""
@@ -242,6 +277,10 @@ class AsyncClient(_BaseClient):
     @property
     def break_glass(self) -> AsyncBreakGlass:
         return AsyncBreakGlass(self._api.transport)
+
+    @property
+    def pipelines(self) -> "AsyncPipelines[AsyncClient]":
+        return AsyncPipelines(self._api.transport, self._for_run)
 
     async def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""

@@ -2,6 +2,7 @@
 
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, contextmanager
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from ._runtime import T, run_blocking
@@ -48,6 +49,25 @@ def blocking_iterator(
             return
         finally:
             run_blocking(items.aclose())
+
+    return call
+
+
+def blocking_context(
+    method: Callable[Concatenate[Api, P], AbstractAsyncContextManager[T]],
+) -> Callable[Concatenate[Wrapper[Api], P], AbstractContextManager[T]]:
+    @contextmanager
+    @functools.wraps(method)
+    def call(self: Wrapper[Api], /, *args: P.args, **kwargs: P.kwargs) -> Generator[T, None, None]:
+        context = method(self._api, *args, **kwargs)
+        entered = run_blocking(context.__aenter__())
+        try:
+            yield entered
+        except BaseException as error:
+            if not run_blocking(context.__aexit__(type(error), error, error.__traceback__)):
+                raise
+        else:
+            run_blocking(context.__aexit__(None, None, None))
 
     return call
 

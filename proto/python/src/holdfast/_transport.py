@@ -35,7 +35,7 @@ class Transport:
         self.runtime = runtime
         self.timeout = timeout
         self.is_closed = False
-        self.tokens = Tokens(settings, runtime, self._post_for_token)
+        self.tokens = Tokens(settings, runtime, self.post_as)
         self._settings = settings
         # Clients start at different nodes, and each stays with its node while that answers.
         self._node = random.randrange(len(settings.addresses))
@@ -52,6 +52,10 @@ class Transport:
 
     async def call(self, method: str, target: str, body: Mapping[str, Any] | None = None, timeout: float | None = None) -> Json:
         return await self._authenticated(self._exchange, method, target, body, timeout or self.timeout, None)
+
+    async def post_as(self, target: str, body: Json, token: str | None) -> Json:
+        """Sends the given token, or none, instead of the client's own."""
+        return await self._retry(self._exchange, _request("POST", target, body, token, 0), self.timeout, "")
 
     async def pages(self, target: str, parameters: Json, member: str) -> list[Json]:
         items: list[Json] = []
@@ -83,6 +87,10 @@ class Transport:
         finally:
             await response.close()
 
+    async def close(self) -> None:
+        self.is_closed = True
+        await self.runtime.close()
+
     async def _exchange(self, request: Request) -> Json:
         status, content = await self.runtime.send(request)
         if status >= 300 or not content.startswith(b"{"):
@@ -101,9 +109,6 @@ class Transport:
             await response.close()
         raise _Problem(response.status, content)
 
-    async def _post_for_token(self, target: str, body: Json, token: str | None) -> Json:
-        return await self._retry(self._exchange, _request("POST", target, body, token, 0), self.timeout)
-
     async def _authenticated(
         self,
         attempt: Callable[[Request], Awaitable[T]],
@@ -116,14 +121,14 @@ class Transport:
         token = await self.tokens.current()
         request = _request(method, target, body, token, idle_timeout or 0)
         try:
-            return await self._retry(attempt, request, timeout)
+            return await self._retry(attempt, request, timeout, self.tokens.advice())
         except SecretsManagementError as error:
             if error.reason != "unauthenticated" or not await self.tokens.discard(token):
                 raise
         request.headers["authorization"] = f"Bearer {await self.tokens.current()}"
-        return await self._retry(attempt, request, timeout)
+        return await self._retry(attempt, request, timeout, self.tokens.advice())
 
-    async def _retry(self, attempt: Callable[[Request], Awaitable[T]], request: Request, timeout: float) -> T:
+    async def _retry(self, attempt: Callable[[Request], Awaitable[T]], request: Request, timeout: float, token_advice: str) -> T:
         addresses, headers = self._settings.addresses, request.headers
         deadline = time.monotonic() + timeout
         # A node that hangs must leave time for the others.
@@ -144,7 +149,7 @@ class Transport:
             except _Problem as problem:
                 document = problem.document
                 if not _is_transient(document):
-                    advice = self.tokens.advice() if document["reason"] == "unauthenticated" else ""
+                    advice = token_advice if document["reason"] == "unauthenticated" else ""
                     refusal = from_problem(document, headers["idempotency-key"], advice)
                     refusal.outcome_unknown |= maybe_done and request.method != "GET" and refusal.status == 401
                     raise refusal from None

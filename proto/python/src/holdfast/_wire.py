@@ -29,6 +29,13 @@ def milliseconds(duration: Duration | None) -> int | None:
     return max(1, round(value * 1000)) if (value := seconds(duration)) else 0
 
 
+def positive_ms(duration: Duration | None, name: str) -> int | None:
+    # The API reads 0 as its default, which is longer.
+    if duration is not None and not seconds(duration):
+        raise ValueError(f"{name} must be positive")
+    return milliseconds(duration)
+
+
 def parse_time(text: str) -> datetime:
     # Before Python 3.11, fromisoformat takes neither "Z" nor fractions of any length.
     whole, _, fraction = text.rstrip("Z").partition(".")

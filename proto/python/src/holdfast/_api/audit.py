@@ -27,12 +27,13 @@ class AsyncAudit:
         since: datetime | None = None,
         until: datetime | None = None,
         request_id: str | None = None,
+        accessor: str | None = None,
         all_environments: bool = False,
         limit: int | None = 1000,
     ) -> list[AuditRecord]:
         """The matching records, newest first; all of them if `limit` is None. A `path` that ends in `/` is a folder.
 
-        `all_environments` also includes records that belong to no environment, such as logins.
+        `all_environments` also includes records that belong to no environment, such as logins. `accessor` selects one token.
         """
         filters = {
             "environment": None if all_environments else self._transport.environment,
@@ -43,6 +44,7 @@ class AsyncAudit:
             "from": _wire.format_time(since),
             "to": _wire.format_time(until),
             "request_id": request_id,
+            "accessor": accessor,
         }
         records: list[AuditRecord] = []
         while (count := 1000 if limit is None else min(1000, limit - len(records))) > 0:

@@ -35,7 +35,7 @@ class AsyncBreakGlass:
 
     async def request(self, profile: str, reason: str, *, ttl: Duration | None = None, drill: bool = False) -> BreakGlassRequest:
         """Requests access for `ttl` (by default the profile's maximum), and notifies the approvers. A drill grants nothing."""
-        body = {"profile": profile, "reason": reason, "ttl_ms": _positive_ms(ttl, "ttl"), "drill": drill}
+        body = {"profile": profile, "reason": reason, "ttl_ms": _wire.positive_ms(ttl, "ttl"), "drill": drill}
         return _request(await self._transport.call("POST", _REQUESTS, body))
 
     async def wait(self, request_id: int, *, timeout: Duration = 3600) -> BreakGlassRequest:
@@ -146,11 +146,11 @@ class AsyncBreakGlass:
             "policies": [*policies],
             "approvers": [{"name": approver, "ssh_keys": [*keys.get(approver, ())]} for approver in approvers],
             "approvals": approvals,
-            "ttl_ms_max": _positive_ms(max_ttl, "max_ttl"),
+            "ttl_ms_max": _wire.positive_ms(max_ttl, "max_ttl"),
             "require_mfa": require_mfa,
             "require_signature": require_signature,
             "reviewers": [*reviewers],
-            "review_within_ms": _positive_ms(review_within, "review_within"),
+            "review_within_ms": _wire.positive_ms(review_within, "review_within"),
             "allow_permission_changes": allow_permission_changes,
             "allow_lasting_credentials": allow_lasting_credentials,
         }
@@ -166,13 +166,6 @@ class AsyncBreakGlass:
 
     async def _act(self, request_id: int, action: str, body: Json) -> BreakGlassRequest:
         return _request(await self._transport.call("POST", f"{_REQUESTS}/{request_id:d}/{action}", body))
-
-
-def _positive_ms(duration: Duration | None, name: str) -> int | None:
-    # The API reads 0 as its default, which is longer.
-    if duration is not None and not _wire.seconds(duration):
-        raise ValueError(f"{name} must be positive")
-    return _wire.milliseconds(duration)
 
 
 def _request(document: Json) -> BreakGlassRequest:
