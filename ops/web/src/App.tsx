@@ -18,6 +18,8 @@ import { Cluster } from "./pages/Cluster";
 import { Leases } from "./pages/Leases";
 import { Entrance } from "./pages/login/Entrance";
 import { Overview } from "./pages/overview/Overview";
+import { Pipelines } from "./pages/pipelines/Pipelines";
+import { RunPage } from "./pages/pipelines/Run";
 import { RotationPage } from "./pages/rotation/Rotation";
 import { SecretPage } from "./pages/secret/Secret";
 import { Compare } from "./pages/secrets/Compare";
@@ -39,6 +41,8 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
       return <RotationPage named={second} />;
     case "leases":
       return <Leases named={second} />;
+    case "pipelines":
+      return second === "runs" && name ? <RunPage id={name} from={query.get("from") ?? ""} /> : <Pipelines filters={query} />;
     case "approvals":
       if (!name) return <Approvals tab={second ?? "inbox"} />;
       return second === "promotions" ? <PromotionPage id={name} /> : <BreakGlass id={name} />;

@@ -7,5 +7,6 @@ import "./suites/secrecy.js";
 import "./suites/approvals.js";
 import "./suites/access.js";
 import "./suites/operations.js";
+import "./suites/pipelines.js";
 import "./suites/speed.js";
 import "./suites/three-nodes.js";

@@ -106,6 +106,45 @@ export interface AuditRecord {
   accessor: string;
   detail: string;
 }
+export interface Pipeline {
+  name: string;
+  environment: string;
+  issuer: string;
+  url: string;
+  jwks_url: string;
+  jwks: string;
+  audiences: string[];
+  bound_claims: Record<string, string>;
+  allow_pull_requests: boolean;
+  read_folders: string[];
+  write_folders: string[];
+  policies: string[];
+  bound_cidrs: string[];
+  ttl_ms: number;
+  hold_ms: number;
+  updated_at: string;
+}
+export interface PipelineRun {
+  id: number;
+  pipeline: string;
+  environment: string;
+  state: "running" | "held" | "ended";
+  outcome: string;
+  accessor: string;
+  repository: string;
+  git_ref: string;
+  commit: string;
+  actor: string;
+  ci_run: string;
+  attempt: string;
+  ci_job: string;
+  started_at: string;
+  expires_at: string;
+  ended_at?: string;
+  hold_ends_at?: string;
+  revoked_at?: string;
+  deployments: { record: number; result: string }[];
+}
 export interface Alert {
   id: number;
   kind: string;

@@ -34,6 +34,7 @@ interface FieldProps {
   rows?: number;
   /** Makes it a list of choices. An empty choice reads "any". */
   options?: string[];
+  onChoice?: (choice: string) => void;
 }
 
 export function Field({
@@ -47,6 +48,7 @@ export function Field({
   autoComplete = "off",
   rows,
   options,
+  onChoice,
 }: FieldProps) {
   const id = useId();
   const [choice, setChoice] = useState(initial ?? options?.[0]);
@@ -57,7 +59,14 @@ export function Field({
     <div class="field">
       <label for={id}>{label}</label>
       {options ? (
-        <select {...common} value={choice} onInput={(event) => setChoice(event.currentTarget.value)}>
+        <select
+          {...common}
+          value={choice}
+          onInput={({ currentTarget: { value } }) => {
+            setChoice(value);
+            onChoice?.(value);
+          }}
+        >
           {options.map((option) => (
             <option key={option} value={option}>
               {option || "any"}

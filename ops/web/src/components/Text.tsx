@@ -10,7 +10,22 @@ export type Tone = "good" | "warn" | "bad" | "info" | "plain";
 const TONES: [Tone, string[]][] = [
   [
     "good",
-    ["pass", "done", "live", "allowed", "applied", "approved", "reviewed", "rotated", "replaced", "new", "added", "active"],
+    [
+      "pass",
+      "done",
+      "live",
+      "allowed",
+      "applied",
+      "approved",
+      "reviewed",
+      "rotated",
+      "replaced",
+      "new",
+      "added",
+      "active",
+      "succeeded",
+      "verified",
+    ],
   ],
   [
     "warn",
@@ -27,10 +42,28 @@ const TONES: [Tone, string[]][] = [
       "locked",
       "exposed",
       "needs-replacement",
+      "held",
+      "abandoned",
+      "rolled-back",
     ],
   ],
-  ["bad", ["fail", "failed", "critical", "denied", "violation", "rejected", "destroyed", "overdue", "irrevocable", "removed"]],
-  ["info", ["leader", "running", "grace", "rotating", "current"]],
+  [
+    "bad",
+    [
+      "fail",
+      "failed",
+      "critical",
+      "denied",
+      "violation",
+      "rejected",
+      "destroyed",
+      "overdue",
+      "irrevocable",
+      "removed",
+      "not-rolled-back",
+    ],
+  ],
+  ["info", ["leader", "running", "grace", "rotating", "current", "verifying"]],
 ];
 
 export const toneOf = (state: string): Tone => TONES.find(([, states]) => states.includes(state))?.[0] ?? "plain";

@@ -18,6 +18,8 @@ export async function views(cluster) {
     ["secret-access", `${secret}?tab=access`],
     ["rotation", "rotation/production"],
     ["leases", "leases/development"],
+    ["pipelines", "pipelines"],
+    ["pipelines-new", "pipelines", "New pipeline"],
     ["approvals", "approvals"],
     ["break-glass-list", "approvals/break-glass"],
     ["break-glass", `approvals/break-glass/${request.id}`],

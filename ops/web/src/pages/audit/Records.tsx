@@ -29,6 +29,20 @@ function RecordDialog(record: AuditRecord) {
   );
 }
 
+/** A record's number, which opens its details. */
+export function RecordButton(record: AuditRecord) {
+  return (
+    <button
+      type="button"
+      class="link"
+      aria-label={`Show record ${record.seq}`}
+      onClick={() => openDialog(<RecordDialog {...record} />)}
+    >
+      {record.seq}
+    </button>
+  );
+}
+
 export function Records({ records }: { records: AuditRecord[] }) {
   return (
     <Table
@@ -41,16 +55,7 @@ export function Records({ records }: { records: AuditRecord[] }) {
         </Empty>
       }
       columns={{
-        Record: (record) => (
-          <button
-            type="button"
-            class="link"
-            aria-label={`Show record ${record.seq}`}
-            onClick={() => openDialog(<RecordDialog {...record} />)}
-          >
-            {record.seq}
-          </button>
-        ),
+        Record: (record) => <RecordButton {...record} />,
         Time: ({ stamp }) => <time dateTime={stamp}>{dateTime(stamp)}</time>,
         Actor: ({ actor }) => actor,
         Operation: ({ operation }) => <code>{operation}</code>,
