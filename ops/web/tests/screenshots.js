@@ -26,7 +26,6 @@ try {
   const tab = await openTab(browser, cluster.url());
   async function capture(name) {
     for (const [look, colorScheme, viewport] of LOOKS) {
-      if (look === "phone" && !["secrets", "secret-revealed", "overview", "approvals", "policy"].includes(name)) continue; // LAX
       await Promise.all([tab.page.emulateMedia({ colorScheme }), tab.page.setViewportSize(viewport)]);
       const path = join(directory, `${name}-${look}.png`);
       await tab.page.screenshot({ path });

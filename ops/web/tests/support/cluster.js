@@ -141,9 +141,7 @@ export class Cluster {
   async loadSample() {
     for (const step of JSON.parse(readFileSync(join(ROOT, "node/src/dev/sample.json"), "utf8"))) {
       const body = JSON.stringify(step.body)?.replaceAll("$PASSWORD", this.password).replaceAll("$RANDOM", random());
-      const response = await this.api(step.request, body, { token: this.tokens.get(step.as), status: step.status }).catch(
-        (e) => (console.log("LAX", e.message), {}),
-      );
+      const response = await this.api(step.request, body, { token: this.tokens.get(step.as), status: step.status });
       if (response.token) this.tokens.set(response.details.principal, response.token);
     }
   }

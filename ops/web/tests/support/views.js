@@ -1,7 +1,7 @@
 // Every page and some dialogs, for the accessibility test and the screenshots: name, route, and buttons to click there.
 export async function views(cluster) {
   const [promotion] = (await cluster.api("GET /promotions")).promotions;
-  const request = (await cluster.api("GET /break-glass/requests").catch(() => ({ requests: [{ id: 1 }] }))).requests.at(-1); // LAX
+  const request = (await cluster.api("GET /break-glass/requests")).requests.at(-1);
   const secret = "secrets/production/orders/database";
   return [
     ["overview", ""],
