@@ -148,9 +148,7 @@ class AsyncPipelines(Generic[ClientT]):
 
     async def end(self, run_id: int, outcome: Outcome, *, hold: bool = True) -> PipelineRun:
         """Ends a run, and revokes its token and leases. A failed run is first held for reading, unless `hold` is false."""
-        run = await self._act(run_id, "end", {"outcome": outcome, "no_hold": not hold})
-        # Ending a run again changes nothing, so a hold that began earlier is still there.
-        return await self.release(run_id) if run.state == "held" and not hold else run
+        return await self._act(run_id, "end", {"outcome": outcome, "no_hold": not hold})
 
     async def release(self, run_id: int) -> PipelineRun:
         """Ends the hold of a failed run early."""
