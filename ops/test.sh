@@ -18,8 +18,8 @@ exclusive=(build rust timing)
 first_lane=(doctests aws rotation chaos sdk delivery web)
 second_lane=(verify scripts packages alerts scan released newcomer compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
-# These need micromamba, and download several hundred MB.
-optional=(pipelines mysql kubernetes)
+# The first does not fit the time budget. The others need micromamba, and download several hundred MB.
+optional=(stress pipelines mysql kubernetes)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
@@ -32,6 +32,12 @@ export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__
 with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))'
 with_mysql='test(mysql8)'
 with_kubernetes='test(kubernetes::a_real_api_server)'
+# Each of these takes half a minute of processor time or more.
+slow='test(self_repair::databases::) | test(self_repair::bits::) | test(a_rotation_of_the_root_key_cut_off_at_every_step)
+    | test(every_certificate_and_the_authority_change_under_load) | test(each_of_200_simultaneous_runs)
+    | test(every_scenario_comes_out_as_told) | test(a_few_walks_keep_every_promise) | test(walks_come_to_every_outcome)'
+# These repeat something at random. The phase rust runs fewer rounds than their default, and the phase stress all.
+repeated='test(killing_all_nodes_at_once) | test(cutting_the_power_of_all_disks) | test(the_domain_and_the_naive_model_never_disagree)'
 # These assert how long something takes, or that the leader stays the same.
 timed='binary_id(cluster-tests::it) & (
     test(asking::) | test(guard::whoever_asks_too_much) | test(http::a_stranger_with_half_a_request) | test(http::prompt::)
@@ -45,7 +51,11 @@ phase_verify() { "$HOLDFAST_BIN/ops-xtask" verify --except clippy,doc; }
 phase_scripts() { ops/checks/scripts.sh; }
 phase_packages() { partly "security advisories; ops/deny.sh says why" ops/deny.sh; }
 phase_alerts() { partly "the alert rules; ops/check-alerts.sh says why" ops/check-alerts.sh; }
-phase_rust() { nextest "not (($timed) | $with_moto | $with_mysql | $with_kubernetes)"; }
+phase_rust() {
+    export HOLDFAST_KILLS=${HOLDFAST_KILLS:-10} HOLDFAST_POWER_CUTS=${HOLDFAST_POWER_CUTS:-10} HOLDFAST_WALKS=${HOLDFAST_WALKS:-96}
+    nextest "not (($timed) | $slow | $with_moto | $with_mysql | $with_kubernetes)"
+}
+phase_stress() { nextest "$slow | $repeated"; }
 phase_timing() { nextest "$timed" --test-threads "$(nproc)"; }
 phase_aws() { start_moto "$target"; nextest "$with_moto" --test-threads 2; }
 phase_doctests() { cargo test --workspace --doc --quiet; }
