@@ -15,7 +15,7 @@ use crate::rotation::waits_for;
 use node_core::journal_index;
 use node_core::status::Refused;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
-use node_domain::operation::Operation;
+use node_domain::operation::{GENERATORS_LEVEL, Operation};
 use node_domain::policy::{Asking, Capability};
 use node_domain::rotation::{Phase, RotationCommand};
 use node_domain::secret::SecretType;
@@ -193,6 +193,7 @@ impl RotationsService {
             let generator = Box::new(schedules::generator(message.generator.as_ref())?);
             Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
         };
+        self.0.risen(GENERATORS_LEVEL).await;
         let done = self.0.submit(&caller, &message, parse()).await?;
         Ok(v1::SetGeneratorResponse { index: done.index })
     }
