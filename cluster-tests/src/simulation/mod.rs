@@ -16,6 +16,7 @@ mod disk;
 mod ending;
 mod faults;
 mod guests;
+pub mod monotonic_clock;
 mod network;
 mod operators;
 mod outsiders;
@@ -84,6 +85,7 @@ pub fn play(scenario: &Scenario, seed: u64, verbose: bool) -> Result<Outcome, St
 
 fn in_a_world(seed: u64, run: impl Future<Output = Result<Outcome, String>>) -> Result<Outcome, String> {
     chance::seed(seed);
+    monotonic_clock::detach();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
     let outcome = runtime.block_on(async {

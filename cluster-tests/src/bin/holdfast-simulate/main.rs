@@ -20,6 +20,17 @@ use std::time::{Duration, Instant};
 
 cluster_tests::chance_by_seed!();
 
+/// Replaces libc's for everything in this process.
+///
+/// # Safety
+/// As libc's: `time` is valid.
+#[allow(unsafe_code)]
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
+    // SAFETY: the caller's promise is the same.
+    unsafe { cluster_tests::simulation::monotonic_clock::clock_gettime(clock, time) }
+}
+
 /// As the server's, but what is freed need not be zeroed: no secret of a simulation is anybody's.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
