@@ -32,8 +32,8 @@ export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__
 with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))'
 with_mysql='test(mysql8)'
 with_kubernetes='test(kubernetes::a_real_api_server)'
-# Each of these takes half a minute of processor time or more.
-slow='test(self_repair::databases::) | test(self_repair::bits::) | test(a_rotation_of_the_root_key_cut_off_at_every_step)
+# Each of these takes 20 to 70 seconds of processor time.
+slow='test(self_repair::databases::) | test(self_repair::bits::) | test(self_repair::scrub::) | test(key_cut_off_at_every_step)
     | test(every_certificate_and_the_authority_change_under_load) | test(each_of_200_simultaneous_runs)
     | test(every_scenario_comes_out_as_told) | test(a_few_walks_keep_every_promise) | test(walks_come_to_every_outcome)'
 # These repeat something at random. The phase rust runs fewer rounds than their default, and the phase stress all.

@@ -9,6 +9,7 @@ import json
 import os
 import shlex
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
@@ -23,6 +24,9 @@ BIN = Path(os.environ.get("HOLDFAST_BIN", REPOSITORY / "target/debug")).resolve(
 # Before a command: its process is killed when the tests end, in whatever way.
 TIED = ("setpriv", "--pdeathsig", "KILL")
 Result = subprocess.CompletedProcess[str]
+
+# Under nohup, programs would inherit that this signal is ignored.
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
 def until(what: str, is_so: Callable[[], object], seconds: float = 60.0) -> None:

@@ -153,7 +153,9 @@ class Pipelines(Case):
         self.fails(4, "may not", "holdfast pipeline deploy elsewhere @two --verify true")
         self.sh("holdfast pipeline end --outcome 1")
         run = self.last_run()
-        self.assertEqual([one["result"] for one in run["deployments"]], ["verified", "rolled-back", "verified", "not-rolled-back"])
+        self.assertEqual(
+            [one["result"] for one in run["deployments"]], ["verified", "rolled-back", "verified", "not-rolled-back"]
+        )
         self.assertEqual(run["outcome"], "failed")
 
     def test_what_a_run_has_read_can_be_rotated(self):
