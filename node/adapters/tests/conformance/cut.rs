@@ -7,6 +7,7 @@ use std::time::Duration;
 use node_adapters::{Fault, Outside};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 
 use crate::cases::login;
 
@@ -24,6 +25,8 @@ struct Troubles {
     answers: AtomicUsize,
     /// Whether changes of users are held up.
     holds: AtomicBool,
+    /// How many changes are held up, or have been delivered and not yet answered.
+    held: watch::Sender<usize>,
 }
 
 impl Way {
@@ -34,7 +37,11 @@ impl Way {
     pub(crate) async fn at(address: &str, server: u16) -> Way {
         let listener = TcpListener::bind((address, 0)).await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let troubles = Arc::new(Troubles { answers: AtomicUsize::new(usize::MAX), holds: AtomicBool::new(false) });
+        let troubles = Arc::new(Troubles {
+            answers: AtomicUsize::new(usize::MAX),
+            holds: AtomicBool::new(false),
+            held: watch::Sender::new(0),
+        });
         let given = troubles.clone();
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -54,7 +61,13 @@ async fn pass(mut client: TcpStream, mut server: TcpStream, troubles: Arc<Troubl
             length = client.read(&mut asked) => {
                 let is_change = length.as_ref().is_ok_and(|length| asked[..*length].windows(6).any(|word| word == b"ALTER "));
                 if is_change && troubles.holds.load(Ordering::SeqCst) {
+                    troubles.held.send_modify(|held| *held += 1);
                     tokio::time::sleep(HELD_UP).await;
+                    // A server that has closed the connection meanwhile has refused the change too.
+                    if server.write_all(&asked[..length.unwrap()]).await.is_ok() {
+                        let _ = server.read(&mut answered).await;
+                    }
+                    return troubles.held.send_modify(|held| *held -= 1);
                 }
                 match length {
                     Ok(length) if length > 0 && server.write_all(&asked[..length]).await.is_ok() => {}
@@ -99,12 +112,14 @@ pub(crate) async fn a_late_change_is_none(way: &Way, slow: &dyn Outside, whole: 
     slow.set(&login("app", "in time"), None).await.unwrap();
     way.troubles.holds.store(true, Ordering::SeqCst);
     let late = login("app", "too late");
-    let soon = Duration::from_millis(500);
-    let held_up =
-        tokio::join!(tokio::time::timeout(soon, slow.set(&late, None)), tokio::time::timeout(soon, slow.shut_out("app")));
-    assert!(held_up.0.is_err() && held_up.1.is_err(), "both are held up");
+    let mut held = way.troubles.held.subscribe();
+    tokio::select! {
+        done = slow.set(&late, None) => panic!("the new password was not held up: {done:?}"),
+        done = slow.shut_out("app") => panic!("the lockout was not held up: {done:?}"),
+        _ = held.wait_for(|held| *held == 2) => {}
+    }
     let newest = login("app", "the newest");
     whole.set(&newest, None).await.unwrap();
-    tokio::time::sleep(HELD_UP).await;
+    held.wait_for(|held| *held == 0).await.unwrap();
     assert_eq!((whole.test(&late).await, whole.test(&newest).await), (Ok(false), Ok(true)));
 }
