@@ -110,6 +110,7 @@ async def measure(cluster: Cluster, count: int, sdk: int, changes: int, interval
     delays = [[watcher.arrivals[n] - sent[n] for watcher in complete] for n in range(1, changes + 1)]
     print("time until a watcher has " + ("read the new value" if reads else "the event"))
     report("the change right after the kill", delays[killed_at])
+    report("the other changes", [delay for one in delays[:killed_at] + delays[killed_at + 1 :] for delay in one])
     return report("all changes", [delay for one in delays for delay in one]) < 1 and len(complete) == count and not errors
 
 
