@@ -10,7 +10,7 @@ from urllib.parse import unquote, urlencode
 from . import azure_login
 from .service import Access, Call, Failure, Json, Quota, Refusal, Request, Response, Service, page, present, reply
 
-API_VERSIONS = ("7.4", "7.5", "7.6", "2025-07-01")
+API_VERSIONS = ("7.4", "7.5", "7.6", "2025-07-01", "2026-04-01")
 MAX_VALUE_BYTES = 25 * 1024
 MAX_TAGS = 15
 MAX_TAG_LENGTH = 512
