@@ -1,11 +1,10 @@
 """A proxy for the real OpenBao, so that the faults and counts of the fakes apply to it too.
 
-For the control API, secrets are in the mount secret/, and a value is the JSON object of their fields.
+For the control API, secrets are in one KV mount, and a value is the JSON object of their fields.
 """
 
 import json
 import re
-import threading
 from http.client import HTTPConnection, HTTPException
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
@@ -31,17 +30,17 @@ KV_OPERATIONS: dict[str, tuple[str, Access]] = {
 class VaultProxy(Service):
     is_concurrent = True
 
-    def __init__(self, upstream: str, token: str) -> None:
+    def __init__(self, upstream: str, token: str, mount: str = "secret") -> None:
         super().__init__()
         if urlsplit(upstream).hostname != "127.0.0.1":
             raise ValueError("the upstream server must be at 127.0.0.1")
-        self.upstream, self.token = upstream, token
-        self.connections: dict[int, HTTPConnection] = {}
+        self.upstream, self.token, self.mount = upstream, token, mount
+        self.idle: list[HTTPConnection] = []
         # The last answer to each list request, which the fault `lag` repeats.
         self.lists: dict[str, Response] = {}
 
     def credentials(self) -> Json:
-        return {"token": self.token, "upstream": self.upstream, "mount": "secret"}
+        return {"token": self.token, "upstream": self.upstream, "mount": self.mount}
 
     def identify(self, request: Request) -> Call:
         path = unquote(request.path)
@@ -76,10 +75,10 @@ class VaultProxy(Service):
         return reply({"errors": [message]}, status)
 
     def send(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
-        thread = threading.get_ident()
-        if thread not in self.connections:
-            self.connections[thread] = HTTPConnection(urlsplit(self.upstream).netloc, timeout=120)
-        connection = self.connections[thread]
+        try:
+            connection = self.idle.pop()
+        except IndexError:
+            connection = HTTPConnection(urlsplit(self.upstream).netloc, timeout=120)
         try:
             connection.request(method, target, body, headers)
             response = connection.getresponse()
@@ -88,6 +87,8 @@ class VaultProxy(Service):
         except (OSError, HTTPException):
             connection.close()
             return reply({"errors": ["the proxy cannot reach OpenBao"]}, 502)
+        finally:
+            self.idle.append(connection)
 
     def api(self, method: str, path: str, body: object = None) -> Any:
         """Calls OpenBao with the proxy's own token, past faults and counts. Returns None for 404 and for no content."""
@@ -102,18 +103,18 @@ class VaultProxy(Service):
 
     def put(self, name: str, value: bytes) -> None:
         fields = json.loads(value) if value.startswith(b"{") else {"value": value.decode()}
-        self.api("POST", f"secret/data/{name}", {"data": fields})
+        self.api("POST", f"{self.mount}/data/{name}", {"data": fields})
 
     def remove(self, name: str) -> None:
-        self.api("DELETE", f"secret/data/{name}")
+        self.api("DELETE", f"{self.mount}/data/{name}")
 
     def names(self, folder: str = "") -> list[str]:
-        listed = self.api("LIST", f"secret/metadata/{folder}")
+        listed = self.api("LIST", f"{self.mount}/metadata/{folder}")
         keys: list[str] = listed["data"]["keys"] if listed else []
         return [name for key in keys for name in (self.names(folder + key) if key.endswith("/") else [folder + key])]
 
     def current(self, name: str, version: str = "0") -> bytes | None:
-        found = self.api("GET", f"secret/data/{name}?version={version}")
+        found = self.api("GET", f"{self.mount}/data/{name}?version={version}")
         return json.dumps(found["data"]["data"], separators=(",", ":"), ensure_ascii=False).encode() if found else None
 
     def versions(self, name: str) -> list[bytes]:
@@ -121,5 +122,5 @@ class VaultProxy(Service):
         return [value for value in values if value is not None]
 
     def metadata(self, name: str) -> Json:
-        found = self.api("GET", f"secret/metadata/{name}")
+        found = self.api("GET", f"{self.mount}/metadata/{name}")
         return found["data"] if found else {}
