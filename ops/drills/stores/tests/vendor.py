@@ -58,12 +58,15 @@ def gcp_client(facts, credentials=None):
 class Vault:
     def __init__(self, facts):
         self.kv = hvac.Client(facts["endpoint"], facts["token"]).secrets.kv.v2
+        self.mount = facts["mount"]
 
     def read(self, name):
-        return json.dumps(self.kv.read_secret_version(name, raise_on_deleted_version=True)["data"]["data"]).encode()
+        return json.dumps(
+            self.kv.read_secret_version(name, mount_point=self.mount, raise_on_deleted_version=True)["data"]["data"]
+        ).encode()
 
     def write(self, name, value):
-        self.kv.create_or_update_secret(name, json.loads(value))
+        self.kv.create_or_update_secret(name, json.loads(value), mount_point=self.mount)
 
 
 class Aws:
