@@ -2,7 +2,7 @@
 //!
 //! One trait, [`Outside`], says what rotation and dynamic credentials ask of them. One suite of tests (`tests/conformance`) says what that
 //! means, and holds for every system and for [`twin::Twin`], the one in memory. [`generate`], [`ssh`] and [`tls`] make new values. [`ldap`] asks
-//! directories who somebody is.
+//! directories who somebody is. [`stores`] has the clients of other secret stores.
 //!
 //! # This crate never
 //! writes a password to a disk or a log, waits without a bound, tries again by itself, or knows what a secret of Holdfast is.
@@ -19,6 +19,7 @@ mod panics;
 mod postgres;
 mod redis;
 pub mod ssh;
+pub mod stores;
 pub mod tls;
 pub mod twin;
 mod webhook;

@@ -1,0 +1,74 @@
+//! Clients of other secret stores: Vault and OpenBao, AWS Secrets Manager, Azure Key Vault, Google Secret Manager.
+//!
+//! [`SecretStore`] is the contract, and `tests/conformance/stores` holds every client to it. The clients are thin REST on one HTTP
+//! client per store. They follow no redirect and no link to another address, read bounded responses, and retry nothing except an
+//! expired login. Back-off belongs to the caller.
+
+mod aws;
+mod azure;
+mod bearer;
+mod context;
+mod error;
+mod gcp;
+mod guard;
+mod http;
+mod kind;
+mod limits;
+mod login;
+mod policy;
+mod settings;
+mod store;
+mod token_cache;
+mod vault;
+mod vault_fields;
+mod version_id;
+
+use std::sync::Arc;
+
+pub use context::StoreContext;
+pub use error::{ErrorKind, StoreError};
+pub use kind::StoreKind;
+pub use limits::{CALL_TIMEOUT, REQUEST_TIMEOUT};
+pub use login::StoreLogin;
+pub use settings::{OPTIONS, StoreSettings};
+pub use store::{Access, Entry, Metadata, Page, Permissions, Reply, Secret, SecretStore, Version, Write, Written};
+pub use vault::TransitClient;
+
+/// The client of a store. It sends nothing yet. Keep it: it holds the open connections and the login token.
+///
+/// # Errors
+/// `Misconfigured` if the credential lacks a field, or the CA certificate cannot be read.
+pub fn connect(settings: &StoreSettings, login: StoreLogin, context: StoreContext) -> Result<Arc<dyn SecretStore>, StoreError> {
+    let credential = login.parse()?;
+    let secrets = credential.as_ref().map(login::Credential::secrets).unwrap_or_default();
+    let (http, node) = context.into_parts(settings)?;
+    let client: Box<dyn SecretStore> = match settings.kind {
+        StoreKind::Vault => vault::connect(settings, credential, http, node)?,
+        StoreKind::Aws => Box::new(aws::SecretsManager::new(settings, credential, http, node)?),
+        StoreKind::Azure => Box::new(azure::KeyVault::new(settings, credential, http, node)?),
+        StoreKind::Gcp => Box::new(gcp::SecretManager::new(settings, credential, http, node)?),
+    };
+    Ok(Arc::new(guard::Guard { client, kind: settings.kind, secrets }))
+}
+
+/// Every page of a list, sorted by name and without duplicates.
+///
+/// # Errors
+/// Those of [`SecretStore::list`], and `Misconfigured` if the list has more than a million names or does not end.
+pub async fn list_all(store: &dyn SecretStore, prefix: &str) -> Result<Vec<Entry>, StoreError> {
+    let (mut entries, mut next) = (Vec::new(), None);
+    for _ in 0..limits::LIST_PAGES_MAX {
+        let page = store.list(prefix, next.as_deref()).await?;
+        entries.extend(page.entries);
+        if page.next.is_none() {
+            entries.sort_by(|one, other| one.name.cmp(&other.name));
+            entries.dedup_by(|one, other| one.name == other.name);
+            return Ok(entries);
+        }
+        if entries.len() > limits::LIST_ENTRIES_MAX || page.next == next {
+            break;
+        }
+        next = page.next;
+    }
+    Err(StoreError::misconfigured("the store's list of secrets is too long or does not end. Use a narrower prefix"))
+}

@@ -1,0 +1,263 @@
+//! AWS Secrets Manager.
+//!
+//! A write is conditional in two steps: it adds a version with a staging label of our own, and then moves `AWSCURRENT` to it from
+//! the expected version. AWS refuses the move if the label is elsewhere.
+
+mod credentials;
+mod session;
+mod sigv4;
+mod write;
+
+use data_encoding::BASE64;
+use serde_json::{Value, json};
+
+use super::context::Node;
+use super::http::{Effect, Http, items, next_page, required};
+use super::limits::VERSION_PAGES_MAX;
+use super::login::Credential;
+use super::store::OWNER_TAG;
+use super::{
+    Access, Entry, ErrorKind, Metadata, Page, Permissions, Reply, Secret, SecretStore, StoreError, StoreSettings, Version, Write,
+    Written, version_id,
+};
+use session::{Session, code, into_body, is_gone};
+
+const CURRENT: &str = "AWSCURRENT";
+/// The longest time that AWS keeps a deleted secret recoverable.
+const RECOVERY_DAYS: u32 = 30;
+
+pub(super) struct SecretsManager {
+    session: Session,
+    kms_key: Option<String>,
+}
+
+/// The IAM actions on secrets that `access` needs, apart from `ListSecrets`.
+pub(super) fn actions(access: Access) -> Vec<&'static str> {
+    let mut actions = vec!["DescribeSecret", "GetSecretValue", "ListSecretVersionIds"];
+    if access.write {
+        actions.extend(["CreateSecret", "PutSecretValue", "UpdateSecretVersionStage", "RestoreSecret", "TagResource"]);
+    }
+    actions.extend(access.delete.then_some("DeleteSecret"));
+    actions.extend(access.rotate.then_some("RotateSecret"));
+    actions
+}
+
+/// The response to `DescribeSecret`.
+struct Description(Value);
+
+impl Description {
+    fn is_deleted(&self) -> bool {
+        !self.0["DeletedDate"].is_null()
+    }
+
+    fn current(&self) -> Option<&str> {
+        current_in(&self.0["VersionIdsToStages"]).filter(|_| !self.is_deleted())
+    }
+
+    fn has_label(&self, id: &str, label: &str) -> bool {
+        items(&self.0["VersionIdsToStages"][id]).iter().any(|stage| stage == label)
+    }
+
+    fn is_rotated_by_store(&self) -> bool {
+        self.0["RotationEnabled"] == true || self.0["OwningService"].as_str().is_some_and(|service| !service.is_empty())
+    }
+}
+
+fn current_in(stages: &Value) -> Option<&str> {
+    stages.as_object()?.iter().find(|(_, labels)| items(labels).iter().any(|label| label == CURRENT)).map(|(id, _)| id.as_str())
+}
+
+fn version_of(item: &Value) -> Result<Version, StoreError> {
+    let created_ms = (item["CreatedDate"].as_f64().unwrap_or(0.0) * 1000.0) as u64;
+    Ok(Version { id: required(item, "VersionId")?.to_owned(), created_ms })
+}
+
+impl SecretsManager {
+    pub(super) fn new(
+        settings: &StoreSettings,
+        credential: Option<Credential>,
+        http: Http,
+        node: Node,
+    ) -> Result<SecretsManager, StoreError> {
+        let session = Session::new(settings, credential, http, node)?;
+        Ok(SecretsManager { session, kms_key: settings.option("kms-key").map(str::to_owned) })
+    }
+
+    async fn description(&self, name: &str) -> Result<Option<Description>, StoreError> {
+        let Some(body) = self.session.fetch("DescribeSecret", &json!({ "SecretId": name })).await? else { return Ok(None) };
+        required(&body, "ARN")?;
+        Ok(Some(Description(body)))
+    }
+
+    /// Whether an action is denied for a name that does not exist. AWS authorizes a request before it looks for the secret.
+    async fn is_denied(&self, action: &str, name: &str) -> Result<bool, StoreError> {
+        let id = version_id::from_token(name, "check");
+        let body = match action {
+            "ListSecrets" => json!({ "MaxResults": 1 }),
+            // Invalid on purpose: a secret has only one of the two.
+            "CreateSecret" => json!({ "Name": name, "ClientRequestToken": id, "SecretString": "x", "SecretBinary": "eA==" }),
+            "PutSecretValue" => json!({ "SecretId": name, "ClientRequestToken": id, "SecretString": "x" }),
+            "UpdateSecretVersionStage" => json!({ "SecretId": name, "VersionStage": CURRENT, "MoveToVersionId": id }),
+            "TagResource" => json!({ "SecretId": name, "Tags": [{ "Key": OWNER_TAG, "Value": "check" }] }),
+            "RotateSecret" => json!({ "SecretId": name, "ClientRequestToken": id }),
+            _ => json!({ "SecretId": name }),
+        };
+        let response = self.session.send(action, &body, Effect::Reads).await?;
+        if action == "CreateSecret" && response.is_success() {
+            // Emulators accept the invalid request.
+            let body = json!({ "SecretId": name, "ForceDeleteWithoutRecovery": true });
+            self.session.send("DeleteSecret", &body, Effect::Changes).await?;
+        }
+        match into_body(response) {
+            Err(error) if error.kind == ErrorKind::Denied => Ok(true),
+            Err(error) if error.kind != ErrorKind::Invalid => Err(error),
+            _ => Ok(false),
+        }
+    }
+}
+
+impl SecretStore for SecretsManager {
+    fn check<'a>(&'a self, access: Access, prefix: &'a str) -> Reply<'a, Permissions> {
+        Box::pin(async move {
+            let (name, mut permissions) = (version_id::probe_name(prefix), Permissions::default());
+            // `CreateSecret` is last, so that no other probe can meet a secret that an emulator has created.
+            let mut actions = [vec!["ListSecrets"], actions(access)].concat();
+            actions.sort_by_key(|action| *action == "CreateSecret");
+            for action in actions {
+                if self.is_denied(action, &name).await? {
+                    permissions.missing.push(format!("secretsmanager:{action}"));
+                } else if action == "CreateSecret" {
+                    permissions.unverified.push(format!("secretsmanager:{action}"));
+                }
+            }
+            if self.kms_key.is_some() {
+                permissions.unverified.push("kms:Decrypt".to_owned());
+                permissions.unverified.extend(access.write.then(|| "kms:GenerateDataKey".to_owned()));
+            }
+            Ok(permissions)
+        })
+    }
+
+    fn list<'a>(&'a self, prefix: &'a str, page: Option<&'a str>) -> Reply<'a, Page> {
+        Box::pin(async move {
+            let mut request = json!({ "MaxResults": 100 });
+            // A leading `!` would negate the filter.
+            if !prefix.is_empty() && !prefix.starts_with('!') {
+                request["Filters"] = json!([{ "Key": "name", "Values": [prefix] }]);
+            }
+            if let Some(page) = page {
+                request["NextToken"] = page.into();
+            }
+            let body = into_body(self.session.send("ListSecrets", &request, Effect::Reads).await?)?;
+            let mut entries = Vec::new();
+            for secret in items(&body["SecretList"]).iter().filter(|secret| secret["DeletedDate"].is_null()) {
+                let (name, version) = (required(secret, "Name")?, current_in(&secret["SecretVersionsToStages"]));
+                entries.extend(
+                    name.starts_with(prefix).then(|| Entry { name: name.to_owned(), version: version.map(str::to_owned) }),
+                );
+            }
+            Ok(Page { entries, next: next_page(&body["NextToken"]) })
+        })
+    }
+
+    fn describe<'a>(&'a self, name: &'a str) -> Reply<'a, Metadata> {
+        Box::pin(async move {
+            let Some(secret) = self.description(name).await? else { return Ok(Metadata::default()) };
+            let current = secret.current().map(|id| Version { id: id.to_owned(), created_ms: 0 });
+            Ok(Metadata { current, is_rotated_by_store: secret.is_rotated_by_store() })
+        })
+    }
+
+    fn versions<'a>(&'a self, name: &'a str) -> Reply<'a, Vec<Version>> {
+        Box::pin(async move {
+            let mut request = json!({ "SecretId": name, "IncludeDeprecated": true, "MaxResults": 100 });
+            let mut versions = Vec::new();
+            for _ in 0..VERSION_PAGES_MAX {
+                let body = self.session.fetch("ListSecretVersionIds", &request).await?.unwrap_or_default();
+                for item in items(&body["Versions"]) {
+                    versions.push(version_of(item)?);
+                }
+                let Some(next) = next_page(&body["NextToken"]) else {
+                    versions.sort_by_key(|version| version.created_ms);
+                    return Ok(versions);
+                };
+                request["NextToken"] = next.into();
+            }
+            Err(StoreError::invalid(format!("{name} has too many versions to list")))
+        })
+    }
+
+    fn read<'a>(&'a self, name: &'a str, id: Option<&'a str>) -> Reply<'a, Option<Secret>> {
+        Box::pin(async move {
+            let request = match id {
+                Some(id) => json!({ "SecretId": name, "VersionId": id }),
+                None => json!({ "SecretId": name, "VersionStage": CURRENT }),
+            };
+            let Some(body) = self.session.fetch("GetSecretValue", &request).await? else { return Ok(None) };
+            let value = match body["SecretString"].as_str() {
+                Some(text) => text.as_bytes().to_vec(),
+                None => BASE64.decode(required(&body, "SecretBinary")?.as_bytes()).map_err(|_| StoreError::malformed("value"))?,
+            };
+            Ok(Some(Secret { version: version_of(&body)?, value: value.into() }))
+        })
+    }
+
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+        Box::pin(self.write_value(write))
+    }
+
+    fn delete<'a>(&'a self, name: &'a str, expected: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let Some(secret) = self.description(name).await?.filter(|secret| secret.current().is_some()) else { return Ok(()) };
+            if secret.current() != Some(expected) {
+                return Err(StoreError::conflict(name, Some(expected)));
+            }
+            let request = json!({ "SecretId": secret.0["ARN"], "RecoveryWindowInDays": RECOVERY_DAYS });
+            let response = self.session.send("DeleteSecret", &request, Effect::Changes).await?;
+            if is_gone(&response) { Ok(()) } else { into_body(response).map(drop) }
+        })
+    }
+
+    fn owner<'a>(&'a self, name: &'a str) -> Reply<'a, Option<String>> {
+        Box::pin(async move {
+            let Some(secret) = self.description(name).await? else { return Ok(None) };
+            let tag = items(&secret.0["Tags"]).iter().find(|tag| tag["Key"] == OWNER_TAG);
+            Ok(tag.and_then(|tag| tag["Value"].as_str()).map(str::to_owned))
+        })
+    }
+
+    fn set_owner<'a>(&'a self, name: &'a str, owner: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let request = json!({ "SecretId": name, "Tags": [{ "Key": OWNER_TAG, "Value": owner }] });
+            let response = self.session.send("TagResource", &request, Effect::Changes).await?;
+            match response.status {
+                // The body is empty.
+                200 => Ok(()),
+                _ if is_gone(&response) => Err(StoreError::conflict(name, Some(""))),
+                _ => into_body(response).map(drop),
+            }
+        })
+    }
+
+    fn rotate<'a>(&'a self, name: &'a str, from: &'a str, token: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let secret = self.description(name).await?.filter(|secret| secret.current().is_some());
+            let secret = secret.ok_or_else(|| StoreError::invalid(format!("AWS Secrets Manager has no secret {name}")))?;
+            let id = version_id::from_token(name, token);
+            if secret.current() != Some(from) || secret.has_label(&id, "AWSPENDING") {
+                return Ok(());
+            }
+            // `RotateSecret` would also turn a disabled schedule on again.
+            if !secret.is_rotated_by_store() {
+                return Err(StoreError::invalid(format!("rotation is not enabled for {name}. Configure it in AWS first")));
+            }
+            let request = json!({ "SecretId": secret.0["ARN"], "ClientRequestToken": id });
+            let response = self.session.send("RotateSecret", &request, Effect::Changes).await?;
+            if code(&response) == "InvalidRequestException" {
+                let what = format!("cannot rotate {name}. If an earlier rotation failed, remove its AWSPENDING label");
+                return Err(response.error(ErrorKind::Invalid, &what));
+            }
+            into_body(response).map(drop)
+        })
+    }
+}

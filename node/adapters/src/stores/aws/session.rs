@@ -1,0 +1,104 @@
+//! Signed requests to Secrets Manager, and what its errors mean.
+
+use reqwest::Method;
+use serde_json::Value;
+
+use super::credentials::Provider;
+use super::sigv4::Signer;
+use crate::stores::context::Node;
+use crate::stores::http::{self, Effect, Http, Response};
+use crate::stores::login::Credential;
+use crate::stores::token_cache::TokenCache;
+use crate::stores::{ErrorKind, Reply, StoreError, StoreSettings};
+
+const REFUSED_CREDENTIALS: &[&str] = &[
+    "UnrecognizedClientException",
+    "InvalidSignatureException",
+    "IncompleteSignatureException",
+    "IncompleteSignature",
+    "SignatureDoesNotMatch",
+    "InvalidClientTokenId",
+    "ExpiredTokenException",
+    "ExpiredToken",
+    "RequestExpired",
+];
+const THROTTLED: &[&str] = &["ThrottlingException", "Throttling", "TooManyRequestsException", "RequestLimitExceeded"];
+
+pub(super) struct Session {
+    http: Http,
+    url: String,
+    signer: Signer,
+    provider: Provider,
+    cache: TokenCache,
+}
+
+impl Session {
+    pub(super) fn new(
+        settings: &StoreSettings,
+        credential: Option<Credential>,
+        http: Http,
+        node: Node,
+    ) -> Result<Session, StoreError> {
+        let signer = Signer::new("secretsmanager", settings, node.clone());
+        let provider = Provider::new(settings, credential, node)?;
+        Ok(Session { http, url: format!("{}/", settings.address()), signer, provider, cache: TokenCache::default() })
+    }
+
+    /// The result of an action that reads. `None`: the secret does not exist, or is scheduled for deletion.
+    pub(super) async fn fetch(&self, action: &str, request: &Value) -> Result<Option<Value>, StoreError> {
+        let response = self.send(action, request, Effect::Reads).await?;
+        if is_gone(&response) { Ok(None) } else { into_body(response).map(Some) }
+    }
+
+    /// Sends an action. If the credentials are refused, fetches them again and sends it once more.
+    pub(super) fn send<'a>(&'a self, action: &'a str, request: &'a Value, effect: Effect) -> Reply<'a, Response> {
+        Box::pin(async move {
+            let target = format!("secretsmanager.{action}");
+            let headers = [("content-type", "application/x-amz-json-1.1"), ("x-amz-target", target.as_str())];
+            let mut is_retry = false;
+            loop {
+                let keys = self.cache.token(&|| Box::pin(self.provider.credentials(&self.http))).await?;
+                let unsigned = self.http.request(Method::POST, &self.url);
+                let signed = self.signer.sign(unsigned, &self.url, &headers, request.to_string(), &keys)?;
+                let response = http::send(signed, effect).await.map_err(|error| error.redact(&keys.session_token))?;
+                if !REFUSED_CREDENTIALS.contains(&code(&response)) {
+                    return throttled(&response).map_or(Ok(response), Err);
+                }
+                self.cache.discard(&keys);
+                if is_retry {
+                    // A signature error quotes the canonical request, which contains the session token.
+                    return Err(response.refused_login().redact(&keys.session_token));
+                }
+                is_retry = true;
+            }
+        })
+    }
+}
+
+/// The error code without its namespace. Empty for a success.
+pub(super) fn code(response: &Response) -> &str {
+    let code = response.body["__type"].as_str().or_else(|| response.element("Code")).filter(|_| !response.is_success());
+    code.and_then(|code| code.rsplit('#').next()).unwrap_or_default()
+}
+
+pub(super) fn is_gone(response: &Response) -> bool {
+    let is_deleted = || ["for deletion", "marked deleted"].iter().any(|words| response.explanation().contains(words));
+    code(response) == "ResourceNotFoundException" || (code(response) == "InvalidRequestException" && is_deleted())
+}
+
+/// AWS reports throttling with status 400.
+pub(super) fn throttled(response: &Response) -> Option<StoreError> {
+    THROTTLED.contains(&code(response)).then(|| response.error(ErrorKind::Throttled, "is throttling requests"))
+}
+
+pub(super) fn into_body(response: Response) -> Result<Value, StoreError> {
+    let (kind, what) = match code(&response) {
+        "AccessDeniedException" | "AccessDenied" => (ErrorKind::Denied, "denied the request. Run `holdfast store check`"),
+        "EncryptionFailure" | "DecryptionFailure" => {
+            (ErrorKind::Denied, "cannot use the secret's KMS key. Check its state and policy")
+        }
+        "LimitExceededException" => (ErrorKind::Invalid, "has reached a quota, such as the versions of one secret in a day"),
+        _ => return response.into_body(),
+    };
+    Err(response.error(kind, what))
+}

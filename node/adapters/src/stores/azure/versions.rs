@@ -1,0 +1,92 @@
+//! Finds the current version without reading a value. Key Vault lists versions in no order, with times in whole seconds.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use serde_json::{Map, Value};
+
+use super::KeyVault;
+use crate::stores::http::{items, next_page, required};
+use crate::stores::limits::VERSION_PAGES_MAX;
+use crate::stores::{StoreError, Version};
+
+/// The tag of our versions: the write's token, a colon, and how many versions the secret had before.
+pub(super) const WRITE_TAG: &str = "holdfast-write";
+const TIE_BREAKS_MAX: usize = 50_000;
+
+/// For secrets whose newest versions are from the same second: their number of versions, and the id of the current one.
+pub(super) type TieBreaks = Mutex<HashMap<String, (usize, String)>>;
+
+/// One version, without its value.
+#[derive(Clone)]
+pub(super) struct Item {
+    pub(super) version: Version,
+    pub(super) is_enabled: bool,
+    /// It belongs to a certificate.
+    pub(super) is_managed: bool,
+    pub(super) tags: Map<String, Value>,
+}
+
+impl Item {
+    pub(super) fn parse(item: &Value) -> Result<Item, StoreError> {
+        let id = required(item, "id")?.rsplit('/').next().unwrap_or_default().to_owned();
+        let attributes = &item["attributes"];
+        Ok(Item {
+            version: Version { id, created_ms: attributes["created"].as_u64().unwrap_or(0).saturating_mul(1000) },
+            is_enabled: attributes["enabled"] != false,
+            is_managed: item["managed"] == true,
+            tags: item["tags"].as_object().cloned().unwrap_or_default(),
+        })
+    }
+
+    /// The two parts of [`WRITE_TAG`].
+    pub(super) fn write_tag(&self) -> Option<(&str, usize)> {
+        let (token, earlier) = self.tags.get(WRITE_TAG)?.as_str()?.split_once(':')?;
+        Some((token, earlier.parse().ok()?))
+    }
+}
+
+impl KeyVault {
+    /// All versions of a secret, oldest first as far as that is known.
+    pub(super) async fn items(&self, name: &str) -> Result<Vec<Item>, StoreError> {
+        let (path, mut link, mut all) = (format!("secrets/{name}/versions"), None, Vec::new());
+        for _ in 0..VERSION_PAGES_MAX {
+            let body = self.page(&path, link.as_deref()).await?;
+            for item in items(&body["value"]) {
+                all.push(Item::parse(item)?);
+            }
+            link = next_page(&body["nextLink"]);
+            if link.is_none() {
+                let order = |item: &Item| (item.version.created_ms, item.write_tag().map(|(_, earlier)| earlier));
+                all.sort_by_cached_key(|item| (order(item), item.version.id.clone()));
+                // A version that is added during the listing can shift another onto a second page.
+                all.dedup_by(|one, other| one.version.id == other.version.id);
+                return Ok(all);
+            }
+        }
+        Err(StoreError::invalid(format!("{name} has too many versions to list")))
+    }
+
+    /// The current version, given all of them. `None`: there is none, or it is disabled.
+    pub(super) async fn current_of(&self, name: &str, all: &[Item]) -> Result<Option<Item>, StoreError> {
+        let Some(last) = all.last() else { return Ok(None) };
+        let tied: Vec<&Item> = all.iter().filter(|item| item.version.created_ms == last.version.created_ms).collect();
+        let remembered = self.tie_breaks.lock().get(name).filter(|(count, _)| *count == all.len()).map(|(_, id)| id.clone());
+        // Versions cannot be deleted, so one that was written after all others were seen is the newest.
+        let is_newest = |item: &&&Item| {
+            tied.len() == 1
+                || item.write_tag().is_some_and(|(_, earlier)| earlier == all.len() - 1)
+                || remembered.as_ref() == Some(&item.version.id)
+        };
+        if let Some(newest) = tied.iter().find(is_newest) {
+            return Ok(newest.is_enabled.then(|| (*newest).clone()));
+        }
+        let Some(current) = self.bundle(name, None).await?.as_ref().map(Item::parse).transpose()? else { return Ok(None) };
+        let mut tie_breaks = self.tie_breaks.lock();
+        if tie_breaks.len() >= TIE_BREAKS_MAX {
+            tie_breaks.clear();
+        }
+        tie_breaks.insert(name.to_owned(), (all.len(), current.version.id.clone()));
+        Ok(Some(current))
+    }
+}

@@ -1,0 +1,132 @@
+//! A write that is checked before, and verified after.
+
+use std::time::Duration;
+
+use data_encoding::BASE64;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::versions::{Item, WRITE_TAG};
+use super::{BINARY, KeyVault, has_code, into_body};
+use crate::stores::http::Response;
+use crate::stores::store::OWNER_TAG;
+use crate::stores::{ErrorKind, StoreError, Version, Write, Written, version_id};
+
+const TAGS_MAX: usize = 15;
+/// Recovery is asynchronous, and takes seconds.
+const RECOVERY_POLL: Duration = Duration::from_millis(300);
+const RECOVERY_POLLS_MAX: u32 = 40;
+
+impl KeyVault {
+    pub(super) async fn write_value(&self, write: &Write<'_>) -> Result<Written, StoreError> {
+        let (name, token) = (write.name, version_id::from_token(write.name, write.token));
+        let mut before = self.items(name).await?;
+        if let Some(written) = self.find_earlier_attempt(write, &token, &before).await.map_err(StoreError::after_change)? {
+            return Ok(written);
+        }
+        let current = self.current_of(name, &before).await?;
+        if current.as_ref().map(|item| item.version.id.as_str()) != write.expected {
+            return Err(StoreError::conflict(name, write.expected));
+        }
+        if current.as_ref().is_some_and(|item| item.is_managed) {
+            return Err(StoreError::rotated_by_store(name));
+        }
+        let mut response = self.put(write, &token, &before, current.as_ref()).await?;
+        if has_code(&response, "ObjectIsDeletedButRecoverable") {
+            if write.expected.is_some() {
+                return Err(StoreError::conflict(name, write.expected));
+            }
+            (before, response) = self.recover_and_put(write, &token).await?;
+        }
+        let version = Item::parse(&into_body(response)?).map_err(StoreError::after_change)?.version;
+        let after = self.items(name).await.map_err(StoreError::after_change)?;
+        let is_new = |item: &Item| before.iter().all(|known| known.version.id != item.version.id);
+        let displaced = self.displaced(name, &after, &version, &is_new).await.map_err(StoreError::after_change)?;
+        Ok(Written { version, is_repeat: false, displaced })
+    }
+
+    async fn find_earlier_attempt(&self, write: &Write<'_>, token: &str, all: &[Item]) -> Result<Option<Written>, StoreError> {
+        let tagged: Vec<&Item> = all.iter().filter(|item| item.write_tag().is_some_and(|(own, _)| own == token)).collect();
+        for item in &tagged {
+            // A tool that copies tags gives its own version our token.
+            if tagged.len() > 1 {
+                let bundle = self.bundle(write.name, Some(&item.version.id)).await?.unwrap_or_default();
+                if bundle["value"] != encode(write.value.expose()).0 {
+                    continue;
+                }
+            }
+            let earlier = item.write_tag().map_or(0, |(_, earlier)| earlier);
+            // The versions from before the write are known only by their count. Those from the same second may be either.
+            let since_ms = all.get(earlier).map_or(u64::MAX, |first| first.version.created_ms);
+            let is_new = |other: &Item| {
+                let is_known_before = other.write_tag().is_some_and(|(_, position)| position < earlier)
+                    && all.iter().filter(|twin| twin.write_tag() == other.write_tag()).count() == 1;
+                other.version.created_ms >= since_ms && Some(other.version.id.as_str()) != write.expected && !is_known_before
+            };
+            let is_alone = all.len() <= earlier.saturating_add(1);
+            let displaced = if is_alone { Vec::new() } else { self.displaced(write.name, all, &item.version, &is_new).await? };
+            return Ok(Some(Written { version: item.version.clone(), is_repeat: true, displaced }));
+        }
+        Ok(None)
+    }
+
+    /// New versions other than ours and the current one. A foreign current version is drift, which the next scan finds.
+    async fn displaced(
+        &self,
+        name: &str,
+        all: &[Item],
+        ours: &Version,
+        is_new: &(dyn Fn(&Item) -> bool + Sync),
+    ) -> Result<Vec<Version>, StoreError> {
+        let foreign = all.iter().filter(|item| item.version.id != ours.id && is_new(item));
+        let mut foreign: Vec<Version> = foreign.map(|item| item.version.clone()).collect();
+        if !foreign.is_empty()
+            && let Some(current) = self.current_of(name, all).await?
+        {
+            foreign.retain(|version| version.id != current.version.id);
+        }
+        Ok(foreign)
+    }
+
+    async fn put(&self, write: &Write<'_>, token: &str, before: &[Item], current: Option<&Item>) -> Result<Response, StoreError> {
+        // Tags belong to one version, so they are carried over.
+        let mut tags = current.or(before.last()).map(|item| item.tags.clone()).unwrap_or_default();
+        tags.insert(WRITE_TAG.to_owned(), format!("{token}:{}", before.len()).into());
+        tags.extend(write.owner.map(|owner| (OWNER_TAG.to_owned(), owner.into())));
+        if tags.len() > TAGS_MAX {
+            let name = write.name;
+            return Err(StoreError::invalid(format!(
+                "{name} has too many tags: Key Vault allows {TAGS_MAX}, and Holdfast needs 2"
+            )));
+        }
+        let (value, content_type) = encode(write.value.expose());
+        let body = json!({ "value": value, "contentType": content_type, "tags": tags });
+        self.session.send(Method::PUT, &self.url(&format!("secrets/{}", write.name)), Some(&body)).await
+    }
+
+    /// Recovers a soft-deleted secret, and writes as soon as that has finished. Also returns the recovered versions.
+    async fn recover_and_put(&self, write: &Write<'_>, token: &str) -> Result<(Vec<Item>, Response), StoreError> {
+        let url = self.url(&format!("deletedsecrets/{}/recover", write.name));
+        into_body(self.session.send(Method::POST, &url, None).await?)?;
+        for _ in 0..RECOVERY_POLLS_MAX {
+            let recovered = self.items(write.name).await?;
+            if !recovered.is_empty() {
+                let response = self.put(write, token, &recovered, None).await?;
+                if response.status != 409 {
+                    return Ok((recovered, response));
+                }
+            }
+            tokio::time::sleep(RECOVERY_POLL).await;
+        }
+        Err(StoreError::new(ErrorKind::Throttled, format!("Azure Key Vault is still recovering {}", write.name)))
+    }
+}
+
+/// A value as text, with its content type.
+fn encode(value: &[u8]) -> (String, &'static str) {
+    let is_object = || serde_json::from_slice::<Value>(value).is_ok_and(|json| json.is_object());
+    match std::str::from_utf8(value) {
+        Ok(text) => (text.to_owned(), if is_object() { "application/json" } else { "text/plain" }),
+        Err(_) => (BASE64.encode(value), BINARY),
+    }
+}

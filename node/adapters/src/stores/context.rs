@@ -1,0 +1,62 @@
+//! What a client gets from the node that it runs on.
+
+use std::sync::Arc;
+
+use reqwest::ClientBuilder;
+use zeroize::Zeroizing;
+
+use super::http::Http;
+use super::{ErrorKind, StoreError, StoreSettings};
+
+type Clock = Arc<dyn Fn() -> u64 + Send + Sync>;
+type Variables = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
+
+/// The node's way to the network, its clock and its environment.
+pub struct StoreContext {
+    http: ClientBuilder,
+    node: Node,
+}
+
+impl StoreContext {
+    /// `http` has the node's proxy and CAs. `now_ms` returns milliseconds since 1970.
+    #[must_use]
+    pub fn new(http: ClientBuilder, now_ms: Clock) -> StoreContext {
+        StoreContext { http, node: Node { now_ms, variables: Arc::new(|name| std::env::var(name).ok()) } }
+    }
+
+    /// Replaces the process's environment variables, which are read only for the node's own identity.
+    #[must_use]
+    pub fn with_variables(mut self, variables: Variables) -> StoreContext {
+        self.node.variables = variables;
+        self
+    }
+
+    pub(super) fn into_parts(self, settings: &StoreSettings) -> Result<(Http, Node), StoreError> {
+        Ok((Http::new(self.http, settings.option("ca-cert"))?, self.node))
+    }
+}
+
+/// The clock and the environment.
+#[derive(Clone)]
+pub(super) struct Node {
+    now_ms: Clock,
+    variables: Variables,
+}
+
+impl Node {
+    pub(super) fn now(&self) -> jiff::Timestamp {
+        jiff::Timestamp::from_millisecond((self.now_ms)().try_into().unwrap_or(0)).unwrap_or_default()
+    }
+
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        (self.variables)(name).filter(|value| !value.is_empty())
+    }
+}
+
+/// Reads a token from a file. Call it for every login, because Kubernetes replaces such files.
+pub(super) async fn read_token_file(path: &str) -> Result<Zeroizing<String>, StoreError> {
+    let text = tokio::fs::read_to_string(path).await.map(Zeroizing::new).map_err(|error| {
+        StoreError::new(ErrorKind::Unauthenticated, format!("cannot read this node's identity from {path}: {error}"))
+    })?;
+    Ok(Zeroizing::new(text.trim_start_matches('\u{feff}').trim().to_owned()))
+}

@@ -1,0 +1,214 @@
+//! Google Secret Manager, for global and regional secrets.
+//!
+//! It has no conditional write, but versions are numbered without gaps. So the number of a new version shows whether someone else
+//! added one since the check.
+
+mod oauth;
+mod versions;
+mod write;
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::bearer::{BearerSession, Probe};
+use super::context::Node;
+use super::http::{Http, Response, escape, items, next_page, required};
+use super::limits::VERSION_PAGES_MAX;
+use super::login::Credential;
+use super::settings::is_identifier;
+use super::store::OWNER_TAG;
+use super::{
+    Access, Entry, ErrorKind, Metadata, Page, Permissions, Reply, Secret, SecretStore, StoreError, StoreSettings, Version, Write,
+    Written, version_id,
+};
+use versions::Item;
+
+const SECRETS_LIST: &str = "secretmanager.secrets.list";
+const SECRETS_GET: &str = "secretmanager.secrets.get";
+const SECRETS_CREATE: &str = "secretmanager.secrets.create";
+const SECRETS_UPDATE: &str = "secretmanager.secrets.update";
+const VERSIONS_LIST: &str = "secretmanager.versions.list";
+const VERSIONS_GET: &str = "secretmanager.versions.get";
+const VERSIONS_ACCESS: &str = "secretmanager.versions.access";
+const VERSIONS_ADD: &str = "secretmanager.versions.add";
+const VERSIONS_DESTROY: &str = "secretmanager.versions.destroy";
+
+pub(super) struct SecretManager {
+    session: BearerSession,
+    /// The URL of the collection of secrets.
+    secrets: String,
+    is_regional: bool,
+    kms_key: Option<String>,
+}
+
+/// The IAM permissions that `access` needs.
+pub(super) fn permissions(access: Access) -> Vec<&'static str> {
+    let mut permissions = vec![SECRETS_LIST, SECRETS_GET, VERSIONS_LIST, VERSIONS_GET, VERSIONS_ACCESS];
+    if access.write {
+        permissions.extend([SECRETS_CREATE, SECRETS_UPDATE, VERSIONS_ADD]);
+    }
+    permissions.extend((access.write || access.delete).then_some(VERSIONS_DESTROY));
+    permissions
+}
+
+fn status(response: &Response) -> &str {
+    response.body["error"]["status"].as_str().unwrap_or_default()
+}
+
+fn into_body(response: Response) -> Result<Value, StoreError> {
+    if status(&response) == "ABORTED" {
+        return Err(response.error(ErrorKind::Throttled, "is busy with another change to this secret"));
+    }
+    response.into_body()
+}
+
+impl SecretManager {
+    pub(super) fn new(
+        settings: &StoreSettings,
+        credential: Option<Credential>,
+        http: Http,
+        node: Node,
+    ) -> Result<SecretManager, StoreError> {
+        let own_project = credential.as_ref().and_then(|key| key.field("project_id")).map(str::to_owned);
+        let source = oauth::OAuth::new(settings, credential, node)?;
+        let project = settings.option("project").or(own_project.as_deref()).filter(|project| is_identifier(project));
+        let project = project.ok_or_else(|| StoreError::misconfigured("Google Secret Manager needs --project"))?;
+        let location = settings.option("region").map(|region| format!("/locations/{region}"));
+        Ok(SecretManager {
+            session: BearerSession::new(http, Box::new(source)),
+            secrets: format!("{}/v1/projects/{project}{}/secrets", settings.address(), location.as_deref().unwrap_or_default()),
+            is_regional: location.is_some(),
+            kms_key: settings.option("kms-key").map(str::to_owned),
+        })
+    }
+
+    fn url(&self, path: &str) -> String {
+        format!("{}/{path}", self.secrets)
+    }
+
+    /// A resource below the collection of secrets. `None`: it does not exist.
+    async fn fetch(&self, path: &str) -> Result<Option<Value>, StoreError> {
+        let response = self.session.send(Method::GET, &self.url(path), None).await?;
+        if status(&response) == "NOT_FOUND" { Ok(None) } else { into_body(response).map(Some) }
+    }
+}
+
+fn page_query(token: Option<&str>) -> String {
+    format!("?pageSize=1000{}", token.map(|token| format!("&pageToken={}", escape(token))).unwrap_or_default())
+}
+
+impl SecretStore for SecretManager {
+    fn check<'a>(&'a self, access: Access, prefix: &'a str) -> Reply<'a, Permissions> {
+        Box::pin(async move {
+            let secret = self.url(&version_id::probe_name(&prefix[..prefix.len().min(200)]));
+            let read = |permission: &'static str, url: String| Probe::new(permission, Method::GET, url, None);
+            let post = |permission: &'static str, url: String, body: Value| Probe::new(permission, Method::POST, url, Some(body));
+            let mut probes = vec![
+                read(SECRETS_LIST, format!("{}?pageSize=1", self.secrets)),
+                read(SECRETS_GET, secret.clone()),
+                read(VERSIONS_LIST, format!("{secret}/versions")),
+                read(VERSIONS_GET, format!("{secret}/versions/1")),
+                read(VERSIONS_ACCESS, format!("{secret}/versions/1:access")),
+                // Without an id, nothing can be created.
+                Probe { is_conclusive: false, ..post(SECRETS_CREATE, self.secrets.clone(), json!({})) },
+                Probe::new(SECRETS_UPDATE, Method::PATCH, format!("{secret}?updateMask=annotations"), Some(json!({}))),
+                post(VERSIONS_ADD, format!("{secret}:addVersion"), json!({ "payload": { "data": "eA==" } })),
+                post(VERSIONS_DESTROY, format!("{secret}/versions/1:destroy"), json!({})),
+            ];
+            probes.retain(|probe| permissions(access).contains(&probe.permission));
+            self.session.probe(probes).await
+        })
+    }
+
+    fn list<'a>(&'a self, prefix: &'a str, page: Option<&'a str>) -> Reply<'a, Page> {
+        Box::pin(async move {
+            let body = into_body(self.session.send(Method::GET, &format!("{}{}", self.secrets, page_query(page)), None).await?)?;
+            let mut entries = Vec::new();
+            for secret in items(&body["secrets"]) {
+                let name = required(secret, "name")?.rsplit('/').next().unwrap_or_default();
+                entries.extend(name.starts_with(prefix).then(|| Entry { name: name.to_owned(), version: None }));
+            }
+            Ok(Page { entries, next: next_page(&body["nextPageToken"]) })
+        })
+    }
+
+    fn describe<'a>(&'a self, name: &'a str) -> Reply<'a, Metadata> {
+        Box::pin(async move {
+            let current = self.newest(name).await?.filter(|item| item.is_enabled).map(|item| item.version);
+            Ok(Metadata { current, is_rotated_by_store: false })
+        })
+    }
+
+    fn versions<'a>(&'a self, name: &'a str) -> Reply<'a, Vec<Version>> {
+        Box::pin(async move {
+            let (mut all, mut token) = (Vec::new(), None);
+            for _ in 0..VERSION_PAGES_MAX {
+                let body = self.fetch(&format!("{name}/versions{}", page_query(token.as_deref()))).await?.unwrap_or_default();
+                for item in items(&body["versions"]) {
+                    all.push(Item::parse(item)?);
+                }
+                token = next_page(&body["nextPageToken"]);
+                if token.is_none() {
+                    all.sort_by_key(|item| item.number);
+                    return Ok(all.into_iter().filter(|item| item.is_enabled).map(|item| item.version).collect());
+                }
+            }
+            Err(StoreError::invalid(format!("{name} has too many versions to list")))
+        })
+    }
+
+    fn read<'a>(&'a self, name: &'a str, id: Option<&'a str>) -> Reply<'a, Option<Secret>> {
+        Box::pin(async move {
+            let item = match id {
+                Some(id) => self.item_with_id(name, id).await?,
+                None => self.newest(name).await?,
+            };
+            let Some(item) = item.filter(|item| item.is_enabled) else { return Ok(None) };
+            Ok(self.access(name, item.number).await?.map(|value| Secret { version: item.version, value }))
+        })
+    }
+
+    fn write<'a>(&'a self, write: &'a Write<'a>) -> Reply<'a, Written> {
+        Box::pin(self.write_value(write))
+    }
+
+    /// Deleting the secret itself is final, and would take along a version that someone adds at that moment.
+    fn delete<'a>(&'a self, name: &'a str, expected: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            match self.newest(name).await?.filter(|item| item.is_enabled) {
+                Some(current) if current.version.id == expected => self.destroy(name, &current).await,
+                Some(_) => Err(StoreError::conflict(name, Some(expected))),
+                None => Ok(()),
+            }
+        })
+    }
+
+    fn owner<'a>(&'a self, name: &'a str) -> Reply<'a, Option<String>> {
+        Box::pin(
+            async move { Ok(self.fetch(name).await?.unwrap_or_default()["annotations"][OWNER_TAG].as_str().map(str::to_owned)) },
+        )
+    }
+
+    fn set_owner<'a>(&'a self, name: &'a str, owner: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let secret = self.fetch(name).await?.ok_or_else(|| StoreError::conflict(name, Some("")))?;
+            let mut annotations = secret["annotations"].as_object().cloned().unwrap_or_default();
+            annotations.insert(OWNER_TAG.to_owned(), owner.into());
+            let body = json!({ "annotations": annotations, "etag": secret["etag"] });
+            let response =
+                self.session.send(Method::PATCH, &self.url(&format!("{name}?updateMask=annotations")), Some(&body)).await?;
+            if status(&response) == "FAILED_PRECONDITION" {
+                return Err(response.error(ErrorKind::Throttled, "is busy with another change to this secret"));
+            }
+            into_body(response).map(drop)
+        })
+    }
+
+    fn retire<'a>(&'a self, name: &'a str, id: &'a str) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let Some(item) = self.item_with_id(name, id).await?.filter(|item| item.is_enabled) else { return Ok(()) };
+            let is_superseded = self.item(name, item.number.saturating_add(1)).await?.is_some();
+            if is_superseded { self.destroy(name, &item).await } else { Ok(()) }
+        })
+    }
+}
