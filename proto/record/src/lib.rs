@@ -8,3 +8,4 @@
 pub mod chain;
 pub mod codec;
 pub mod leaf;
+pub mod source;

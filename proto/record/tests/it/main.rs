@@ -5,3 +5,4 @@
 mod chain;
 mod codec;
 mod leaf;
+mod source;
