@@ -11,6 +11,7 @@
 
 mod check;
 mod entry;
+mod names;
 mod prune;
 mod scratch;
 mod set;
@@ -19,6 +20,7 @@ mod variables;
 
 pub use check::{CheckedEntry, EntryFault, Keys, check_entry, check_file};
 pub use entry::{ENTRY_EXTENSION, Entry, EntryError, EntryKind, file_name};
+pub use names::SnapshotName;
 pub use prune::{Keep, doomed};
 pub use scratch::{keep_scratch_beside, keep_scratch_on_disk};
 pub use set::{BackupSet, Plan, PlanError, Wanted};

@@ -79,7 +79,17 @@ impl Block {
         }
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    /// Reads what [`encode`](Block::encode) wrote. The links are not checked.
+    ///
+    /// # Errors
+    /// Why the bytes are not a block of `count` records.
+    pub fn from_encoded(first_seq: u64, count: u32, body: &[u8]) -> Result<Block, String> {
+        Block::decode(first_seq, count, body).map_err(|error| error.why)
+    }
+
+    /// The stored form: links and leaves, compressed.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
         let mut plain = Vec::with_capacity(LINKS_BYTES + super::leaf_bytes(&self.leaves) + 4 * self.leaves.len());
         plain.extend_from_slice(&self.chain_before);
         plain.extend_from_slice(&self.chain_after);

@@ -1,5 +1,6 @@
 //! Where a set lies: a directory, or a prefix of an object store. Files go up and down in parts; memory does not grow with them.
 
+mod objects;
 #[cfg(feature = "s3")]
 mod s3;
 #[cfg(test)]
@@ -146,13 +147,7 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub async fn set(&self) -> Result<BackupSet, StoreError> {
-        let listed: Vec<_> = self.objects.list(Some(&self.prefix)).try_collect().await.map_err(self.failed("list", "files"))?;
-        let names = |listed: &object_store::ObjectMeta| {
-            let mut parts = listed.location.prefix_match(&self.prefix)?;
-            let name = parts.next()?.as_ref().to_owned();
-            parts.next().is_none().then_some((name, listed.size))
-        };
-        let files: Vec<(String, u64)> = listed.iter().filter_map(names).collect();
+        let files = self.list_folder(None).await?;
         let is_entry = |name: &str| name.ends_with(&format!(".{ENTRY_EXTENSION}"));
         let named: Vec<(String, u64)> = files.iter().filter(|(name, _)| is_entry(name)).cloned().collect();
         let reading = stream::iter(named).map(|(name, size)| async move {
