@@ -20,6 +20,7 @@ mod postgres;
 mod redis;
 pub mod ssh;
 pub mod stores;
+pub mod syslog;
 pub mod tls;
 pub mod twin;
 mod webhook;

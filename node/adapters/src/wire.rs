@@ -6,7 +6,8 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -50,6 +51,22 @@ impl Wire {
             roots.add_parsable_certificates(security.authorities.iter().cloned());
             security.config = client_config(roots, &[&rustls::version::TLS13])?;
         }
+        Ok(())
+    }
+
+    /// Presents a client certificate, unless TLS is off. The certificate and its key are PEM.
+    pub(crate) fn present(&mut self, certificate: &str, key: &str) -> Result<(), Fault> {
+        let Some(security) = &mut self.security else { return Ok(()) };
+        let unusable = |why: &str| Fault::Refused(format!("the client certificate cannot be used: {why}"));
+        let chain = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let chain = chain.ok().filter(|chain| !chain.is_empty()).ok_or_else(|| unusable("give it as PEM"))?;
+        let key =
+            PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| unusable("give its key as PEM, without a passphrase"))?;
+        let mut config = ClientConfig::clone(&security.config);
+        let identity = CertifiedKey::from_der(chain, key, config.crypto_provider());
+        let identity = identity.map_err(|_| unusable("its key does not match it, or is of an unsupported type"))?;
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity));
+        security.config = Arc::new(config);
         Ok(())
     }
 
