@@ -70,6 +70,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.ActivateBreakGlassResponse",
     "holdfast.v1.BeginPipelineRunRequest",
     "holdfast.v1.BeginPipelineRunResponse",
+    "holdfast.v1.PutAuditStreamRequest",
     "holdfast.v1.WebhookSink",
     "holdfast.v1.SmtpSink",
     "holdfast.v1.SlackSink",

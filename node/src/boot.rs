@@ -181,7 +181,7 @@ impl Node {
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
         mending::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
-        let saving = Arc::new(Saving::new(backups, engine, door.archive.place()));
+        let saving = Arc::new(Saving::new(backups, engine, door.archive.place(), door.archive.clone()));
         tasks::save_by_itself(&config, &ambient, &saving, &replica, &mut others, &stop_clients);
         tasks::watch_concerns((&health, &saving), &replica, &mut others, &stop_peers);
         let client_address = client_listener.local_addr().map_err(failed("listen.client"))?;

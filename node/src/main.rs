@@ -157,6 +157,9 @@ enum Subcommands {
         /// Restore to this point in time, such as 2026-11-22T10:00:00Z
         #[arg(long)]
         at_time: Option<String>,
+        /// Restore the snapshot with this name
+        #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
+        name: Option<String>,
         /// Another node of the new cluster, an empty one: id=5,zone=b,client=10.0.0.5:7100,peer=10.0.0.5:7200 (repeatable)
         #[arg(long = "node", value_name = "NODE", value_parser = NodePlan::parse)]
         nodes: Vec<NodePlan>,
@@ -169,7 +172,7 @@ enum Subcommands {
         /// Check everything and show what would be restored, without writing anything
         #[arg(long)]
         dry_run: bool,
-        /// Remove the alert sinks, for a trial restore beside the running cluster
+        /// Remove the alert sinks and audit streams, for a trial restore beside the running cluster
         #[arg(long)]
         without_sinks: bool,
         /// Read unseal shares or the passphrase from standard input, one per line
@@ -233,6 +236,7 @@ fn main() -> ExitCode {
             from,
             at_revision,
             at_time,
+            name,
             nodes,
             kit,
             token_file,
@@ -243,7 +247,7 @@ fn main() -> ExitCode {
         } => parse_point(at_revision, at_time.as_deref()).and_then(|at| {
             let beside = || config.with_file_name("root-token");
             let token_file = token_file.unwrap_or_else(beside);
-            let wish = Wish { from, at, others: nodes, kit, token_file, dry_run, without_sinks };
+            let wish = Wish { from, at, name, others: nodes, kit, token_file, dry_run, without_sinks };
             run_restore(&config, &wish, unseal_stdin, json)
         }),
     };

@@ -1,6 +1,6 @@
 //! What `holdfastd restore` prints.
 
-use node_core::restore::RestoreReport;
+use node_core::restore::{AuditHistory, RestoreReport};
 
 /// The report of a restore that took `seconds`, as text for people.
 pub fn describe(report: &RestoreReport, seconds: f64) -> String {
@@ -28,6 +28,15 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
             report.values_gone
         ));
     }
+    text.push_str(&match report.audit {
+        Some(AuditHistory { first, complete: true }) => {
+            format!("\naudit records from {first} on are reattached when the node runs")
+        }
+        Some(AuditHistory { first, .. }) => {
+            format!("\nthe audit backup lacks record {}: the journal will start at record {first}", first - 1)
+        }
+        None => "\nthis location has no audit backup: the journal starts anew, unless backup.to has one".to_owned(),
+    });
     if let Some(file) = &report.token_file {
         text.push_str(&format!("\nthe new root token is in {file}: start this node, then the others"));
     }

@@ -57,6 +57,7 @@ macro_rules! redacted {
 redacted! {
     SlackSink;
     PagerDutySink;
+    PutAuditStreamRequest shows name, kind;
 }
 
 redacted! {

@@ -5,6 +5,7 @@
 //! # This crate never
 //! decides anything (that is `node-domain`), keeps state that must survive a restart, or depends on the HTTP APIs in `node-doors`.
 
+mod audit_streams;
 mod break_glass;
 mod derived_token;
 mod feature;
@@ -30,6 +31,7 @@ const FEATURES: &[Registration] = &[
     register::<scan::Scan>(),
     register::<break_glass::BreakGlass>(),
     register::<pipelines::Pipelines>(),
+    register::<audit_streams::AuditStreams>(),
 ];
 
 /// The metrics of all features.

@@ -2,6 +2,7 @@
 //!
 //! A new area has its bounds in its own file, below `areas`. Those of earlier areas are beside this one.
 
+mod audit_streams;
 mod break_glass;
 mod entities;
 mod leases;
@@ -10,6 +11,7 @@ mod pki;
 mod ssh;
 mod transit;
 
+pub use audit_streams::*;
 pub use break_glass::*;
 pub use entities::*;
 pub use leases::*;

@@ -30,7 +30,7 @@ use std::task::{Context, Poll};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::Service;
-use tonic::codegen::http::header::AUTHORIZATION;
+use tonic::codegen::http::header::{AUTHORIZATION, USER_AGENT};
 use tonic::codegen::http::request::Parts;
 use tonic::codegen::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri};
 use tonic::service::Routes;
@@ -71,6 +71,7 @@ impl Inside {
             token: header(&AUTHORIZATION),
             request_id: header(&REQUEST_ID),
             trace: header(&TRACEPARENT),
+            user_agent: header(&USER_AGENT),
             oversized: None,
             last_refused: Arc::default(),
         }
@@ -89,6 +90,7 @@ pub(crate) struct Asker {
     token: Option<HeaderValue>,
     request_id: Option<HeaderValue>,
     trace: Option<HeaderValue>,
+    user_agent: Option<HeaderValue>,
     oversized: Option<Oversized>,
     /// The newest call of this caller or of a clone that a service has refused.
     last_refused: Arc<Mutex<Option<Uri>>>,
@@ -164,7 +166,12 @@ impl Asker {
     }
 
     fn add_headers(&self, headers: &mut HeaderMap) {
-        let own = [(AUTHORIZATION, &self.token), (REQUEST_ID, &self.request_id), (TRACEPARENT, &self.trace)];
+        let own = [
+            (AUTHORIZATION, &self.token),
+            (REQUEST_ID, &self.request_id),
+            (TRACEPARENT, &self.trace),
+            (USER_AGENT, &self.user_agent),
+        ];
         for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
             headers.insert(name, value);
         }

@@ -94,7 +94,7 @@ pub(super) fn open_door(
         index: opened.index.index().clone(),
     });
     let (place, files) = (Arc::new(Place::new(config.backup.to.clone())), (ambient.disk.clone(), config.node.data.clone()));
-    let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config.journal.keep_ms);
+    let archive = Archive::new(engine.clone(), place, files, local.identity_key.duplicate(), config.journal.clone());
     Arc::new(ServiceContext {
         archive: Arc::new(archive),
         mending: Arc::new(ValueRepair {

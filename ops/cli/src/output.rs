@@ -2,6 +2,7 @@
 
 pub(crate) mod document;
 pub(crate) mod mask;
+pub(crate) mod spreadsheet;
 pub(crate) mod table;
 pub(crate) mod time;
 

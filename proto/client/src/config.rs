@@ -85,6 +85,8 @@ impl ClientConfig {
         // Over TLS the way has its own limit. The one here would say the same less well.
         let place = if way.is_some() { place } else { place.connect_timeout(self.connect_limit().min(REACH_MAX)) };
         let endpoint = place
+            .user_agent(user_agent())
+            .map_err(|error| bad(chain(&error)))?
             .origin(uri)
             .tcp_nodelay(true)
             .http2_keep_alive_interval(KEEP_ALIVE)
@@ -93,6 +95,13 @@ impl ClientConfig {
             .initial_stream_window_size(2 << 20);
         Ok((endpoint, way))
     }
+}
+
+/// Names the calling program in audit records: the file name of this executable, and then this library.
+fn user_agent() -> String {
+    let path = std::env::current_exe().unwrap_or_default();
+    let program: String = path.file_name().unwrap_or_default().to_string_lossy().chars().filter(char::is_ascii_graphic).collect();
+    format!("{program} holdfast-rust/{}", env!("CARGO_PKG_VERSION")).trim_start().to_owned()
 }
 
 impl fmt::Debug for ClientConfig {

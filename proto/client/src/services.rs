@@ -1,5 +1,6 @@
 //! Every call of the contract as a method: one message in, one answer out.
 
+mod audit_streams;
 mod break_glass;
 mod identity;
 mod leases;
@@ -10,6 +11,7 @@ mod scan;
 mod ssh;
 mod transit;
 
+pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
 pub use break_glass::{Approvals, BreakGlass};
 pub use identity::{CertRoles, Issuers, Login, Machines, Users, Wrapping};
 pub use leases::{LeasedCredentials, Leases};

@@ -194,7 +194,7 @@ async fn devices_for_audit_are_bookmarks_in_the_journal() {
     let root = Client::new(&cluster, &header);
     assert_eq!(root.gets("GET", "sys/audit", Value::Null, &[]).await["data"]["journal/"]["options"]["from"], "1");
     let file = root.ask("PUT", "sys/audit/file", json!({ "type": "file", "options": { "file_path": "/tmp/a" } }), &[]).await;
-    assert!(file.code == 400 && file.body.contains("holdfast audit tail"), "{file:?}");
+    assert!(file.code == 400 && file.body.contains("journal.stream_directory"), "{file:?}");
     root.gets("PUT", "sys/audit/siem", json!({ "type": "journal", "options": { "from": "7" } }), &[]).await;
     assert_eq!(root.gets("GET", "sys/audit", Value::Null, &[]).await["data"]["siem/"]["options"]["from"], "7");
     let known = root.gets("GET", "auth/token/lookup-self", Value::Null, &[]).await["data"]["accessor"].clone();

@@ -4,15 +4,18 @@
 //! file against the log and against its own records before it removes them ([`moving`]). Whoever asks for older records gets them from
 //! the store ([`reading`], [`search`]). A file that is missing or changed is named, and never passed over.
 
+pub(crate) mod backup;
 mod moving;
 mod reading;
 mod search;
 
+pub use backup::{BackupStatus, UnrestoredSearch, keep_copying};
 pub use moving::keep_moving;
 pub use reading::Reader;
 pub use search::PastSearch;
 
 use crate::backups::{BackupError, Place};
+use crate::config::JournalConfig;
 use crate::engine::Engine;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::Revision;
@@ -37,8 +40,8 @@ pub struct Archive {
     data: PathBuf,
     /// Opens what any member has sealed.
     identity_key: Key,
-    /// How old records become on this node's disk, in milliseconds; 0: they stay.
-    keep_ms: u64,
+    config: JournalConfig,
+    backup: backup::Backup,
     readers: Arc<Semaphore>,
     copies: AtomicU64,
     /// Why old records do not leave.
@@ -58,6 +61,10 @@ pub enum Unreached {
     Nowhere(u64),
     #[error("this node is already serving {READERS_MAX} reads from the backup store: try another node, or try again later")]
     Busy,
+    #[error("the audit backup cannot be read: {0}")]
+    Backup(String),
+    #[error("this node has no audit backup: set backup.to to the location that the cluster was restored from")]
+    NoBackup,
 }
 
 /// A file of the store that was held against what the log says of it, on this node's disk for as long as somebody reads it.
@@ -84,10 +91,10 @@ impl Archive {
         place: Arc<Place>,
         (disk, data): (Arc<dyn Disk>, PathBuf),
         identity_key: Key,
-        keep_ms: u64,
+        config: JournalConfig,
     ) -> Archive {
         let (readers, copies, trouble) = (Arc::new(Semaphore::new(READERS_MAX)), AtomicU64::new(0), Mutex::default());
-        Archive { engine, place, disk, data, identity_key, keep_ms, readers, copies, trouble }
+        Archive { engine, place, disk, data, identity_key, config, backup: backup::Backup::default(), readers, copies, trouble }
     }
 
     /// Where this node's backup store is.
@@ -103,7 +110,17 @@ impl Archive {
 
     /// Whether records are to leave once they are old.
     pub fn is_wanted(&self) -> bool {
-        self.keep_ms > 0
+        self.config.keep_ms > 0
+    }
+
+    /// The age at which records leave the nodes, in milliseconds; 0 if they never do.
+    pub fn keep_ms(&self) -> u64 {
+        if self.has_place() { self.config.keep_ms } else { 0 }
+    }
+
+    /// The directory of audit streams of the kind `file`.
+    pub fn stream_directory(&self) -> PathBuf {
+        self.config.stream_directory.clone().unwrap_or_else(|| self.data.join("streams"))
     }
 
     /// Whether they can.

@@ -9,10 +9,12 @@ use node_domain::operation::ARCHIVE_LEVEL;
 use node_domain::{Command, State};
 use proto_record::leaf::Leaf;
 use raft::Replica;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Identity;
 use storage::journal::{JournalError, JournalSpan};
+use storage::journal_index::{Search, Wanted};
 
 /// How often it is looked whether records are old enough.
 const LOOK: Duration = Duration::from_secs(2);
@@ -76,7 +78,7 @@ impl Mover {
 
     /// Whether a record leaves, by the time of the log: one that idles has no new records either.
     fn is_old(&self, stamp: Stamp, state: &State) -> bool {
-        stamp.plus_ms(self.archive.keep_ms) <= state.stamp()
+        stamp.plus_ms(self.archive.config.keep_ms) <= state.stamp()
     }
 
     /// The segment that comes next in the archive, with the stamp of its last record, once that is old enough.
@@ -98,7 +100,33 @@ impl Mover {
             }
         };
         self.next = Some((last, stamp));
-        Ok(self.is_old(stamp, state).then_some((span, stamp)))
+        let is_due = self.is_old(stamp, state) && !self.is_retained(span.first_seq..next, state).await?;
+        Ok(is_due.then_some((span, stamp)))
+    }
+
+    /// Whether the retention of an environment keeps one of these records on the nodes.
+    async fn is_retained(&self, records: Range<u64>, state: &State) -> Result<bool, String> {
+        let longer = state.areas().audit_streams.retention_ms().filter(|(_, keep_ms)| *keep_ms > self.archive.config.keep_ms);
+        let oldest_kept_us = |keep_ms: u64| state.stamp().0.saturating_sub(keep_ms.saturating_mul(1000));
+        let kept: Vec<_> = longer.map(|(environment, keep_ms)| (environment.to_string(), oldest_kept_us(keep_ms))).collect();
+        let index = self.archive.engine.index.clone();
+        let search = offloaded(move || {
+            for (environment, since_us) in kept {
+                let young = index.first_since(since_us)?.max(records.start)..records.end;
+                if young.is_empty() {
+                    continue;
+                }
+                let wanted = Wanted { environment: Some(environment), ..Wanted::default() };
+                let mut search = Search::new(index.clone(), wanted, young, true);
+                while let Some(found) = search.next(1)? {
+                    if !found.is_empty() {
+                        return Ok(true);
+                    }
+                }
+            }
+            Ok(false)
+        });
+        search.await
     }
 
     /// Brings a segment to the store, and says so once it was read back from there.
@@ -149,6 +177,9 @@ impl Mover {
                 self.compared = segment.last.0;
             }
             at = segment.last.0 + 1;
+        }
+        if self.is_retained(first..next, state).await? {
+            return Ok(false);
         }
         let is_gone = offloaded(move || {
             let is_gone = journal.let_go_before(next)?;

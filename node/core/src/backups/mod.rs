@@ -11,7 +11,7 @@ mod saving;
 pub use increment::After;
 pub use making::{Backups, Made};
 pub use place::Place;
-pub use saving::{Saving, TO_CALLER, saved};
+pub use saving::{AuditBackup, Saving, TO_CALLER, saved};
 
 /// Why there is no snapshot.
 #[derive(Debug, thiserror::Error)]

@@ -4,6 +4,7 @@ use super::making::{Backups, Made};
 use super::{After, BackupError, Place};
 use crate::concern::Concern;
 use crate::engine::Engine;
+use futures::future::BoxFuture;
 use node_domain::Command;
 use node_domain::command::Upkeep;
 use node_domain::guard::{AlertKind, Severity};
@@ -20,17 +21,24 @@ pub const TO_CALLER: &str = "the caller";
 /// How long the journal may take to hear of a snapshot.
 const TELLING: Duration = Duration::from_secs(30);
 
+/// The copy of the audit log that belongs to every snapshot. It is a trait because the archive, which makes it, depends on this module.
+pub trait AuditBackup: Send + Sync {
+    /// Copies all records up to `through` to the backup store.
+    fn copy_through(&self, through: u64) -> BoxFuture<'_, Result<(), String>>;
+}
+
 /// Saves and deletes snapshots of this node's store, one thing at a time.
 pub struct Saving {
     pub backups: Arc<Backups>,
     pub engine: Arc<Engine>,
     place: Arc<Place>,
+    audit: Arc<dyn AuditBackup>,
     turn: Mutex<()>,
 }
 
 impl Saving {
-    pub fn new(backups: Arc<Backups>, engine: Arc<Engine>, place: Arc<Place>) -> Saving {
-        Saving { backups, engine, place, turn: Mutex::new(()) }
+    pub fn new(backups: Arc<Backups>, engine: Arc<Engine>, place: Arc<Place>, audit: Arc<dyn AuditBackup>) -> Saving {
+        Saving { backups, engine, place, audit, turn: Mutex::new(()) }
     }
 
     /// Where snapshots of this node go, as the setting has it.
@@ -61,6 +69,11 @@ impl Saving {
         let mut made = self.backups.clone().make(after.clone()).await?;
         if incremental && after.is_none() {
             made.note = "saving a full snapshot instead of an incremental one: there is no full snapshot to build on".to_owned();
+        }
+        if let Err(why) = self.audit.copy_through(made.entry.revision).await {
+            tracing::warn!(why, "a snapshot is saved before all of its audit records");
+            let separator = if made.note.is_empty() { "" } else { "; " };
+            made.note = format!("{}{separator}its audit records are not all in the backup store yet: {why}", made.note);
         }
         if let (EntryKind::Full, Some(newest)) = (made.entry.kind, newest) {
             self.bridge(&store, newest, &mut made).await?;
@@ -132,7 +145,7 @@ impl Saving {
     pub async fn prune(&self, keep: Keep, dry_run: bool) -> Result<Vec<Entry>, BackupError> {
         let _turn = self.turn.lock().await;
         let store = self.store().await?;
-        let doomed = doomed(&self.own(store.set().await?), keep);
+        let doomed = store.without_named(doomed(&self.own(store.set().await?), keep)).await?;
         if dry_run || doomed.is_empty() {
             return Ok(doomed);
         }

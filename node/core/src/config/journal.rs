@@ -1,14 +1,27 @@
 //! Settings of the journal.
 
 use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
 
-/// How long records of the journal (audit log) stay on the nodes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// How long records of the journal (audit log) stay on the nodes, and where they are copied.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct JournalConfig {
     /// Age at which audit records are moved from the nodes to `backup.to`, in milliseconds (90 days are 7776000000). With 0, or without
     /// `backup.to`, all records stay on the nodes.
     pub keep_ms: u64,
+    /// Time between two copies of new audit records to `backup.to`, in milliseconds. A restored cluster gets its history from them. 0
+    /// disables the copies.
+    pub copy_every_ms: u64,
+    /// The only directory in which audit streams of the kind `file` may write. Without this setting it is `streams` in the data directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stream_directory: Option<PathBuf>,
+}
+
+impl Default for JournalConfig {
+    fn default() -> JournalConfig {
+        JournalConfig { keep_ms: 0, copy_every_ms: 10_000, stream_directory: None }
+    }
 }
 
 impl JournalConfig {

@@ -70,7 +70,7 @@ impl Config {
 
     /// Optional settings that are empty count as not set. An empty path would otherwise mean the directory of the settings file.
     fn leave_out_what_is_empty(&mut self) {
-        let Config { listen, advertise, tls, seal, outgoing, backup, telemetry, .. } = self;
+        let Config { listen, advertise, tls, seal, outgoing, journal, backup, telemetry, .. } = self;
         let texts = [
             &mut listen.health,
             &mut advertise.client,
@@ -85,7 +85,7 @@ impl Config {
         for text in texts {
             *text = text.take().filter(|text| !text.trim().is_empty());
         }
-        for path in [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca] {
+        for path in [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory] {
             *path = path.take().filter(|path| !path.as_os_str().is_empty());
         }
     }
@@ -108,7 +108,8 @@ impl Config {
         if let Some(to) = self.backup.to.as_mut().filter(|to| !to.contains("://")) {
             *to = found_from(settings, Path::new(&*to)).to_string_lossy().into_owned();
         }
-        let optional = [&mut self.tls.client_ca, &mut self.tls.client_crl, &mut self.outgoing.ca];
+        let optional =
+            [&mut self.tls.client_ca, &mut self.tls.client_crl, &mut self.outgoing.ca, &mut self.journal.stream_directory];
         for path in optional.into_iter().flatten() {
             *path = found_from(settings, path);
         }

@@ -70,7 +70,7 @@ pub struct Config {
     /// Snapshots for disaster recovery, saved by the leader. Use the same on all nodes.
     #[serde(default)]
     pub backup: BackupConfig,
-    /// How long records of the journal (audit log) stay on the nodes. Use the same values on all nodes.
+    /// How long records of the journal (audit log) stay on the nodes, and where they are copied. Use the same values on all nodes.
     #[serde(default, skip_serializing_if = "JournalConfig::is_default")]
     pub journal: JournalConfig,
     /// Background integrity checks of the disk, which find damage before the data is needed.

@@ -120,7 +120,7 @@ fn every_key() -> Table {
     let mut keys = Table::try_from(&config).expect("settings are plain tables, texts and numbers");
     // What is as it is by default stands in no file; here it is shown all the same.
     for (name, section) in [
-        ("journal", Table::try_from(JournalConfig::default())),
+        ("journal", Table::try_from(JournalConfig { stream_directory: Some(text().into()), ..JournalConfig::default() })),
         ("vault", Table::try_from(VaultConfig::default())),
         ("ui", Table::try_from(UiConfig::default())),
     ] {

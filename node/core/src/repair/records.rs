@@ -1,4 +1,4 @@
-//! Getting records back: those before the first that this node's journal holds, from what was set aside here or from other members, and
+//! Getting records back: those before the first that this node's journal holds, from what was set aside here, other members or the audit backup, and
 //! those of damaged segments.
 
 use super::Repairs;
@@ -122,6 +122,7 @@ impl RecordRepair {
             if kept + fetched == 0 {
                 tracing::info!(first = started, "restoring the audit records that precede this node's journal");
             }
+            self.archive.forget_reattach_error();
             (kept, fetched) = (kept + put_back, fetched + more);
             tokio::time::sleep(PAUSE).await;
         }
@@ -169,11 +170,25 @@ impl RecordRepair {
                 Err(why) => answers.push(format!("node {id}: {why}")),
             }
         }
+        match self.reattach(first, from).await {
+            Ok(0) => {}
+            Ok(count) => return Ok(count),
+            Err(why) => answers.push(why),
+        }
         // That nobody has them is no sign that there were none: members may have left with them.
         if begins_here {
             return Ok(0);
         }
         Err(format!("no member has the records before {first}: {}", answers.join("; ")))
+    }
+
+    /// Puts records from the audit backup in front, as after a restore; how many. It may be more than `from..first`.
+    async fn reattach(&self, first: u64, from: u64) -> Result<u64, String> {
+        let journal = self.journal.clone();
+        let link = blocking(move || journal.link_before(first)).await?;
+        let Some(block) = self.archive.copied_before(from, first, link).await? else { return Ok(0) };
+        let count = block.leaves.len() as u64;
+        self.put_before(block).await.map(|()| count)
     }
 
     async fn put_before(&self, block: Block) -> Result<(), String> {

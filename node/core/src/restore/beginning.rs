@@ -11,6 +11,8 @@ use crate::engine::values::ValueKey;
 use crate::level::snapshot_format;
 use crate::opening::{Local, open_wal};
 use crate::unfinished::{RECOVERING, RESTORING};
+use node_domain::areas::AreaEvent;
+use node_domain::areas::audit_streams::AuditStreamsEvent;
 use node_domain::guard::{AlertKind, GuardEvent, Severity};
 use node_domain::ids::{Accessor, PolicyName, PrincipalName, TokenHash};
 use node_domain::policy::ROOT;
@@ -268,6 +270,8 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     events.extend(destroyed(state, gone));
     let sinks = state.guard().outbox.sinks().filter(|_| beginning.without_sinks);
     events.extend(sinks.map(|sink| Event::Guard(GuardEvent::SinkDeleted { name: sink.name.clone() })));
+    let streams = state.areas().audit_streams.all().filter(|_| beginning.without_sinks);
+    events.extend(streams.map(|stream| Event::Area(AreaEvent::AuditStreams(AuditStreamsEvent::deleted(&stream.name)))));
     let (at, epoch) = (state.revision().0, state.epoch());
     let (text, door) = match &beginning.event {
         RecoveryEvent::Recovered(recovered) => {

@@ -4,12 +4,14 @@
 //! lead to, by chain and digest. The node then stands at that state, with the new members in its snapshot and one record behind it that
 //! says where it came from; the others are empty, vote for it, and get all of it as any node that lacks the log.
 
+mod audit_history;
 mod beginning;
 mod fold;
 mod plan;
 mod recover;
 mod values;
 
+pub use audit_history::AuditHistory;
 pub use fold::Folded;
 pub use plan::{Point, Wish};
 pub use recover::{Holding, RecoverReport, inspect, recover};
@@ -70,6 +72,8 @@ pub struct RestoreReport {
     pub dry_run: bool,
     /// Where the new root token lies; none in a dry run.
     pub token_file: Option<String>,
+    /// The earlier audit records that the node will reattach; none if the location has no audit backup.
+    pub audit: Option<AuditHistory>,
 }
 
 /// Restores one node. Nothing is written before everything has been checked.
@@ -89,12 +93,17 @@ pub async fn restore(
     let signer = unsealed.ring.snapshot_signer(&cluster).public();
     let trusted = Trusted { cluster, signer };
     let disk = &*ambient.disk;
-    let chosen = choose(&wish.from, wish.at, &trusted, disk, progress).await.map_err(failed("choose snapshots"))?;
+    let at = match &wish.name {
+        Some(name) => audit_history::named_point(&wish.from, &cluster, name).await.map_err(failed("choose snapshots"))?,
+        None => wish.at,
+    };
+    let chosen = choose(&wish.from, at, &trusted, disk, progress).await.map_err(failed("choose snapshots"))?;
     let keys = |version: u32| unsealed.ring.snapshot_key(version, &cluster);
-    let folded = fold(&chosen, disk, &keys, wish.at, progress).map_err(failed("read the snapshots"))?;
+    let folded = fold(&chosen, disk, &keys, at, progress).map_err(failed("read the snapshots"))?;
     check_new(&chosen, config.node.id).map_err(failed("setting node.id"))?;
     let epoch = chosen.next_epoch(&folded.standing.state, ambient);
     let mut report = report(&chosen, &folded, members.keys().copied().collect(), epoch);
+    report.audit = audit_history::find(&wish.from, &folded.standing.state).await.map_err(failed("list the audit backup"))?;
     if wish.dry_run {
         return Ok(report);
     }
@@ -110,6 +119,10 @@ pub async fn restore(
     let written = plan::write_token(&wish.token_file, &token);
     written.map_err(failed(format!("write the root token to {}", wish.token_file.display())))?;
     report.values_gone = begin(&beginning, folded, progress).map_err(failed("write the data directory"))?;
+    if report.audit.is_some() {
+        let marker = config.node.data.join(crate::archive::backup::RESTORED_FROM);
+        storage::disk::replace(disk, &marker, chosen.place.as_bytes()).map_err(failed("write the data directory"))?;
+    }
     give_to_owner(&config.node.data).map_err(failed("give the data directory to its owner"))?;
     report.dry_run = false;
     report.token_file = Some(wish.token_file.display().to_string());
@@ -201,5 +214,6 @@ fn report(chosen: &Chosen, folded: &Folded, members: Vec<u64>, epoch: u32) -> Re
         members,
         dry_run: true,
         token_file: None,
+        audit: None,
     }
 }

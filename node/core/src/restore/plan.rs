@@ -33,6 +33,8 @@ pub struct Wish {
     pub from: String,
     /// As of when.
     pub at: Point,
+    /// A named snapshot, instead of `at`.
+    pub name: Option<String>,
     /// The other nodes of the new cluster, empty ones; this node is a member besides.
     pub others: Vec<NodePlan>,
     /// A kit, all of whose nodes with a number that was never used are members.
@@ -41,7 +43,7 @@ pub struct Wish {
     pub token_file: PathBuf,
     /// Only look, and say what would come back.
     pub dry_run: bool,
-    /// The new cluster has no sinks for alerts: it is a trial beside the one that they are about.
+    /// The new cluster has no alert sinks and no audit streams: it is a trial beside the one that they are about.
     pub without_sinks: bool,
 }
 

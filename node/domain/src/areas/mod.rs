@@ -5,6 +5,7 @@
 //! were released with places of their own.
 
 pub mod archive;
+pub mod audit_streams;
 pub mod break_glass;
 mod contract;
 pub mod entities;
@@ -37,6 +38,7 @@ macro_rules! each_area {
             Scan scan: scan::Scan;
             BreakGlass break_glass: break_glass::BreakGlass;
             Pipelines pipelines: pipelines::Pipelines;
+            AuditStreams audit_streams: audit_streams::AuditStreams;
         }
     };
 }

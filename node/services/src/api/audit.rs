@@ -2,15 +2,18 @@
 
 mod counts;
 mod detail;
+mod feed;
 mod filter;
 mod older;
+
+pub use feed::{Feed, FeedRecord};
 
 use crate::api::watch::{READ_RECORDS, unread};
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use bytes::Bytes;
 use filter::Filter;
-use node_core::archive::PastSearch;
+use node_core::archive::{PastSearch, UnrestoredSearch};
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::ids::Accessor;
@@ -142,6 +145,10 @@ async fn query(
 ) -> Result<(), Refused> {
     let (index, archive) = (door.index.clone(), door.archive.clone());
     let (left, is_oldest_first) = (filter.limit, filter.is_oldest_first());
+    if filter.is_of_unrestored() {
+        let search = UnrestoredSearch::new(archive, Box::new(move |leaf| filter.matches(leaf)), is_oldest_first).await;
+        return Answer { door, caller, left, sender }.send_unrestored(search.map_err(|why| unreached(&why))?).await;
+    }
     let (search, past) = offloaded(move || filter.search(index, archive, head)).await?;
     let mut answer = Answer { door, caller, left, sender };
     if is_oldest_first {
@@ -186,6 +193,14 @@ impl Answer {
         while let Some(most) = self.wanted()? {
             let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
             self.send(&records, |leaf| Ok(v1::AuditRecord { archived: true, ..shown(leaf)? })).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_unrestored(&mut self, mut search: UnrestoredSearch) -> Result<(), Refused> {
+        while let Some(most) = self.wanted()? {
+            let Some(records) = search.next(most).await.map_err(|why| unreached(&why))? else { break };
+            self.send(&records, shown).await?;
         }
         Ok(())
     }
@@ -297,11 +312,14 @@ async fn export(
 
 fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
     let leaf = Leaf::decode(leaf).map_err(|error| Refused::fault("read the journal", &error))?;
+    let (source, program) = proto_record::source::split(leaf.source);
     Ok(v1::AuditRecord {
         seq: leaf.seq,
         stamp_ms: leaf.stamp_us / 1000,
         actor: leaf.actor.to_owned(),
-        source: leaf.source.to_owned(),
+        source,
+        program: program.to_owned(),
+        epoch: leaf.epoch,
         operation: word(leaf.operation).to_owned(),
         environment: leaf.environment.to_owned(),
         subject: leaf.subject.to_owned(),

@@ -4,6 +4,7 @@
 
 use crate::api::convert;
 use crate::request::Asked;
+use node_domain::areas::audit_streams::{retention_path, snapshot_name_path, stream_path};
 use node_domain::areas::break_glass::{audit_tag, profile_path};
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::ssh::Part;
@@ -55,6 +56,14 @@ asked_with_subject! {
     v1::PutPipelineRequest: name by pipeline_path, v1::DeletePipelineRequest: name by pipeline_path,
     v1::BeginPipelineRunRequest: name by pipeline_path, v1::EndPipelineRunRequest: id by run_tag, v1::PipelineRunRequest: id by run_tag,
     v1::RecordPipelineDeploymentRequest: id by run_tag,
+}
+
+convert::asked_of_system! { v1::ListAuditStreamsRequest, v1::GetAuditRetentionRequest, v1::ListSnapshotNamesRequest }
+
+asked_with_subject! {
+    v1::PutAuditStreamRequest: name by stream_path, v1::DeleteAuditStreamRequest: name by stream_path,
+    v1::SetAuditRetentionRequest: environment by retention_path,
+    v1::PutSnapshotNameRequest: name by snapshot_name_path, v1::DeleteSnapshotNameRequest: name by snapshot_name_path,
 }
 
 fn request_tag(id: &u64) -> String {

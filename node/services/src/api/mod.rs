@@ -3,7 +3,7 @@
 
 pub mod access;
 pub(crate) mod alerts;
-pub(crate) mod audit;
+pub mod audit;
 pub(crate) mod cluster;
 pub mod convert;
 pub(crate) mod environments;

@@ -104,8 +104,11 @@ impl SnapshotsService {
         let view = self.door.view();
         let (known, now) = (view.state.recovery(), view.state.stamp());
         let age = |at: node_domain::ids::Stamp| now.as_ms().saturating_sub(at.as_ms());
-        let (set, place) = match self.saving.store().await {
-            Ok(store) => (store.set().await.map_err(|error| refused(error.into()))?, store.place().to_owned()),
+        let (set, names, place) = match self.saving.store().await {
+            Ok(store) => {
+                let names = store.names().await.map_err(|error| refused(error.into()))?;
+                (store.set().await.map_err(|error| refused(error.into()))?, names, store.place().to_owned())
+            }
             Err(BackupError::NoPlace) => Default::default(),
             Err(error) => return Err(refused(error)),
         };
@@ -114,6 +117,7 @@ impl SnapshotsService {
             place,
             bad: set.bad.into_iter().map(|(name, why)| format!("{name}: {why}")).collect(),
             strays: set.strays,
+            has_names: !names.is_empty(),
             saved_age_ms: known.saved().map(|saved| age(saved.at)),
             drill_age_ms: known.drill().map(|drill| age(drill.at)),
             drill_passed: known.drill().is_some_and(|drill| drill.drill.passed),

@@ -139,6 +139,13 @@ pub trait Asked {
 /// Each message of a stream is asked by itself.
 impl<T> Asked for Messages<T> {}
 
+/// The program that the `User-Agent` header names. Empty if there is none, or if it would put a token into the journal.
+pub(crate) fn calling_program(headers: &axum::http::HeaderMap) -> &str {
+    let user_agent = headers.get("user-agent").and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let program = proto_record::source::program_of(user_agent);
+    if node_domain::quoting::holds_token(program) { "" } else { program }
+}
+
 /// The `grpc-timeout` header: up to eight digits and a unit.
 pub(crate) fn timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;

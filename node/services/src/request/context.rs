@@ -4,7 +4,7 @@ use crate::authn::Authn;
 use crate::outgoing::Outgoing;
 use crate::pki::Lists;
 use crate::request::call::bearer_token;
-use crate::request::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, timeout};
+use crate::request::caller::{DEADLINE_DEFAULT, DEADLINE_MAX, calling_program, timeout};
 use crate::request::refusals::Refusals;
 use crate::request::streams::Streams;
 use crate::request::throttle::Throttle;
@@ -27,6 +27,7 @@ use node_domain::operation::Operation;
 use node_domain::policy::{Asking, Capability};
 use node_domain::state::EnvironmentAbout;
 use node_domain::{Answer, Ask, Command, Rejection};
+use proto_record::source;
 use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -137,7 +138,9 @@ impl ServiceContext {
         let deadline = Instant::now() + timeout.unwrap_or(DEADLINE_DEFAULT).min(DEADLINE_MAX);
         let patience = if has_one_address { PATIENCE_OF_ONE_ADDRESS } else { PATIENCE };
         let traced = self.traces.begin(&headers);
-        Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) }
+        let mut caller = Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) };
+        source::add_program(&mut caller.ask.source, calling_program(&headers));
+        caller
     }
 
     /// Who shows this token, from there.

@@ -1,8 +1,11 @@
 //! `holdfast audit`.
 
 mod export;
+mod lines;
 mod readers;
 mod records;
+mod retention;
+mod stream;
 mod verify;
 
 pub(crate) use readers::Readers;
@@ -23,6 +26,12 @@ pub(crate) enum Command {
     Seen(readers::Seen),
     /// Count how often each secret was read, changed and refused.
     Totals(readers::Totals),
+    /// Send the audit log to a SIEM: a file, syslog, HTTP or Splunk.
+    #[command(subcommand)]
+    Stream(stream::Command),
+    /// Set how long each environment's audit records stay on the nodes.
+    #[command(subcommand)]
+    Retention(retention::Command),
     /// Verify the hash chain and report every damaged record; exits 8 if there is one.
     Verify(verify::Verify),
     /// Write the journal to a bundle that can be verified anywhere.
@@ -36,6 +45,8 @@ impl Command {
             Command::Query(command) => command.run(session).await,
             Command::Seen(command) => command.run(session).await,
             Command::Totals(command) => command.run(session).await,
+            Command::Stream(command) => command.run(session).await,
+            Command::Retention(command) => command.run(session).await,
             Command::Verify(command) => command.run(session).await,
             Command::Export(command) => command.run(session).await,
         }

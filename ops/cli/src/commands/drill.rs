@@ -1,5 +1,6 @@
 //! `holdfast drill`: brings the cluster back from its snapshots, on this machine and beside it, and sees whether all is there.
 
+mod audit_history;
 mod checks;
 mod interruption;
 mod report;
@@ -44,6 +45,9 @@ pub(crate) struct Drill {
     /// Restore to this journal record (default: the newest).
     #[arg(long, value_name = "RECORD")]
     at_revision: Option<u64>,
+    /// Restore the snapshot with this name.
+    #[arg(long, conflicts_with = "at_revision")]
+    name: Option<String>,
     /// Secrets to check after the restore: a file with lines `environment:path digest`.
     #[arg(long, value_name = "FILE")]
     canaries: Option<PathBuf>,
@@ -102,7 +106,7 @@ impl Drill {
         started: Instant,
     ) -> Result<(), Failure> {
         let bar = session.out.progress(5, "restoring");
-        let restored = scratch.restore(&self.from, self.at_revision).await?;
+        let restored = scratch.restore(&self.from, self.at_revision, self.name.as_deref()).await?;
         report.restored(&restored, Step::took(started));
         bar.inc(1);
         bar.set_message("starting three nodes");
@@ -117,6 +121,7 @@ impl Drill {
         let first = checks::counts(&clients[0], &restored, report).await?;
         checks::first_secret(&clients[0], first.as_ref(), report, started).await?;
         checks::canaries(&clients[0], canaries, report).await?;
+        audit_history::check(session, &clients[0], &restored, report).await?;
         bar.finish_and_clear();
         Ok(())
     }

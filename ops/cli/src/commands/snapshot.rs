@@ -2,6 +2,7 @@
 
 mod check;
 mod keys;
+mod names;
 mod prune;
 mod restore;
 mod save;
@@ -27,6 +28,7 @@ pub(crate) enum Command {
   holdfast snapshot save --to ./backups --incremental
   holdfast snapshot save --to s3://bucket/holdfast
   holdfast snapshot save --incremental
+  holdfast snapshot save --name before-migration
 
 Back up the seal file (seal.json) and its unseal keys separately from the snapshots: a restore needs both.")]
     Save {
@@ -36,6 +38,30 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
         #[arg(long, value_name = "PLACE")]
         to: Option<String>,
+        /// Give the snapshot a name. A named snapshot is never pruned.
+        #[arg(long, value_parser = names::parse, conflicts_with = "incremental")]
+        name: Option<String>,
+    },
+    /// Name a full snapshot, so that it is never pruned and can be restored by its name.
+    #[command(after_help = "Examples:\n  holdfast snapshot name year-end-2026 000001-00000000000000000420-5f0c2a91.full")]
+    Name {
+        /// The new name.
+        #[arg(value_parser = names::parse)]
+        name: String,
+        /// The snapshot's file, as `snapshot list` shows it.
+        file: String,
+        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        #[arg(long, value_name = "PLACE")]
+        from: Option<String>,
+    },
+    /// Remove a snapshot's name. The snapshot stays until it is pruned.
+    #[command(after_help = "Examples:\n  holdfast snapshot unname before-migration")]
+    Unname {
+        /// The name.
+        name: String,
+        /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
+        #[arg(long, value_name = "PLACE")]
+        from: Option<String>,
     },
     /// Describe and check one snapshot file; no key is needed.
     #[command(after_help = "Examples:\n  holdfast snapshot inspect ./backups/000001-00000000000000000420-5f0c2a91.full")]
@@ -79,7 +105,7 @@ Without keys it checks that nothing changed since it was signed; with them it al
 
 Each restored value is a new write in your name, and history is kept. To restore a lost cluster, use holdfastd restore.")]
     Restore(restore::Restore),
-    /// Delete old snapshots, except those that remaining ones depend on.
+    /// Delete old snapshots, except named ones and those that remaining ones depend on.
     #[command(after_help = "Examples:
   holdfast snapshot prune --keep 7 --dry-run
   holdfast snapshot prune --keep 7 --older-than 30d --from ./backups")]
@@ -102,8 +128,12 @@ Each restored value is a new write in your name, and history is kept. To restore
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Save { incremental, to: Some(place) } => save::here(session, &place, incremental).await,
-            Command::Save { incremental, to: None } => save::there(session, incremental).await,
+            Command::Save { incremental, to: Some(place), name } => {
+                save::here(session, &place, incremental, name.as_deref()).await
+            }
+            Command::Save { incremental, to: None, name } => save::there(session, incremental, name.as_deref()).await,
+            Command::Name { name, file, from } => names::name(session, from.as_deref(), &name, &file).await,
+            Command::Unname { name, from } => names::unname(session, from.as_deref(), &name).await,
             Command::Inspect { file } => check::inspect(session, &file),
             Command::Verify { place, signer, seal_file, seal_key_file } => {
                 let keys = keys::open(seal_file.as_deref(), seal_key_file.as_deref())?;

@@ -1,6 +1,7 @@
 //! The rules of the areas in `crate::areas`: a file or folder each, with `decide` for callers and `upkeep` for the leader.
 
 mod archive;
+mod audit_streams;
 pub(crate) mod break_glass;
 mod entities;
 mod leases;

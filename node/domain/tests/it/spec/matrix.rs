@@ -207,8 +207,13 @@ fn every_capability_that_the_map_names_is_held_by_somebody_in_the_table_who_may_
 }
 
 /// What needs two rights that nobody in the table has together.
-const ROOTS: &[Operation] =
-    &[Operation::PolicySimulate, Operation::SnapshotRestore, Operation::SchedulePut, Operation::PipelinePut];
+const ROOTS: &[Operation] = &[
+    Operation::PolicySimulate,
+    Operation::SnapshotRestore,
+    Operation::SchedulePut,
+    Operation::PipelinePut,
+    Operation::AuditStreamPut,
+];
 
 /// `policy simulate` judges by the record alone what was decided by the request.
 #[test]

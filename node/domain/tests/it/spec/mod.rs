@@ -4,6 +4,7 @@
 
 mod access;
 mod archive;
+mod audit_streams;
 mod break_glass;
 mod conditions;
 mod environments;
@@ -47,4 +48,5 @@ use words::*;
 use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
-const AREAS: &[matrix::OfArea] = &[pki::of_operation, scan::of_operation, break_glass::of_operation, pipelines::of_operation];
+const AREAS: &[matrix::OfArea] =
+    &[pki::of_operation, scan::of_operation, break_glass::of_operation, pipelines::of_operation, audit_streams::of_operation];

@@ -86,6 +86,7 @@ mod tests {
             &["every_ms", "after_read_ms", "grace_ms_min", "grace_ms_max", "within_ms"],
             &["rotate_every_ms"],
             &["backdate_ms"],
+            &["keep_ms"],
             &["crl_ttl_ms", "backdated_ms"],
             &["review_within_ms", "hold_ms", "heartbeat_ms"],
         ]

@@ -1,13 +1,16 @@
-//! `sys/audit`: bookmarks in the journal. Vault writes requests to devices; here every request is on the journal of the cluster, and a device says
-//! from which record on somebody reads it.
+//! `sys/audit`: audit devices. Every request is in the journal anyway. A `file` device is an audit stream, and a `journal` device is a
+//! bookmark that says from which record somebody reads it.
 
 use super::mounts::only_at_root;
+use crate::inside::client;
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::shelf::{Entry, entry};
 use node_core::engine::sealing::TOKEN_PREFIX;
+use node_domain::areas::audit_streams::{Stream, StreamKind};
 use node_domain::ids::Accessor;
+use proto::v1;
 use serde_json::{Map, Value, json};
 
 /// The kind under which they are kept.
@@ -16,8 +19,10 @@ const SHELF: &str = "audits";
 /// The journal itself, and what Vault would call the type of such a device.
 const JOURNAL: &str = "journal";
 
-/// Where Vault can write to, and what there is instead.
-const ELSEWHERE: [&str; 4] = ["file", "http", "socket", "syslog"];
+const FILE: &str = "file";
+
+/// Vault's other devices. Their protocols and options differ from those of audit streams.
+const ELSEWHERE: [&str; 3] = ["http", "socket", "syslog"];
 
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     let path = path.trim_matches('/');
@@ -27,11 +32,20 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
             let first = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
             let all = std::iter::once((JOURNAL.to_owned(), first)).chain(vault.shelf(SHELF));
             let all = all.map(|(path, about)| (format!("{path}/"), shown(&path, &about)));
+            let view = vault.door.view();
+            let files = view.state.areas().audit_streams.all().filter(|stream| is_file(stream));
+            let all = all.chain(files.map(|stream| (format!("{}/", stream.name), shown_file(stream))));
             Ok(Answer::open(all.collect::<Map<_, _>>().into()))
         }
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Write, path) => enable(vault, call, path).await,
         (Verb::Delete, JOURNAL) => Err(Refusal::bad("the journal is always on")),
+        (Verb::Delete, path) if has_file(vault, path) => {
+            only_at_root(call, "audit devices")?;
+            let request = v1::DeleteAuditStreamRequest { name: path.to_owned() };
+            client!(call.asker(), audit_streams_client::AuditStreamsClient).delete(request).await?;
+            Ok(Answer::Nothing)
+        }
         (Verb::Delete, path) if vault.shelved(SHELF, path).is_none() => vault.recognize(call).await.map(|_| Answer::Nothing),
         (Verb::Delete, path) => vault.unshelve(call, SHELF, path).await.map(|()| Answer::Nothing),
         _ => Err(Refusal::unsupported_path()),
@@ -55,15 +69,19 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     let kind = call.text("type")?.unwrap_or_default();
     if ELSEWHERE.contains(&kind.as_str()) {
         return Err(Refusal::bad(format!(
-            "unknown backend type: {kind:?}: Holdfast records all requests in its journal (audit log) instead. Enable a device \
-             of type {JOURNAL:?} to mark a starting point, and read from there with `holdfast audit tail --follow --from-seq`"
+            "unknown backend type: {kind:?}: enable a device of type {FILE:?}, or send the audit log to syslog or an HTTP collector \
+             with `holdfast audit stream put`"
         )));
     }
-    if kind != JOURNAL {
+    if kind != JOURNAL && kind != FILE {
         return Err(Refusal::bad(format!("unknown backend type: {kind:?}")));
     }
-    if path == JOURNAL || vault.shelved(SHELF, path).is_some() {
+    let is_stream = vault.door.view().state.areas().audit_streams.get(path).is_some();
+    if path == JOURNAL || vault.shelved(SHELF, path).is_some() || is_stream {
         return Err(Refusal::bad("path already in use"));
+    }
+    if kind == FILE {
+        return enable_file(call, path).await;
     }
     call.uses_within("options", &["from"]);
     let from = call.object("options")?.and_then(|options| options.get("from")).map(|from| {
@@ -79,10 +97,47 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     Ok(Answer::Nothing)
 }
 
+async fn enable_file(call: &Call, path: &str) -> Result<Answer, Refusal> {
+    call.uses_within("options", &["file_path", "path", "format"]);
+    let options = call.object("options")?;
+    let option = |name: &str| options.and_then(|options| options.get(name)).and_then(Value::as_str);
+    if option("format").is_some_and(|format| format != "json") {
+        return Err(Refusal::bad("options.format must be json"));
+    }
+    let address = option("file_path").or(option("path")).ok_or_else(|| Refusal::bad("file_path is required"))?;
+    let request = v1::PutAuditStreamRequest {
+        name: path.to_owned(),
+        kind: StreamKind::File.word().to_owned(),
+        address: address.to_owned(),
+        description: call.text("description")?.unwrap_or_default(),
+        ..Default::default()
+    };
+    client!(call.asker(), audit_streams_client::AuditStreamsClient).put(request).await?;
+    Ok(Answer::Nothing)
+}
+
+fn is_file(stream: &Stream) -> bool {
+    stream.destination.kind == StreamKind::File
+}
+
+fn has_file(vault: &Vault, path: &str) -> bool {
+    vault.door.view().state.areas().audit_streams.get(path).is_some_and(is_file)
+}
+
+fn shown_file(stream: &Stream) -> Value {
+    json!({
+        "description": stream.description,
+        "local": false,
+        "options": { "file_path": stream.destination.address },
+        "path": format!("{}/", stream.name),
+        "type": FILE,
+    })
+}
+
 /// What stands in the records for something secret. They name tokens by their accessors, and hold nothing else of that kind.
 pub(super) async fn hash(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     let path = path.trim_matches('/');
-    if path != JOURNAL && vault.shelved(SHELF, path).is_none() {
+    if path != JOURNAL && vault.shelved(SHELF, path).is_none() && !has_file(vault, path) {
         return Err(Refusal::bad(format!("unknown audit backend {path:?}")));
     }
     vault.check_may(call, "audit", "", JOURNAL).await?;

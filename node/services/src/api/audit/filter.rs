@@ -5,7 +5,7 @@ use node_core::status::Refused;
 use node_domain::ids::Accessor;
 use node_domain::operation::Operation;
 use proto::v1;
-use proto_record::leaf::Outcome;
+use proto_record::leaf::{Leaf, Outcome};
 use std::sync::Arc;
 use storage::journal::JournalError;
 use storage::journal_index::{JournalIndex, Search, Subject, Wanted};
@@ -56,6 +56,18 @@ impl Filter {
     /// Whether the oldest records come first.
     pub(super) fn is_oldest_first(&self) -> bool {
         self.asked.oldest_first
+    }
+
+    /// Whether it searches the records that a restore left behind.
+    pub(super) fn is_of_unrestored(&self) -> bool {
+        self.asked.unrestored
+    }
+
+    /// Whether a record matches, for a search without an index.
+    pub(super) fn matches(&self, leaf: &Leaf<'_>) -> bool {
+        let v1::QueryRequest { from_ms, to_ms, from_seq, to_seq, .. } = self.asked;
+        let is_within = |value: u64, from: u64, to: u64| value >= from && (to == 0 || value <= to);
+        is_within(leaf.seq, from_seq, to_seq) && is_within(leaf.stamp_us / 1000, from_ms, to_ms) && self.wanted.fits(leaf)
     }
 
     /// Begins to look among the records up to `head`: those on this node's disk, and those before them in the backup store.

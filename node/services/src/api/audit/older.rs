@@ -40,7 +40,8 @@ pub(super) fn unreached(why: &Unreached) -> Refused {
     tracing::warn!(%why, "archived audit records could not be read");
     match why {
         Unreached::Missing(_) | Unreached::Changed { .. } => Refused::data_loss(why.to_string()),
-        Unreached::Away { .. } => Refused::Later(why.to_string()),
+        Unreached::Away { .. } | Unreached::Backup(_) => Refused::Later(why.to_string()),
+        Unreached::NoBackup => Refused::failed_precondition(why.to_string()),
         Unreached::Busy => Refused::resource_exhausted(why.to_string()),
         Unreached::Nowhere(_) => Refused::out_of_range(why.to_string()),
     }

@@ -5,6 +5,7 @@ use futures::StreamExt;
 use proto_client::v1;
 use serde_json::{Value, json};
 
+use super::lines::{self, LineFormat};
 use crate::{
     accessor,
     commands::located,
@@ -77,7 +78,8 @@ impl Tail {
   holdfast audit query --actor ana --since 2h
   holdfast audit query --outcome denied --since 2026-11-01 --until 2026-11-08T12:00:00Z
   holdfast audit query -e production --subject db/ --operation secret.read --limit 100 -o json
-  holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab")]
+  holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab
+  holdfast audit query --since 30d --limit 1000000 --oldest-first --format csv > month.csv")]
 pub(crate) struct Query {
     /// Only requests made by this principal.
     #[arg(long, default_value = "", hide_default_value = true)]
@@ -118,6 +120,12 @@ pub(crate) struct Query {
     /// Show the oldest records first.
     #[arg(long)]
     oldest_first: bool,
+    /// Print one line for each record, as it arrives.
+    #[arg(long, value_enum)]
+    format: Option<LineFormat>,
+    /// After a restore: search the records that the lost cluster wrote after the restore point.
+    #[arg(long)]
+    unrestored: bool,
     /// Add the detail of each record to JSON output, such as the rules of a policy
     #[arg(long)]
     detail: bool,
@@ -176,13 +184,26 @@ impl Query {
             limit: self.limit,
             oldest_first: self.oldest_first,
             request_id: self.request.map(|id| id.as_bytes().to_vec().into()).unwrap_or_default(),
+            unrestored: self.unrestored,
         };
+        if let Some(format) = self.format {
+            return lines::print(session, request, format, self.detail).await;
+        }
         let records = found(session, &request).await?;
+        records.iter().try_for_each(|record| check_unrestored(self.unrestored, record))?;
         if records.is_empty() {
             session.out.note("no record matches all filters, including the environment");
         }
         show(session, &records, self.detail)
     }
+}
+
+/// A node of an earlier release ignores `unrestored` and searches its journal. It sends no epoch.
+pub(super) fn check_unrestored(unrestored: bool, record: &v1::AuditRecord) -> Result<(), Failure> {
+    if unrestored && record.epoch == 0 {
+        return Err(Failure::usage("cannot use --unrestored", "the server's release does not know it", "upgrade every node"));
+    }
+    Ok(())
 }
 
 /// Environment and subject to search for. The subject may name both, as refusals and alerts do: `production:db/password`. Without an
@@ -265,7 +286,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
         subject,
         record.accessor.clone(),
         record.policies.to_string(),
-        record.source.clone(),
+        if record.program.is_empty() { record.source.clone() } else { format!("{} ({})", record.source, record.program) },
         match offline_at_ms(&record.request_id) {
             Some(at_ms) => format!("used offline at {} {}", time::local(at_ms), record.reason).trim_end().to_owned(),
             None if record.reason.is_empty() => summary(&record.detail),
@@ -309,6 +330,9 @@ pub(in crate::commands) fn document(record: &v1::AuditRecord, with_detail: bool)
     }
     if let Some(at_ms) = offline_at_ms(&record.request_id) {
         document["offline_at"] = time::utc(at_ms).into();
+    }
+    if !record.program.is_empty() {
+        document["program"] = record.program.as_str().into();
     }
     if record.archived {
         document["archived"] = true.into();

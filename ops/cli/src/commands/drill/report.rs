@@ -38,6 +38,8 @@ pub(super) struct Report {
     pub(super) revision: u64,
     pub(super) secrets: u64,
     values: u64,
+    /// Audit records from before the restore point that came back and were verified.
+    pub(super) audit_records: u64,
     bytes: u64,
     files: Vec<String>,
     chain: String,
@@ -58,6 +60,7 @@ impl Report {
             revision: 0,
             secrets: 0,
             values: 0,
+            audit_records: 0,
             bytes: 0,
             files: Vec::new(),
             chain: String::new(),

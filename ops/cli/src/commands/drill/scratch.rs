@@ -26,6 +26,7 @@ const NODES: u64 = 3;
 /// What the restore says that it did.
 #[derive(Debug, Deserialize)]
 pub(super) struct Restored {
+    pub(super) cluster: String,
     pub(super) files: Vec<String>,
     pub(super) bytes: u64,
     pub(super) revision: u64,
@@ -34,6 +35,14 @@ pub(super) struct Restored {
     pub(super) environments: Vec<(String, u64)>,
     pub(super) secrets: u64,
     pub(super) values: u64,
+    pub(super) audit: Option<AuditHistory>,
+}
+
+/// What the restore found of the audit backup.
+#[derive(Debug, Deserialize)]
+pub(super) struct AuditHistory {
+    pub(super) first: u64,
+    pub(super) complete: bool,
 }
 
 /// The scratch cluster.
@@ -110,7 +119,12 @@ impl Scratch {
     }
 
     /// Restores the first node.
-    pub(super) async fn restore(&mut self, from: &str, at_revision: Option<u64>) -> Result<Restored, Failure> {
+    pub(super) async fn restore(
+        &mut self,
+        from: &str,
+        at_revision: Option<u64>,
+        name: Option<&str>,
+    ) -> Result<Restored, Failure> {
         let config = self.home(0).join("holdfast.toml").display().to_string();
         let token = self.kit().join("root-token").display().to_string();
         // It would tell people that their cluster was restored.
@@ -119,6 +133,7 @@ impl Scratch {
         let mut arguments: Vec<String> = fixed.iter().map(|&argument| argument.to_owned()).collect();
         arguments.push(self.kit().display().to_string());
         arguments.extend(at_revision.into_iter().flat_map(|revision| ["--at-revision".to_owned(), revision.to_string()]));
+        arguments.extend(name.map(|name| format!("--name={name}")));
         let said = self.run_in_background(&arguments).await?;
         serde_json::from_slice(&said)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the output of the restore", error.to_string()))

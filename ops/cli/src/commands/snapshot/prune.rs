@@ -41,6 +41,7 @@ async fn here(session: &Session, prune: &Prune, place: &str) -> Result<(String, 
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
     let since_ms = now_ms.saturating_sub(prune.older_than.as_millis() as u64);
     let doomed = doomed(&set, Keep { fulls: prune.keep as usize, since_ms });
+    let doomed = store.without_named(doomed).await.map_err(refused)?;
     if prune.dry_run || doomed.is_empty() {
         return Ok((store.place().to_owned(), doomed));
     }

@@ -29,6 +29,9 @@ pub(crate) struct Restore {
     /// Restore to this point in time: 2h (ago), 2026-11-22T10:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
     at_time: Option<u64>,
+    /// Restore from the snapshot with this name.
+    #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]
+    name: Option<String>,
     /// Also delete secrets that did not exist at that point.
     #[arg(long)]
     delete_newer: bool,
@@ -55,12 +58,16 @@ impl Restore {
             let why = "an empty path would select the whole environment, and may come from an unset variable";
             return Err(Failure::usage("--prefix is empty", why, "omit it to restore the whole environment"));
         }
+        let at_time_us = match &self.name {
+            Some(name) => super::names::find(session, name).await?.stamp_us,
+            None => self.at_time.map_or(0, |ms| ms.saturating_mul(1000)),
+        };
         let mut request = v1::RestoreInPlaceRequest {
             environment,
             is_prefix,
             path: if is_prefix { folder(&path) } else { path },
             at_revision: self.at_revision.unwrap_or(0),
-            at_time_us: self.at_time.map_or(0, |ms| ms.saturating_mul(1000)),
+            at_time_us,
             dry_run: true,
             delete_newer: self.delete_newer,
         };
@@ -70,8 +77,11 @@ impl Restore {
         if !self.dry_run && acted_on > 0 {
             let at = outcome.point.revision;
             confirm(session, &format!("Restore {acted_on} secrets of {} to record {at}?", request.environment))?;
-            // The point that was shown, whatever was saved meanwhile.
-            (request.dry_run, request.at_revision, request.at_time_us) = (false, at, 0);
+            request.dry_run = false;
+            // The point that was shown, whatever was saved meanwhile. A name's time is exact, and its record may exist in two epochs.
+            if self.name.is_none() {
+                (request.at_revision, request.at_time_us) = (at, 0);
+            }
             outcome = ask(session, &request).await?;
         }
         session.out.show(&document(&outcome, &request), |out| people(out, &outcome, &request))

@@ -12,24 +12,33 @@ use serde_json::json;
 use storage_backup::{BackupSet, Entry, RealDisk, Store, check_entry};
 use storage_crypto::hex;
 
-use super::{at_home, refused, set_of, show};
+use super::{at_home, names, refused, set_of, show};
 use crate::{
     exit::{Doing, Exit, Failure},
     settings::Session,
 };
 
 /// Has the node put it where its settings say.
-pub(super) async fn there(session: &Session, incremental: bool) -> Result<(), Failure> {
+pub(super) async fn there(session: &Session, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
+    if let Some(name) = name {
+        names::check_unused(session, None, name).await?;
+    }
     let client = session.client().await?;
     let answer = client.snapshots().save_to_store(v1::SaveToStoreRequest { incremental }).await;
     let answer = answer.doing(|| "save a snapshot".to_owned())?;
     let entry = show::entries(&[answer.entry])?.remove(0);
-    said(session, &entry, &answer.place, &answer.note)
+    if let Some(name) = name {
+        names::put(session, None, name, &entry.file).await?;
+    }
+    said(session, &entry, &answer.place, &answer.note, name)
 }
 
 /// Fetches it from the node that answers, checks it, and puts it where it is wished.
-pub(super) async fn here(session: &Session, place: &str, incremental: bool) -> Result<(), Failure> {
+pub(super) async fn here(session: &Session, place: &str, incremental: bool, name: Option<&str>) -> Result<(), Failure> {
     let store = Store::open(&at_home(place)).map_err(refused)?;
+    if let Some(name) = name {
+        names::check_unused(session, Some(&store), name).await?;
+    }
     let set = set_of(&store).await?;
     let client = session.client().await?;
     let set = if incremental { own(&client, set).await? } else { BackupSet::default() };
@@ -44,7 +53,10 @@ pub(super) async fn here(session: &Session, place: &str, incremental: bool) -> R
     }
     check_entry(&RealDisk, &partial.path, &entry, None, None, |_| ()).map_err(|fault| broken(&fault))?;
     store.take(&partial.path, &entry, signed, |_| ()).await.map_err(refused)?;
-    said(session, &entry, store.place(), &note)
+    if let Some(name) = name {
+        names::put(session, Some(&store), name, &entry.file).await?;
+    }
+    said(session, &entry, store.place(), &note, name)
 }
 
 /// What the cluster that is asked has in a set: others may save to the same place.
@@ -99,12 +111,12 @@ fn broken(why: &dyn std::fmt::Display) -> Failure {
         .next("try again, or ask another node with --addr")
 }
 
-fn said(session: &Session, entry: &Entry, place: &str, note: &str) -> Result<(), Failure> {
+fn said(session: &Session, entry: &Entry, place: &str, note: &str, name: Option<&str>) -> Result<(), Failure> {
     if !note.is_empty() {
         session.out.note(note);
     }
-    let document = json!({ "place": place, "note": note, "snapshot": entry });
-    let sentence = format!(
+    let mut document = json!({ "place": place, "note": note, "snapshot": entry });
+    let mut sentence = format!(
         "{} at record {}, {} secrets, {} bytes: {} in {place}",
         entry.kind.word(),
         entry.revision,
@@ -112,6 +124,10 @@ fn said(session: &Session, entry: &Entry, place: &str, note: &str) -> Result<(),
         entry.bytes,
         entry.file
     );
+    if let Some(name) = name {
+        document["name"] = name.into();
+        sentence.push_str(&format!(", named {name}"));
+    }
     session.out.done(&document, &sentence)
 }
 

@@ -6,7 +6,7 @@ use proto_client::v1;
 use serde_json::{Value, json};
 use storage_backup::{BackupSet, Entry, EntryKind};
 
-use super::{existing, set_of};
+use super::{existing, names, set_of};
 use crate::{
     exit::{Doing, Exit, Failure},
     output::{table, time},
@@ -20,14 +20,15 @@ struct About {
     failing: bool,
     saved: Option<String>,
     drill: Option<String>,
+    names: Vec<v1::SnapshotName>,
 }
 
 pub(super) async fn list(session: &Session, from: Option<&str>) -> Result<(), Failure> {
     let (set, about) = match from {
         Some(place) => {
             let store = existing(place)?;
-            let about =
-                About { place: store.place().to_owned(), signer: String::new(), failing: false, saved: None, drill: None };
+            let (place, names) = (store.place().to_owned(), names::list(session, Some(&store)).await?);
+            let about = About { place, signer: String::new(), failing: false, saved: None, drill: None, names };
             (set_of(&store).await?, about)
         }
         None => of_node(session).await?,
@@ -43,8 +44,9 @@ async fn of_node(session: &Session) -> Result<(BackupSet, About), Failure> {
     set.strays = answer.strays;
     let age = |ms: u64| format!("{} ago", time::span(ms));
     let drill = answer.drill_age_ms.map(|ms| format!("{}, {}", age(ms), if answer.drill_passed { "passed" } else { "failed" }));
-    let about =
-        About { place: answer.place, signer: answer.signer, failing: answer.failing, saved: answer.saved_age_ms.map(age), drill };
+    let names = if answer.has_names { names::list(session, None).await? } else { Vec::new() };
+    let saved = answer.saved_age_ms.map(age);
+    let about = About { place: answer.place, signer: answer.signer, failing: answer.failing, saved, drill, names };
     Ok((set, about))
 }
 
@@ -60,6 +62,7 @@ fn document(set: &BackupSet, about: &About) -> Value {
     json!({
         "place": about.place,
         "snapshots": set.entries,
+        "names": about.names.iter().map(|named| json!({ "name": named.name, "file": named.file })).collect::<Vec<_>>(),
         "orphans": orphans,
         "strays": set.strays,
         "bad": set.bad.iter().map(|(name, why)| json!({ "entry": name, "why": why })).collect::<Vec<_>>(),
@@ -84,6 +87,10 @@ fn people(out: &mut dyn Write, set: &BackupSet, about: &About) -> io::Result<()>
     )?;
     writeln!(out)?;
     rows(out, &set.entries)?;
+    if !about.names.is_empty() {
+        writeln!(out)?;
+        table::rows(out, &["NAME", "FILE"], about.names.iter().map(|named| [named.name.clone(), named.file.clone()]))?;
+    }
     for orphan in set.orphans() {
         writeln!(out, "warning: {} cannot be used: the snapshot that it builds on is missing", orphan.file)?;
     }

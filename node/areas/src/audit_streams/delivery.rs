@@ -1,0 +1,172 @@
+//! The leader's task for each stream. It reads committed records, so no request ever waits for it.
+//!
+//! A round sends records for a few seconds, confirms them, and saves the cursor on the log. After an error the task goes back to the last
+//! confirmed record, and a new leader to the saved cursor. So a receiver may see records again, but never a gap.
+
+use super::receiver::Receiver;
+use crate::feature::FeatureContext;
+use node_domain::Command;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::audit_streams::{AuditStreamsUpkeep, Stream};
+use node_domain::command::Upkeep;
+use node_domain::ids::Revision;
+use node_services::api::audit::Feed;
+use node_services::request::ServiceContext;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+
+/// How often tasks are started and stopped.
+const SUPERVISE_PERIOD: Duration = Duration::from_millis(250);
+/// How long a stream that has caught up collects new records.
+const POLL_PERIOD: Duration = Duration::from_millis(200);
+const ROUND: Duration = Duration::from_secs(5);
+const RETRY_MIN: Duration = Duration::from_millis(500);
+const RETRY_MAX: Duration = Duration::from_secs(15);
+/// Consecutive failures before one is recorded. That record must be delivered too, so a receiver that drops every other connection would
+/// otherwise keep an idle cluster writing.
+const FAILURES_UNRECORDED: u32 = 2;
+/// Most errors that one leader records about one outage.
+const ERRORS_RECORDED_MAX: u32 = 3;
+const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs one task for each version of a stream, while this node leads.
+pub(super) async fn supervise(FeatureContext { services, replica, .. }: FeatureContext) {
+    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Revision, AbortHandle>::new());
+    loop {
+        sleep(SUPERVISE_PERIOD).await;
+        let (view, leads) = (services.view(), replica.leads());
+        let wanted: Vec<&Stream> = view.state.areas().audit_streams.all().filter(|_| leads).collect();
+        running.retain(|version, task| {
+            let is_wanted = wanted.iter().any(|stream| stream.version == *version);
+            if !is_wanted {
+                task.abort();
+            }
+            is_wanted && !task.is_finished()
+        });
+        while tasks.try_join_next().is_some() {}
+        for stream in wanted {
+            running.entry(stream.version).or_insert_with(|| tasks.spawn(Delivery::new(services.clone(), stream.clone()).run()));
+        }
+    }
+}
+
+struct Delivery {
+    services: Arc<ServiceContext>,
+    stream: Stream,
+    /// The receiver has all records up to this one.
+    confirmed: u64,
+    failures: u32,
+    errors_recorded: u32,
+}
+
+impl Delivery {
+    fn new(services: Arc<ServiceContext>, stream: Stream) -> Delivery {
+        Delivery { services, confirmed: stream.delivered.0, stream, failures: 0, errors_recorded: 0 }
+    }
+
+    async fn run(mut self) {
+        loop {
+            let Err(error) = self.deliver().await;
+            self.save_cursor().await;
+            self.failures = self.failures.saturating_add(1);
+            if self.failures > FAILURES_UNRECORDED {
+                self.record_failure(error).await;
+            }
+            sleep((RETRY_MIN * (1 << (self.failures - 1).min(8))).min(RETRY_MAX)).await;
+        }
+    }
+
+    async fn deliver(&mut self) -> Result<Infallible, String> {
+        let mut receiver = Receiver::new(&self.services, &self.stream)?;
+        let mut feed = Feed::new(self.services.clone());
+        loop {
+            while self.newest() <= self.confirmed {
+                sleep(POLL_PERIOD).await;
+            }
+            self.round(&mut feed, &mut receiver).await?;
+            self.save_cursor().await;
+        }
+    }
+
+    async fn round(&mut self, feed: &mut Feed, receiver: &mut Receiver) -> Result<(), String> {
+        let (began, mut sent) = (Instant::now(), self.confirmed);
+        while began.elapsed() < ROUND {
+            let newest = self.newest();
+            if sent < newest {
+                self.check_available(sent + 1)?;
+                let records =
+                    feed.read(sent + 1, self.services.sealing.cluster()).await.map_err(|refused| refused.to_string())?;
+                if let Some(last) = records.last() {
+                    let is_confirmed = receiver.send(&records).await?;
+                    let kind = self.stream.destination.kind.word();
+                    ::metrics::counter!("holdfast_audit_stream_records_total", "kind" => kind).increment(records.len() as u64);
+                    sent = last.seq;
+                    if is_confirmed {
+                        self.confirm(sent);
+                    }
+                    if sent < newest {
+                        continue;
+                    }
+                }
+            }
+            sleep(POLL_PERIOD).await;
+        }
+        receiver.confirm().await?;
+        self.confirm(sent);
+        Ok(())
+    }
+
+    fn newest(&self) -> u64 {
+        self.services.view().state.revision().0
+    }
+
+    fn confirm(&mut self, through: u64) {
+        (self.confirmed, self.failures, self.errors_recorded) = (through, 0, 0);
+    }
+
+    /// A stream never skips a record by itself.
+    fn check_available(&self, next: u64) -> Result<(), String> {
+        let first = self.services.archive.first_seq();
+        if next >= first {
+            return Ok(());
+        }
+        Err(format!(
+            "the leader does not have record {next} yet, as its journal starts at {first}. If the earlier records are lost, write the \
+             stream again with --from-seq {first}"
+        ))
+    }
+
+    async fn save_cursor(&self) {
+        let (view, through) = (self.services.view(), Revision(self.confirmed));
+        let streams = &view.state.areas().audit_streams;
+        let current = streams.get(self.stream.name.as_str()).filter(|current| current.version == self.stream.version);
+        if current.is_some_and(|current| streams.pending(current, through) > 0) {
+            self.submit(AuditStreamsUpkeep::Delivered { name: self.stream.name.clone(), version: self.stream.version, through })
+                .await;
+        }
+    }
+
+    async fn record_failure(&mut self, error: String) {
+        let view = self.services.view();
+        let Some(current) = view.state.areas().audit_streams.get(self.stream.name.as_str()) else { return };
+        let is_news =
+            current.failure.as_ref().is_none_or(|known| known.error != error && self.errors_recorded < ERRORS_RECORDED_MAX);
+        if is_news && current.version == self.stream.version {
+            self.errors_recorded += 1;
+            tracing::warn!(stream = %current.name, error, "an audit stream cannot deliver; it will be retried");
+            self.submit(AuditStreamsUpkeep::Failed { name: current.name.clone(), version: current.version, error }).await;
+        }
+    }
+
+    /// A report that is lost is made again after the next round, or by the next leader.
+    async fn submit(&self, report: AuditStreamsUpkeep) {
+        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::AuditStreams(report))));
+        if let Err(lost) = self.services.submit_here("audit-streams", command, SUBMIT_TIMEOUT).await {
+            tracing::debug!(stream = %self.stream.name, %lost, "the state of an audit stream was not saved");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The gRPC service `AuditRetention`. The archive in `node-core` enforces the settings.
+
+use super::service::audit_streams;
+use node_domain::Rejection;
+use node_domain::areas::audit_streams::AuditStreamsCommand;
+use node_domain::ids::EnvironmentName;
+use node_domain::operation::Operation;
+use node_services::request::{Call, Done, Reply, ServiceContext, served};
+use proto::v1;
+use std::sync::Arc;
+
+pub(super) struct RetentionService(pub(super) Arc<ServiceContext>);
+
+served! {
+    audit_retention_server::AuditRetention for RetentionService {
+        set(v1::SetAuditRetentionRequest) -> v1::AuditRetentionSettings;
+        get(v1::GetAuditRetentionRequest) -> v1::AuditRetentionSettings;
+    }
+}
+
+impl RetentionService {
+    async fn set(&self, call: Call<v1::SetAuditRetentionRequest>) -> Reply<v1::AuditRetentionSettings> {
+        let (caller, message) = self.0.receive_change(call, Operation::AuditRetentionSet);
+        let environment = EnvironmentName::parse(&message.environment).map_err(Rejection::from);
+        let command = environment
+            .map(|environment| audit_streams(AuditStreamsCommand::SetRetention { environment, keep_ms: message.keep_ms }));
+        let mut settings = self.show(&self.0.submit(&caller, &message, command).await?);
+        // The permission covers one environment.
+        settings.environments.retain(|setting| setting.environment == message.environment);
+        Ok(settings)
+    }
+
+    async fn get(&self, call: Call<v1::GetAuditRetentionRequest>) -> Reply<v1::AuditRetentionSettings> {
+        let (caller, message) = self.0.receive(call, Operation::AuditRetentionRead);
+        Ok(self.show(&self.0.submit(&caller, &message, Ok(audit_streams(AuditStreamsCommand::ReadRetention))).await?))
+    }
+
+    fn show(&self, done: &Done) -> v1::AuditRetentionSettings {
+        let settings = done.view.state.areas().audit_streams.retention_ms();
+        let environments =
+            settings.map(|(name, keep_ms)| v1::EnvironmentAuditRetention { environment: name.to_string(), keep_ms });
+        v1::AuditRetentionSettings { keep_ms: self.0.archive.keep_ms(), environments: environments.collect(), index: done.index }
+    }
+}

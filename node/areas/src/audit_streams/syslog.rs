@@ -1,0 +1,38 @@
+//! Records as RFC 5424 messages. The text of a message is the record's JSON.
+
+use super::target::Target;
+use node_adapters::syslog::Syslog;
+use node_services::api::audit::FeedRecord;
+use serde_json::json;
+
+/// The facility "log audit".
+const FACILITY: u8 = 13;
+const WARNING: u8 = 4;
+const INFORMATIONAL: u8 = 6;
+/// With its header, a message stays below rsyslog's default limit of 8,096 bytes. A longer one would be truncated.
+const TEXT_BYTES_MAX: usize = 7800;
+const MESSAGE_ID_BYTES_MAX: usize = 32;
+
+pub(super) fn sender(target: &Target) -> Result<Syslog, String> {
+    if target.address.contains(['/', '@']) {
+        return Err(
+            "give the syslog receiver as host:port, such as siem.example.com:6514; it is always reached over TLS".to_owned()
+        );
+    }
+    let ca_pem = Some(target.ca_pem.clone()).filter(|pem| !pem.is_empty());
+    let identity = Some((target.client_certificate.as_str(), target.private_key.as_str())).filter(|(pem, _)| !pem.is_empty());
+    Syslog::new(&target.address, ca_pem, identity).map_err(|fault| fault.to_string())
+}
+
+pub(super) fn message(record: &FeedRecord, node_id: u64) -> String {
+    let field = |name: &str| record.document[name].as_str().unwrap_or("-");
+    let severity = if matches!(field("outcome"), "denied" | "violation") { WARNING } else { INFORMATIONAL };
+    let (priority, time, operation) = (FACILITY * 8 + severity, field("time"), field("operation"));
+    let mut text = record.document.to_string();
+    if text.len() > TEXT_BYTES_MAX {
+        let mut document = record.document.clone();
+        document["detail"] = json!({ "omitted_bytes": document["detail"].to_string().len() });
+        text = document.to_string();
+    }
+    format!("<{priority}>1 {time} node-{node_id} holdfast - {operation:.MESSAGE_ID_BYTES_MAX$} - {text}")
+}

@@ -1,0 +1,113 @@
+//! One file of the audit backup.
+//!
+//! ```text
+//! audit/CLUSTER/FIRST-LAST-EPOCH.records      "HFJC" | encrypted blob of one journal block
+//! ```
+//! The epoch is that of the cluster that wrote the file. The blob is bound to the three numbers, so a renamed file does not open.
+
+use crate::archive::Archive;
+use node_domain::ids::ClusterId;
+use storage::journal::Block;
+use storage_backup::{Store, StoreError};
+use storage_crypto::hex;
+use storage_crypto::key::Key;
+use storage_crypto::sealed::{self, Binding, Purpose};
+
+const MAGIC: &[u8; 4] = b"HFJC";
+const EXTENSION: &str = ".records";
+/// No file that a node writes comes near these. They bound the memory that a foreign file can ask for.
+const BYTES_MAX: u64 = 128 << 20;
+const RECORDS_MAX: u64 = 1 << 20;
+
+/// A file, as its name describes it. Files sort by their first record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CopyFile {
+    pub(super) first: u64,
+    pub(super) last: u64,
+    pub(super) epoch: u32,
+    pub(super) bytes: u64,
+}
+
+impl CopyFile {
+    pub(super) fn records(&self) -> u64 {
+        self.last - self.first + 1
+    }
+
+    pub(super) fn path(&self, cluster: &ClusterId) -> String {
+        format!("{}/{:020}-{:020}-{}{EXTENSION}", folder(cluster), self.first, self.last, self.epoch)
+    }
+
+    fn parse(name: &str, bytes: u64) -> Option<CopyFile> {
+        let (first, rest) = name.strip_suffix(EXTENSION)?.split_once('-')?;
+        let (last, epoch) = rest.split_once('-')?;
+        let file = CopyFile { first: first.parse().ok()?, last: last.parse().ok()?, epoch: epoch.parse().ok()?, bytes };
+        let is_possible = file.first > 0 && file.last < u64::MAX && file.last.checked_sub(file.first)? < RECORDS_MAX;
+        is_possible.then_some(file)
+    }
+
+    fn binding(&self) -> Binding {
+        Binding::new(Purpose::JournalBlock).bytes(MAGIC).u64(self.first).u64(self.last).u64(self.epoch.into())
+    }
+}
+
+/// The files of one cluster, sorted.
+pub(crate) async fn list(store: &Store, cluster: &ClusterId) -> Result<Vec<CopyFile>, StoreError> {
+    let objects = store.list_folder(Some(&folder(cluster))).await?;
+    let mut files: Vec<_> = objects.iter().filter_map(|(name, bytes)| CopyFile::parse(name, *bytes)).collect();
+    files.sort_unstable();
+    Ok(files)
+}
+
+fn folder(cluster: &ClusterId) -> String {
+    format!("audit/{}", hex::encode(cluster))
+}
+
+impl Archive {
+    /// Encrypts a block that is not empty, and writes it to the store.
+    pub(super) async fn write_copy(&self, store: &Store, epoch: u32, block: Block) -> Result<CopyFile, String> {
+        let file = CopyFile { first: block.first_seq, last: block.next_seq() - 1, epoch, bytes: 0 };
+        let (key, sealing) = (self.copy_key(), self.engine.sealing.clone());
+        let encrypt = move || [&MAGIC[..], &sealed::seal(&key, 0, &file.binding(), &block.encode(), sealing.entropy())].concat();
+        let contents = raft::offload(encrypt).await.map_err(|error| error.to_string())?;
+        let bytes = contents.len() as u64;
+        store.put_object(&file.path(&self.engine.sealing.cluster()), contents).await.map_err(|error| error.to_string())?;
+        Ok(CopyFile { bytes, ..file })
+    }
+
+    /// Reads a file. A member of this cluster wrote its records, but they may be those of another epoch.
+    pub(super) async fn read_copy(&self, store: &Store, file: CopyFile) -> Result<Block, String> {
+        let path = file.path(&self.engine.sealing.cluster());
+        let damaged = |why: &str| format!("{path} in {} was changed or damaged: {why}", store.place());
+        if file.bytes > BYTES_MAX {
+            return Err(damaged("it is too large"));
+        }
+        let (contents, key) = (store.get_object(&path).await.map_err(|error| error.to_string())?, self.copy_key());
+        let decrypt = move || {
+            let blob = contents.strip_prefix(MAGIC).ok_or("it is not a copy of audit records")?;
+            let plain = sealed::open_bulk(&key, &file.binding(), blob).map_err(|error| error.to_string())?;
+            Block::from_encoded(file.first, file.records() as u32, &plain)
+        };
+        raft::offload(decrypt).await.map_err(|error| error.to_string())?.map_err(|why: String| damaged(&why))
+    }
+
+    /// The identity key never rotates, so every later seal of the cluster opens every copy.
+    fn copy_key(&self) -> Key {
+        self.identity_key.derive("holdfast/v1/audit-backup", &self.engine.sealing.cluster())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_reads_back_and_impossible_ones_are_ignored() {
+        let file = CopyFile { first: 7, last: 90, epoch: 3, bytes: 5 };
+        let path = file.path(&[1; 16]);
+        assert_eq!(path, "audit/01010101010101010101010101010101/00000000000000000007-00000000000000000090-3.records");
+        assert_eq!(CopyFile::parse(path.rsplit('/').next().unwrap(), 5), Some(file));
+        for name in ["0-1-1.records", "9-8-1.records", "1-99999999-1.records", "1-2.records", "1-2-1.records#1", "notes.txt"] {
+            assert_eq!(CopyFile::parse(name, 5), None, "{name}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The audit backup: a continuous copy of the journal in the backup store, from which a restored cluster gets its history back.
+//!
+//! Unlike the archive, it is not on the log: it must be found when all nodes are lost, and an idle cluster must stay idle. File names
+//! say what a file holds ([`file`]), and the hash chain proves it. The leader writes ([`upload`]). A node whose journal starts late puts
+//! the older records in front ([`reattach`]). Records after a restore point belong to no journal, but can be searched ([`unrestored`]).
+
+mod coverage;
+mod file;
+mod reattach;
+mod unrestored;
+mod upload;
+
+pub(crate) use coverage::oldest_copied;
+pub(crate) use file::list;
+pub use unrestored::UnrestoredSearch;
+pub use upload::keep_copying;
+
+use file::CopyFile;
+use parking_lot::Mutex;
+use storage_backup::Store;
+use tokio::time::Instant;
+
+/// A file in the data directory, with the location that the node was restored from.
+pub(crate) const RESTORED_FROM: &str = "restored-from";
+
+/// What one node knows of the audit backup.
+#[derive(Default)]
+pub(super) struct Backup {
+    /// The files in `backup.to`. Holding the lock is the permission to upload.
+    uploaded: tokio::sync::Mutex<Option<Listing<CopyFile>>>,
+    /// The files in all locations that records can be read from.
+    readable: Mutex<Option<Listing<(Store, CopyFile)>>>,
+    status: Mutex<BackupStatus>,
+}
+
+/// How the audit backup works on this node.
+#[derive(Clone, Debug, Default)]
+pub struct BackupStatus {
+    /// Why new records are not copied. Only the leader has one.
+    pub upload_error: Option<String>,
+    /// Why records from before a restore are not reattached.
+    pub reattach_error: Option<String>,
+}
+
+#[derive(Clone)]
+struct Listing<T> {
+    at: Instant,
+    files: Vec<T>,
+}
+
+impl super::Archive {
+    /// Whether records are copied to the backup store as they are written.
+    pub fn has_backup(&self) -> bool {
+        self.has_place() && self.config.copy_every_ms > 0
+    }
+
+    pub fn backup_status(&self) -> BackupStatus {
+        self.backup.status.lock().clone()
+    }
+}

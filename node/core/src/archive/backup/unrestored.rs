@@ -1,0 +1,73 @@
+//! Searches the records that an earlier epoch wrote after the point from which the cluster was restored.
+//!
+//! They show who read what shortly before a disaster. The journal reuses their numbers, so they cannot be reattached.
+
+use super::coverage::Lineage;
+use super::file::CopyFile;
+use crate::archive::{Archive, Unreached};
+use bytes::Bytes;
+use proto_record::leaf::Leaf;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use storage_backup::Store;
+use tokio::sync::OwnedSemaphorePermit;
+
+/// Whether a record is wanted.
+type Filter = Box<dyn Fn(&Leaf<'_>) -> bool + Send + Sync>;
+
+/// A search that continues where it was left.
+pub struct UnrestoredSearch {
+    archive: Arc<Archive>,
+    /// The files that are left, each with the first of its records that no other one has.
+    files: VecDeque<(Store, CopyFile, u64)>,
+    found: VecDeque<(u64, Bytes)>,
+    filter: Filter,
+    oldest_first: bool,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl UnrestoredSearch {
+    /// # Errors
+    /// When this node has no backup store, or cannot list it.
+    pub async fn new(archive: Arc<Archive>, filter: Filter, oldest_first: bool) -> Result<UnrestoredSearch, Unreached> {
+        let permit = archive.readers.clone().try_acquire_owned().map_err(|_| Unreached::Busy)?;
+        let mut listed = archive.readable_files().await.map_err(Unreached::Backup)?;
+        if listed.is_empty() {
+            return Err(Unreached::NoBackup);
+        }
+        listed.sort_by_key(|(_, file)| (file.epoch, file.first));
+        let view = archive.engine.view();
+        let (lineage, mut taken, mut files) = (Lineage::of(&view.state), BTreeMap::new(), Vec::new());
+        for (store, file) in listed {
+            let Some(shared) = lineage.shared_with(file.epoch) else { continue };
+            let last: &mut u64 = taken.entry(file.epoch).or_insert(shared);
+            if file.last > *last {
+                files.push((store, file, std::mem::replace(last, file.last) + 1));
+            }
+        }
+        if !oldest_first {
+            files.reverse();
+        }
+        Ok(UnrestoredSearch { archive, files: files.into(), found: VecDeque::new(), filter, oldest_first, _permit: permit })
+    }
+
+    /// The next records that match, at most `most`; perhaps none yet. `None` at the end.
+    ///
+    /// # Errors
+    /// When a file cannot be read.
+    pub async fn next(&mut self, most: usize) -> Result<Option<Vec<(u64, Bytes)>>, Unreached> {
+        if self.found.is_empty() {
+            let Some((store, file, from)) = self.files.pop_front() else { return Ok(None) };
+            let block = self.archive.read_copy(&store, file).await.map_err(Unreached::Backup)?;
+            for (seq, bytes) in (block.first_seq..).zip(block.leaves).filter(|(seq, _)| *seq >= from) {
+                let leaf = Leaf::decode(&bytes).map_err(|error| Unreached::Backup(format!("record {seq}: {error}")))?;
+                match ((self.filter)(&leaf), self.oldest_first) {
+                    (true, true) => self.found.push_back((seq, bytes)),
+                    (true, false) => self.found.push_front((seq, bytes)),
+                    (false, _) => {}
+                }
+            }
+        }
+        Ok(Some(self.found.drain(..most.min(self.found.len())).collect()))
+    }
+}

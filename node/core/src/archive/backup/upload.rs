@@ -1,0 +1,123 @@
+//! Copies new records to the backup store.
+
+use super::Listing;
+use super::coverage::{FILE_RECORDS, Lineage, Upload};
+use super::file::list;
+use crate::archive::Archive;
+use crate::backups::AuditBackup;
+use futures::future::BoxFuture;
+use raft::Replica;
+use std::sync::Arc;
+use std::time::Duration;
+use storage::journal::{Block, Journal, JournalError};
+use tokio::time::Instant;
+
+/// Most bytes of new records in one file.
+const NEW_BYTES_MAX: usize = 16 << 20;
+/// The store is listed again after this time, so that deleted files are noticed and replaced.
+const LISTING_AGE_MAX: Duration = Duration::from_secs(600);
+/// How long one file may take, and how long a snapshot waits for its records.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Copies records while this node leads. It writes no record itself.
+pub async fn keep_copying(archive: Arc<Archive>, replica: Replica) {
+    if !archive.has_backup() {
+        return;
+    }
+    let mut complete_at = Instant::now();
+    loop {
+        tokio::time::sleep(Duration::from_millis(archive.config.copy_every_ms)).await;
+        let (began, through) = (Instant::now(), archive.engine.view().state.revision().0);
+        let mut copied = Ok(true);
+        while copied == Ok(true) && replica.leads() {
+            copied = archive.upload_in_time(through).await;
+            metrics::gauge!("holdfast_audit_backup_lag_seconds").set(complete_at.elapsed().as_secs_f64());
+        }
+        if !replica.leads() {
+            // The next leader changes the files.
+            *archive.backup.uploaded.lock().await = None;
+        }
+        let error = copied.err();
+        if error.is_none() {
+            complete_at = began;
+            metrics::gauge!("holdfast_audit_backup_lag_seconds").set(0.0);
+        }
+        let before = std::mem::replace(&mut archive.backup.status.lock().upload_error, error.clone());
+        if let (None, Some(why)) = (before, error) {
+            tracing::warn!(why, "audit records could not be copied to the backup store; it will be retried");
+        }
+    }
+}
+
+/// A snapshot waits for this, because history is reattached from the snapshot's record backwards.
+impl AuditBackup for Archive {
+    fn copy_through(&self, through: u64) -> BoxFuture<'_, Result<(), String>> {
+        let copying = async move {
+            // Any node can be asked for a snapshot, and only the leader's listing is current.
+            *self.backup.uploaded.lock().await = None;
+            while self.has_backup() && self.upload(through).await? {}
+            Ok::<_, String>(())
+        };
+        Box::pin(async move {
+            tokio::time::timeout(TIMEOUT, copying).await.unwrap_or_else(|_| Err("they are still being copied".to_owned()))
+        })
+    }
+}
+
+impl Archive {
+    async fn upload_in_time(&self, through: u64) -> Result<bool, String> {
+        let uploaded = tokio::time::timeout(TIMEOUT, self.upload(through)).await;
+        uploaded.unwrap_or_else(|_| Err(format!("the backup store did not answer within {} s", TIMEOUT.as_secs())))
+    }
+
+    /// Writes one file if a record up to `through` is in none, and returns whether it did.
+    async fn upload(&self, through: u64) -> Result<bool, String> {
+        let (view, head) = (self.engine.view(), self.engine.journal.head());
+        if !view.state.is_founded() || head.is_empty() {
+            return Ok(false);
+        }
+        let (lineage, cluster) = (Lineage::of(&view.state), view.state.cluster());
+        let mut uploaded = self.backup.uploaded.lock().await;
+        // Taken out, so that the store is listed again after an error or a timeout.
+        let mut listing = match uploaded.take().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX) {
+            Some(listing) => listing,
+            None => {
+                let store = self.place.store().await.map_err(|error| error.to_string())?;
+                Listing { at: Instant::now(), files: list(&store, cluster).await.map_err(|error| error.to_string())? }
+            }
+        };
+        let end = head.next_seq.min(through + 1);
+        let Some(Upload { next, replaces }) = lineage.next_upload(&listing.files, head.first_seq..end) else {
+            *uploaded = Some(listing);
+            return Ok(false);
+        };
+        let (journal, first) = (self.engine.journal.clone(), replaces.first().map_or(next, |file| file.first));
+        let block = raft::offload(move || read_block(&journal, first, next, end)).await.map_err(|error| error.to_string())?;
+        let block = block.map_err(|error| error.to_string())?;
+        let store = self.place.store().await.map_err(|error| error.to_string())?;
+        let written = self.write_copy(&store, lineage.epoch, block).await?;
+        for file in &replaces {
+            // With Object Lock, or credentials that cannot delete, the small files stay. They do no harm.
+            if let Err(error) = store.delete_object(&file.path(cluster)).await {
+                tracing::debug!(%error, "merged copies of audit records were not deleted");
+                break;
+            }
+        }
+        listing.files.retain(|file| !replaces.contains(file));
+        listing.files.push(written);
+        listing.files.sort_unstable();
+        *uploaded = Some(listing);
+        Ok(true)
+    }
+}
+
+/// All records `first..next`, and as many of `next..end` as a file takes, but at least one.
+fn read_block(journal: &Journal, first: u64, next: u64, end: u64) -> Result<Block, JournalError> {
+    let merged = if first < next { journal.read(first, (next - first) as usize, usize::MAX)? } else { Vec::new() };
+    let new = journal.read(next, (end - next).min(FILE_RECORDS) as usize, NEW_BYTES_MAX)?;
+    let Some(chain_after) = new.last().map(|record| record.chain).filter(|_| merged.len() as u64 == next - first) else {
+        return Err(JournalError::NotKept { seq: next, first_seq: journal.first_seq() });
+    };
+    let leaves = merged.into_iter().chain(new).map(|record| record.leaf).collect();
+    Ok(Block { first_seq: first, leaves, chain_before: journal.link_before(first)?, chain_after })
+}

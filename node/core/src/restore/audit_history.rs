@@ -1,0 +1,48 @@
+//! What a restore needs from the backup store besides snapshots: the audit backup, and names.
+
+use super::Point;
+use crate::archive::backup::{list, oldest_copied};
+use crate::repair::records::is_beginning;
+use node_domain::State;
+use node_domain::ids::ClusterId;
+use serde::Serialize;
+use std::path::Path;
+use storage_backup::Store;
+use storage_crypto::hex;
+
+/// The audit records that the restored cluster will reattach, judged by the names of their files.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct AuditHistory {
+    /// The oldest of them. It is the record after the restore point if there are none.
+    pub first: u64,
+    /// Whether they are all that the nodes had: earlier ones are archived, or there never were any.
+    pub complete: bool,
+}
+
+/// `None` if the location has no audit backup of this cluster.
+pub(super) async fn find(place: &str, state: &State) -> Result<Option<AuditHistory>, String> {
+    let store = Store::open(place).map_err(|error| error.to_string())?;
+    let files = list(&store, state.cluster()).await.map_err(|error| error.to_string())?;
+    let unarchived = state.areas().archive.newest().0 + 1;
+    let first = oldest_copied(&files, state).max(unarchived);
+    let complete = first == unarchived || is_beginning(first, state.recovery().timelines());
+    Ok((!files.is_empty()).then_some(AuditHistory { first, complete }))
+}
+
+/// The point of a named snapshot. It is a time, because a later epoch may have the same record number.
+pub(super) async fn named_point(place: &str, cluster: &ClusterId, name: &str) -> Result<Point, String> {
+    if !place.contains(':') && !Path::new(place).is_dir() {
+        return Err(format!("there is no directory {place}: is its volume mounted?"));
+    }
+    let store = Store::open(place).map_err(|error| error.to_string())?;
+    let mut names = store.names().await.map_err(|error| error.to_string())?;
+    names.retain(|known| known.cluster == hex::encode(cluster));
+    let Some(named) = names.iter().find(|known| known.name == name) else {
+        return Err(format!(
+            "no snapshot of this cluster is named {name:?}; `holdfast snapshot list --from {place}` shows the names"
+        ));
+    };
+    let set = store.set().await.map_err(|error| error.to_string())?;
+    let entry = set.entries.iter().find(|entry| named.is_of(entry));
+    entry.map(|entry| Point::Time(entry.stamp_us)).ok_or_else(|| format!("{}, the snapshot named {name}, is missing", named.file))
+}

@@ -1,0 +1,71 @@
+//! What callers and the leader ask of audit streams.
+
+use super::{Destination, RETENTION_FOLDER, STREAMS_FOLDER, retention_path, snapshot_name_path, stream_path};
+use crate::areas::Described;
+use crate::ids::{EnvironmentName, IdentityName, Revision};
+use crate::operation::Operation;
+use serde::{Deserialize, Serialize};
+
+/// What callers with a token ask.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum AuditStreamsCommand {
+    /// Without `from`, a new stream starts at this request, and an existing one keeps its cursor.
+    Put {
+        name: IdentityName,
+        description: String,
+        destination: Destination,
+        from: Option<Revision>,
+    },
+    List,
+    Delete {
+        name: IdentityName,
+    },
+    /// A `keep_ms` of 0 removes the setting.
+    SetRetention {
+        environment: EnvironmentName,
+        keep_ms: u64,
+    },
+    ReadRetention,
+    /// Names are stored beside the snapshots, because they must outlive the cluster. The log only authorizes and records the change.
+    NameSnapshot {
+        name: String,
+    },
+    UnnameSnapshot {
+        name: String,
+    },
+}
+
+/// What the leader reports about the stream `name`, as the record `version` wrote it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum AuditStreamsUpkeep {
+    Delivered { name: IdentityName, version: Revision, through: Revision },
+    Failed { name: IdentityName, version: Revision, error: String },
+}
+
+impl Described for AuditStreamsCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        use AuditStreamsCommand as C;
+        let (operation, subject) = match self {
+            C::Put { name, .. } => (Operation::AuditStreamPut, stream_path(name.as_str())),
+            C::List => (Operation::AuditStreamList, STREAMS_FOLDER.to_owned()),
+            C::Delete { name } => (Operation::AuditStreamDelete, stream_path(name.as_str())),
+            C::SetRetention { environment, .. } => (Operation::AuditRetentionSet, retention_path(environment.as_str())),
+            C::ReadRetention => (Operation::AuditRetentionRead, RETENTION_FOLDER.to_owned()),
+            C::NameSnapshot { name } => (Operation::SnapshotName, snapshot_name_path(name)),
+            C::UnnameSnapshot { name } => (Operation::SnapshotUnname, snapshot_name_path(name)),
+        };
+        (operation, String::new(), subject)
+    }
+}
+
+impl Described for AuditStreamsUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        let (operation, name) = match self {
+            AuditStreamsUpkeep::Delivered { name, .. } => (Operation::AuditStreamDelivered, name),
+            AuditStreamsUpkeep::Failed { name, .. } => (Operation::AuditStreamFailed, name),
+        };
+        (operation, String::new(), stream_path(name.as_str()))
+    }
+}

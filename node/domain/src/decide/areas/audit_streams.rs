@@ -1,0 +1,126 @@
+//! The rules of audit streams, audit retention and snapshot names.
+
+use crate::areas::audit_streams::{AuditStreamsCommand, AuditStreamsEvent, AuditStreamsUpkeep, Destination, Stream, StreamKind};
+use crate::areas::{AreaEvent, Described};
+use crate::decide::{Answer, Context, Decided, Desk};
+use crate::event::Event;
+use crate::ids::{IdentityName, Revision};
+use crate::limits;
+use crate::policy::Capability;
+use crate::quoting::holds_token;
+use crate::rejection::Rejection;
+use crate::state::State;
+
+pub(super) fn decide(desk: &Desk<'_>, command: &AuditStreamsCommand) -> Decided {
+    use AuditStreamsCommand as C;
+    let (operation, _, subject) = command.describe();
+    desk.state.check_level(operation)?;
+    desk.permit_system(super::needed(operation)?, &subject)?;
+    let event = match command {
+        C::Put { name, description, destination, from } => {
+            // The receiver gets the whole journal.
+            desk.permit_system(Capability::Audit, "")?;
+            let stream = Box::new(stream(desk, name, description, destination, *from)?);
+            recorded(AuditStreamsEvent::Put { subject, stream, digest: *blake3::hash(&destination.sealed).as_bytes() })
+        }
+        C::Delete { name } => recorded(AuditStreamsEvent::deleted(&existing(desk.state, name)?.name)),
+        C::SetRetention { environment, keep_ms } => {
+            desk.state.environment(environment)?;
+            if *keep_ms > limits::AUDIT_RETENTION_MS_MAX {
+                return Err(Rejection::invalid("the retention of audit records is at most 100 years"));
+            }
+            recorded(AuditStreamsEvent::RetentionSet { subject, environment: environment.clone(), keep_ms: *keep_ms })
+        }
+        C::NameSnapshot { name } | C::UnnameSnapshot { name } => {
+            check_snapshot_name(name)?;
+            Event::Observed { operation, environment: None, subject }
+        }
+        C::List | C::ReadRetention => Event::Observed { operation, environment: None, subject },
+    };
+    Ok((vec![event], Answer::Done))
+}
+
+pub(super) fn upkeep(state: &State, _context: &Context, upkeep: &AuditStreamsUpkeep) -> Decided {
+    let (operation, _, subject) = upkeep.describe();
+    state.check_level(operation)?;
+    let (AuditStreamsUpkeep::Delivered { name, version, .. } | AuditStreamsUpkeep::Failed { name, version, .. }) = upkeep;
+    let (stream, name) = (existing(state, name)?, name.clone());
+    if stream.version != *version {
+        return Err(Rejection::invalid(format!("the audit stream {name} was replaced")));
+    }
+    let event = match upkeep {
+        AuditStreamsUpkeep::Delivered { through, .. } => {
+            if *through > state.revision() || state.areas().audit_streams.pending(stream, *through) == 0 {
+                return Err(Rejection::invalid(format!("record {} does not advance the audit stream {name}", through.0)));
+            }
+            AuditStreamsEvent::Delivered { subject, name, through: *through }
+        }
+        AuditStreamsUpkeep::Failed { error, .. } => {
+            AuditStreamsEvent::Failed { subject, name, error: limits::cut(error.clone(), limits::TEXT_BYTES_MAX) }
+        }
+    };
+    Ok((vec![recorded(event)], Answer::Done))
+}
+
+fn stream(
+    desk: &Desk<'_>,
+    name: &IdentityName,
+    description: &str,
+    destination: &Destination,
+    from: Option<Revision>,
+) -> Result<Stream, Rejection> {
+    let (streams, version) = (&desk.state.areas().audit_streams, desk.seq(0));
+    let old = streams.get(name.as_str());
+    if old.is_none() && streams.all().count() >= limits::AUDIT_STREAMS_MAX {
+        return Err(Rejection::Limit(format!("the limit of {} audit streams is reached: delete one", limits::AUDIT_STREAMS_MAX)));
+    }
+    if description.len().max(destination.address.len()) > limits::TEXT_BYTES_MAX {
+        let most = limits::TEXT_BYTES_MAX;
+        return Err(Rejection::invalid(format!("the address and the description of an audit stream are at most {most} bytes")));
+    }
+    if destination.sealed.len() > limits::AUDIT_STREAM_BYTES_MAX {
+        let most = limits::AUDIT_STREAM_BYTES_MAX;
+        return Err(Rejection::Limit(format!("the credentials and certificates of an audit stream are at most {most} bytes")));
+    }
+    let writes_same_file = |other: &&Stream| {
+        let kinds = [other.destination.kind, destination.kind];
+        other.name != *name && kinds == [StreamKind::File; 2] && other.destination.address == destination.address
+    };
+    if let Some(other) = streams.all().find(writes_same_file) {
+        return Err(Rejection::invalid(format!("the audit stream {} already writes to {}", other.name, destination.address)));
+    }
+    let delivered = match (from, old) {
+        (Some(from), _) if from > version => {
+            return Err(Rejection::invalid(format!("record {} does not exist yet; the next one is {}", from.0, version.0)));
+        }
+        (None, Some(old)) => old.delivered,
+        (from, _) => Revision(from.unwrap_or(version).0.saturating_sub(1)),
+    };
+    let (name, description, destination) = (name.clone(), description.to_owned(), destination.clone());
+    Ok(Stream { name, version, description, destination, delivered, failure: None })
+}
+
+/// The name becomes part of a file name in the backup store.
+fn check_snapshot_name(name: &str) -> Result<(), Rejection> {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
+    if name.is_empty() || name.len() > limits::SNAPSHOT_NAME_BYTES_MAX || !name.chars().all(is_allowed) {
+        let most = limits::SNAPSHOT_NAME_BYTES_MAX;
+        return Err(Rejection::invalid(format!(
+            "a snapshot's name has 1 to {most} letters, digits, dots, dashes or underscores"
+        )));
+    }
+    if holds_token(name) {
+        return Err(Rejection::invalid(
+            "the name contains what looks like a token: choose another name, and revoke the token if it is real",
+        ));
+    }
+    Ok(())
+}
+
+fn existing<'a>(state: &'a State, name: &IdentityName) -> Result<&'a Stream, Rejection> {
+    state.areas().audit_streams.get(name.as_str()).ok_or_else(|| Rejection::not_found("audit stream", name))
+}
+
+fn recorded(event: AuditStreamsEvent) -> Event {
+    Event::Area(AreaEvent::AuditStreams(event))
+}

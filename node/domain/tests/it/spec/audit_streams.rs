@@ -1,0 +1,171 @@
+//! Audit streams and their cursors, audit retention, and snapshot names.
+
+use super::world::HOME;
+use super::*;
+use crate::golden::assert_golden;
+use matrix::samples::Sample;
+use matrix::ways::{Takes, Way};
+use node_domain::areas::audit_streams::{
+    AuditStreamsCommand as C, AuditStreamsEvent, AuditStreamsRow, AuditStreamsUpkeep, Destination, Stream, StreamFailure,
+    StreamKind,
+};
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::ids::{IdentityName, Revision, Stamp};
+use node_domain::operation::Operation;
+use node_domain::state::Piece;
+use node_domain::{Command, Event};
+use proto_record::codec::{self, Kind};
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let sample = match operation {
+        O::AuditStreamPut => {
+            let way = Way { reaches: "the whole journal, to a receiver", takes: Takes::Right(None, "audit") };
+            return Some((Sample::Asked(put_stream("siem", None)), vec![way]));
+        }
+        O::AuditStreamList => Sample::Asked(ask(C::List)),
+        O::AuditStreamDelete => Sample::Asked(with_stream(ask(C::Delete { name: name("siem") }))),
+        O::AuditStreamDelivered => Sample::Itself(with_stream(caught_up("siem"))),
+        O::AuditStreamFailed => Sample::Itself(with_stream(failed("siem"))),
+        O::AuditRetentionSet => Sample::Asked(retention(HOME, 1000)),
+        O::AuditRetentionRead => Sample::Asked(ask(C::ReadRetention)),
+        O::SnapshotName => Sample::Asked(ask(C::NameSnapshot { name: "year-end".into() })),
+        O::SnapshotUnname => Sample::Asked(ask(C::UnnameSnapshot { name: "year-end".into() })),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+#[test]
+fn saved_cursors_alone_never_cause_another_record() {
+    let mut world = given([done(put_stream("one", None)), done(put_stream("two", None)), added("live", 1)]);
+    for stream in ["one", "two"] {
+        world = world.when("nobody", caught_up(stream)).then_is_done();
+    }
+    assert_eq!([pending(&world, "one"), pending(&world, "two")], [0, 0]);
+    assert!(world.clone().when("nobody", caught_up("one")).answer.is_err());
+    let world = world.and(added("live", 2));
+    assert_eq!(pending(&world, "one"), 1);
+    world.when("nobody", caught_up("one")).then_is_done();
+}
+
+#[test]
+fn a_replaced_stream_keeps_its_cursor_and_ignores_reports_about_the_old_receiver() {
+    let mut world = given([done(put_stream("siem", None)), added("live", 1)]);
+    let (cursor, late) = (stream(&world, "siem").delivered, caught_up("siem")(&mut world));
+    let world = world.when("root", put_stream("siem", None)).then_is_done();
+    assert_eq!(stream(&world, "siem").delivered, cursor);
+    let asked = world.when("nobody", Box::new(|_| late)).then_refuses("the audit stream siem was replaced");
+    let world = asked.when("root", put_stream("siem", Some(1))).then_is_done();
+    assert_eq!(stream(&world, "siem").delivered, Revision(0));
+    assert!(world.when("root", put_stream("siem", Some(1_000_000))).answer.is_err());
+}
+
+#[test]
+fn a_failure_is_shown_until_the_cursor_moves() {
+    let world = given([done(put_stream("siem", None))]).when("nobody", failed("siem")).then_is_done();
+    assert_eq!(stream(&world, "siem").failure.as_ref().map(|failure| failure.error.as_str()), Some("refused"));
+    let world = world.when("nobody", caught_up("siem")).then_is_done();
+    assert_eq!(stream(&world, "siem").failure, None);
+}
+
+#[test]
+fn retention_is_set_and_removed_for_an_environment_that_exists() {
+    let settings = |world: &World| world.state.areas().audit_streams.retention_ms().map(|(_, ms)| ms).collect::<Vec<_>>();
+    let world = given([done(retention(HOME, 5)), done(retention(HOME, 7))]);
+    assert_eq!(settings(&world), [7]);
+    assert!(world.clone().when("root", retention("nowhere", 5)).answer.is_err());
+    assert!(settings(&world.and(done(retention(HOME, 0)))).is_empty());
+}
+
+#[test]
+fn the_bytes_of_audit_stream_events_and_rows_never_change() {
+    use AuditStreamsEvent as E;
+    let subject = || "s".to_owned();
+    let stream = |kind| Stream {
+        name: name("siem"),
+        version: Revision(4),
+        description: "d".into(),
+        destination: Destination { kind, ..destination() },
+        delivered: Revision(3),
+        failure: Some(StreamFailure { since: Stamp(2), error: "e".into() }),
+    };
+    let mut events = vec![
+        ("Deleted".to_owned(), E::deleted(&name("siem"))),
+        ("Delivered".to_owned(), E::Delivered { subject: subject(), name: name("siem"), through: Revision(9) }),
+        ("Failed".to_owned(), E::Failed { subject: subject(), name: name("siem"), error: "e".into() }),
+        ("RetentionSet".to_owned(), E::RetentionSet { subject: subject(), environment: environment(HOME), keep_ms: 5 }),
+    ];
+    for &kind in StreamKind::ALL {
+        events.push((
+            format!("Put/{}", kind.word()),
+            E::Put { subject: subject(), stream: Box::new(stream(kind)), digest: [1; 32] },
+        ));
+    }
+    let rows = [
+        ("Row/Stream", AuditStreamsRow::Stream(stream(StreamKind::File))),
+        ("Row/Retention", AuditStreamsRow::Retention(environment(HOME), 5)),
+        ("Row/CursorRecords", AuditStreamsRow::CursorRecords(Revision(5), Revision(6))),
+    ];
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let of_event = |event| hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::AuditStreams(event))));
+    let of_row = |row| hex(codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::AuditStreams(row)))));
+    let events = events.into_iter().map(|(name, event)| (name, of_event(event)));
+    assert_golden("audit_streams", &events.chain(rows.map(|(name, row)| (name.to_owned(), of_row(row)))).collect::<Vec<_>>());
+}
+
+fn name(text: &str) -> IdentityName {
+    IdentityName::parse(text).unwrap()
+}
+
+fn destination() -> Destination {
+    Destination { kind: StreamKind::Syslog, address: "siem.example.com:6514".into(), sealed: vec![200; 4].into() }
+}
+
+fn stream<'a>(world: &'a World, name: &str) -> &'a Stream {
+    world.state.areas().audit_streams.get(name).unwrap()
+}
+
+fn pending(world: &World, name: &str) -> u64 {
+    world.state.areas().audit_streams.pending(stream(world, name), world.state.revision())
+}
+
+fn ask(command: C) -> Request {
+    Box::new(|world| {
+        members::all_understand(Operation::AuditStreamPut.level())(world);
+        Command::Area(Box::new(AreaCommand::AuditStreams(command)))
+    })
+}
+
+fn put_stream(called: &str, from: Option<u64>) -> Request {
+    ask(C::Put { name: name(called), description: String::new(), destination: destination(), from: from.map(Revision) })
+}
+
+fn retention(name: &str, keep_ms: u64) -> Request {
+    ask(C::SetRetention { environment: environment(name), keep_ms })
+}
+
+fn with_stream(request: Request) -> Request {
+    Box::new(|world| {
+        done(put_stream("siem", None))(world);
+        request(world)
+    })
+}
+
+fn report(upkeep: AuditStreamsUpkeep) -> Command {
+    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::AuditStreams(upkeep))))
+}
+
+fn caught_up(called: &'static str) -> Request {
+    Box::new(move |world| {
+        let (version, through) = (stream(world, called).version, world.state.revision());
+        report(AuditStreamsUpkeep::Delivered { name: name(called), version, through })
+    })
+}
+
+fn failed(called: &'static str) -> Request {
+    Box::new(move |world| {
+        report(AuditStreamsUpkeep::Failed { name: name(called), version: stream(world, called).version, error: "refused".into() })
+    })
+}

@@ -1,0 +1,77 @@
+//! The journal as audit streams send it: one JSON object for each record.
+
+use super::older::Reading;
+use super::shown;
+use crate::request::ServiceContext;
+use node_core::status::Refused;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use storage::journal::StoredRecord;
+use storage_crypto::hex;
+
+/// Most records of one batch, and the bytes of leaves after which it ends.
+const BATCH_RECORDS: usize = 500;
+const BATCH_BYTES: usize = 256 << 10;
+
+/// Reads records in order, from this node's disk or from the archive.
+pub struct Feed {
+    reading: Reading,
+}
+
+/// One record.
+pub struct FeedRecord {
+    pub seq: u64,
+    pub stamp_ms: u64,
+    /// The keys of `holdfast audit query --format jsonl --detail`, with `cluster` and `chain`.
+    pub document: Value,
+}
+
+impl Feed {
+    pub fn new(services: Arc<ServiceContext>) -> Feed {
+        Feed { reading: Reading::new(services) }
+    }
+
+    /// One batch that starts with record `from`. It is empty at the end of the journal.
+    pub async fn read(&mut self, from: u64, cluster: [u8; 16]) -> Result<Vec<FeedRecord>, Refused> {
+        let records = self.reading.read(from, BATCH_RECORDS).await?;
+        let convert = move || {
+            let (cluster, mut bytes) = (hex::encode(&cluster), 0);
+            let has_room = |record: &&StoredRecord| {
+                let before = bytes;
+                bytes += record.leaf.len();
+                before < BATCH_BYTES
+            };
+            records.iter().take(BATCH_RECORDS).take_while(has_room).map(|record| converted(record, &cluster)).collect()
+        };
+        raft::offload(convert).await.map_err(|error| Refused::fault("read the journal", &error))?
+    }
+}
+
+fn converted(stored: &StoredRecord, cluster: &str) -> Result<FeedRecord, Refused> {
+    let record = shown(&stored.leaf)?;
+    let time = i64::try_from(record.stamp_ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    let mut document = json!({
+        "cluster": cluster,
+        "epoch": record.epoch,
+        "seq": record.seq,
+        "time": time.map(|time| format!("{time:.3}")),
+        "actor": record.actor,
+        "source": record.source,
+        "program": record.program,
+        "operation": record.operation,
+        "environment": record.environment,
+        "subject": record.subject,
+        "version": record.version,
+        "outcome": record.outcome,
+        "reason": record.reason,
+        "request_id": uuid::Uuid::from_slice(&record.request_id).ok().map(|id| id.to_string()),
+        "secret_id": record.secret_id,
+        "accessor": record.accessor,
+        "policies": record.policies,
+        "chain": hex::encode(&stored.chain),
+    });
+    if let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
+        document["detail"] = detail;
+    }
+    Ok(FeedRecord { seq: record.seq, stamp_ms: record.stamp_ms, document })
+}

@@ -1,0 +1,92 @@
+//! `holdfast audit query --format`: one line for each record, printed as it arrives.
+
+use std::io::{self, BufWriter, Write};
+
+use futures::StreamExt;
+use proto_client::v1;
+use serde_json::Value;
+
+use super::records::{check_unrestored, document};
+use crate::{
+    exit::{Doing, Failure},
+    output::{mask::harmless, spreadsheet::text_cell},
+    settings::Session,
+};
+
+/// The columns of the CSV format, which are keys of the JSON one. `detail` follows on request.
+const COLUMNS: [&str; 16] = [
+    "seq",
+    "time",
+    "actor",
+    "source",
+    "program",
+    "operation",
+    "environment",
+    "subject",
+    "version",
+    "outcome",
+    "reason",
+    "request_id",
+    "secret_id",
+    "accessor",
+    "policies",
+    "epoch",
+];
+
+/// A format with one line for each record.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum LineFormat {
+    /// One JSON object on each line.
+    Jsonl,
+    /// Comma-separated values with a header line.
+    Csv,
+}
+
+/// Prints the records of a query in constant memory.
+pub(super) async fn print(
+    session: &Session,
+    request: v1::QueryRequest,
+    format: LineFormat,
+    with_detail: bool,
+) -> Result<(), Failure> {
+    if !session.out.is_open() {
+        return Err(Failure::usage("cannot use both --format and -o", "each of them chooses the output format", "omit -o"));
+    }
+    let (limit, unrestored) = (u64::from(request.limit), request.unrestored);
+    let mut records = session.client().await?.audit().query(request).await.doing(|| "search the journal".to_owned())?;
+    let columns: Vec<&str> = COLUMNS.into_iter().chain(with_detail.then_some("detail")).collect();
+    let (mut out, mut count) = (BufWriter::new(io::stdout()), 0);
+    if format == LineFormat::Csv {
+        out.write_all(&csv_line(&columns))?;
+    }
+    while let Some(record) = records.next().await {
+        let record = record.doing(|| "read all records".to_owned())?;
+        check_unrestored(unrestored, &record)?;
+        let mut document = document(&record, with_detail);
+        (document["epoch"], document["program"]) = (record.epoch.into(), record.program.into());
+        match format {
+            LineFormat::Jsonl => writeln!(out, "{document}")?,
+            LineFormat::Csv => out.write_all(&csv_line(columns.iter().map(|column| cell(&document[*column]))))?,
+        }
+        count += 1;
+    }
+    out.flush()?;
+    if count > 0 && count == limit {
+        session.out.note(&format!("stopped after {limit} records; raise --limit for more"));
+    }
+    Ok(())
+}
+
+fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text_cell(&harmless(text)).into_owned(),
+        other => other.to_string(),
+    }
+}
+
+fn csv_line(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record(cells).expect("a vector takes every byte");
+    writer.into_inner().expect("a vector takes every byte")
+}

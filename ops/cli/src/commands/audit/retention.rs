@@ -1,0 +1,80 @@
+//! `holdfast audit retention`.
+
+use clap::Subcommand;
+use proto_client::v1;
+use serde_json::json;
+
+use crate::{
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+/// How long audit records stay on the nodes.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Keep an environment's audit records on the nodes for at least this long.
+    #[command(after_help = "Examples:
+  holdfast audit retention set 400d -e production
+
+Older records are archived in the backup store when journal.keep_ms is set. They are never deleted.")]
+    Set {
+        /// The minimum age at which records are archived, such as 400d.
+        #[arg(value_name = "DURATION", value_parser = time::parse_bound_ms)]
+        keep: u64,
+    },
+    /// Remove an environment's minimum, so that only journal.keep_ms applies.
+    #[command(after_help = "Examples:\n  holdfast audit retention unset -e staging")]
+    Unset,
+    /// Show the default and each environment's minimum.
+    #[command(after_help = "Examples:\n  holdfast audit retention list")]
+    List,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::Set { keep } => set(session, keep).await,
+            Command::Unset => set(session, 0).await,
+            Command::List => list(session).await,
+        }
+    }
+}
+
+async fn set(session: &Session, keep_ms: u64) -> Result<(), Failure> {
+    let environment = session.environment()?;
+    let request = v1::SetAuditRetentionRequest { environment: environment.clone(), keep_ms };
+    let settings = session.client().await?.audit_retention().set(request).await;
+    let settings = settings.doing(|| format!("set the audit retention of {environment}"))?;
+    if keep_ms > 0 && (settings.keep_ms == 0 || settings.keep_ms >= keep_ms) {
+        let default = kept_for(settings.keep_ms);
+        session
+            .out
+            .warn(&format!("this has no effect at present: all records stay on the nodes {default} (setting journal.keep_ms)"));
+    }
+    let sentence = match keep_ms {
+        0 => format!("audit records of {environment} stay on the nodes {}", kept_for(settings.keep_ms)),
+        _ => format!("audit records of {environment} stay on the nodes for at least {}", time::span(keep_ms)),
+    };
+    session.out.done(&json!({ "environment": environment, "keep_ms": keep_ms, "index": settings.index }), &sentence)
+}
+
+async fn list(session: &Session) -> Result<(), Failure> {
+    let settings = session.client().await?.audit_retention().get(v1::GetAuditRetentionRequest {}).await;
+    let settings = settings.doing(|| "read the audit retention".to_owned())?;
+    let environments: Vec<_> =
+        settings.environments.iter().map(|one| json!({ "environment": one.environment, "keep_ms": one.keep_ms })).collect();
+    session.out.show(&json!({ "keep_ms": settings.keep_ms, "environments": environments, "index": settings.index }), |out| {
+        let own =
+            settings.environments.iter().map(|one| [one.environment.clone(), format!("at least {}", time::span(one.keep_ms))]);
+        table::rows(
+            out,
+            &["ENVIRONMENT", "ON THE NODES"],
+            std::iter::once(["(all)".to_owned(), kept_for(settings.keep_ms)]).chain(own),
+        )
+    })
+}
+
+fn kept_for(keep_ms: u64) -> String {
+    if keep_ms == 0 { "indefinitely".to_owned() } else { format!("for {}", time::span(keep_ms)) }
+}

@@ -1,0 +1,79 @@
+//! Checks that the scratch cluster gets the audit records from before the restore point back.
+
+use std::time::{Duration, Instant};
+
+use futures::StreamExt;
+use proto_client::{Client, v1};
+use proto_record::chain::{self, Link};
+use storage_crypto::hex;
+
+use super::{
+    report::Report,
+    scratch::{AuditHistory, Restored},
+};
+use crate::{
+    exit::{Doing, Failure},
+    settings::Session,
+};
+
+const STEP: &str = "the audit log from before the restore is reattached, and its hash chain leads to the snapshot";
+/// How long the node may go without reattaching a record.
+const STALLED: Duration = Duration::from_secs(120);
+const POLL: Duration = Duration::from_millis(250);
+
+/// `client` is that of the restored node.
+pub(super) async fn check(session: &Session, client: &Client, restored: &Restored, report: &mut Report) -> Result<(), Failure> {
+    let Some(AuditHistory { first, complete }) = restored.audit else {
+        session.out.warn("this location has no audit backup, so the restored cluster has no earlier audit records; the nodes write one to backup.to");
+        return Ok(());
+    };
+    if !complete {
+        report.fail(STEP, &format!("the audit backup lacks record {}", first - 1));
+    } else if let Some(why) = reattached(client, first).await? {
+        report.fail(STEP, &why);
+    } else {
+        let (holds, last) = (chain_holds(client, first, restored).await?, restored.revision);
+        report.checked(STEP, holds, format!("records {first} to {last}"));
+        report.audit_records = if holds { last + 1 - first } else { 0 };
+    }
+    Ok(())
+}
+
+/// Waits until the node's journal starts at `first`. Returns why it does not.
+async fn reattached(client: &Client, first: u64) -> Result<Option<String>, Failure> {
+    let (mut held, mut moved) = (u64::MAX, Instant::now());
+    loop {
+        let head = client.audit().head(v1::HeadRequest {}).await.doing(|| "read the journal".to_owned())?;
+        if head.held_seq <= first {
+            return Ok(None);
+        }
+        if head.held_seq < held {
+            (held, moved) = (head.held_seq, Instant::now());
+        }
+        let health = client.cluster().health(v1::HealthRequest::default()).await.doing(|| "read the node's health".to_owned())?;
+        // The scratch nodes copy nothing, so they have this indicator only if they cannot read a copy.
+        if let Some(indicator) = health.indicators.iter().find(|indicator| indicator.name == "audit-backup") {
+            return Ok(Some(indicator.says.clone()));
+        }
+        if moved.elapsed() > STALLED {
+            return Ok(Some(format!("the records before {held} were not reattached")));
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Recomputes the chain from record `first` to the restore point.
+async fn chain_holds(client: &Client, first: u64, restored: &Restored) -> Result<bool, Failure> {
+    if first > restored.revision {
+        return Ok(true);
+    }
+    let request = v1::ExportRequest { from_seq: first, to_seq: restored.revision };
+    let mut records = client.audit().export(request).await.doing(|| "read the journal".to_owned())?;
+    let cluster = hex::decode(&restored.cluster).ok().and_then(|cluster| <[u8; 16]>::try_from(cluster).ok());
+    let mut link: Option<Link> = cluster.filter(|_| first == 1).map(|cluster| chain::genesis(&cluster));
+    while let Some(record) = records.next().await {
+        let record = record.doing(|| "read the journal".to_owned())?;
+        link = link.map(|before| chain::next(&before, &record.leaf)).or_else(|| record.chain.as_ref().try_into().ok());
+    }
+    Ok(link.is_some_and(|link| hex::encode(&link) == restored.chain))
+}
