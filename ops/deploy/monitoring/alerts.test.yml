@@ -380,6 +380,26 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 40m
         exp_samples: [{ labels: '{alertname="HoldfastRotationLate"}', value: 1 }]
+  - name: an audit stream that is behind
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_audit_stream_lag_seconds{job="holdfast",instance="node1",kind="syslog"}', values: '1000x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="HoldfastAuditStreamBehind"}', value: 1 }]
+  - name: audit records that are not copied
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_audit_backup_lag_seconds{job="holdfast",instance="node1"}', values: '1000x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="HoldfastAuditBackupFailing"}', value: 1 }]
   - name: an overdue break-glass review
     interval: 1m
     input_series:

@@ -241,6 +241,20 @@ groups:
         annotations:
           summary: "Unauthenticated clients send {{ $labels.job }} {{ $value | humanize }} requests a second"
           manual: operate/alerts.md#many-denied-requests
+      - alert: HoldfastAuditStreamBehind
+        expr: max by (job, kind) (holdfast_audit_stream_lag_seconds > 300 or holdfast_audit_streams_failing > 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A {{ $labels.kind }} audit stream of {{ $labels.job }} fails or is more than 5 minutes behind"
+          manual: operate/alerts.md#an-audit-stream-is-behind
+      - alert: HoldfastAuditBackupFailing
+        expr: max by (job) (holdfast_indicator_status{indicator="audit-backup"} > 0 or holdfast_audit_backup_lag_seconds > 900)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Audit records of {{ $labels.job }} are not copied to the backup store, or cannot be read from it"
+          manual: operate/alerts.md#audit-records-are-not-backed-up
       - alert: HoldfastBreakGlassReviewOverdue
         expr: max by (job) (holdfast_break_glass_reviews_overdue) > 0
         for: 5m
