@@ -28,7 +28,7 @@ class AnyStore:
         if isinstance(value, str):
             return {"value": value} if self.kind == "vault" else value.encode()
         encoded = base64.b64encode(value)
-        return {"vault": {"value": encoded.decode(), "encoding": "base64"}, "azure": encoded}.get(self.kind, value)
+        return {"vault": {"value_base64": encoded.decode()}, "azure": encoded}.get(self.kind, value)
 
     def test_the_sdk_reads_what_holdfast_pushes(self):
         for name, value in VALUES.items():

@@ -47,11 +47,19 @@ class AnyStore:
     def test_a_store_that_lags_causes_no_drift(self):
         self.remote.inject("lag")
         self.push()
-        self.remote.inject("stale_reads", count=2, operations=["metadata"], skip=1)
+        stale = self.remote.inject("stale_reads", count=1, operations=["metadata"], probability=0)
         self.api.put("app/db", "second")
-        self.arrives(self.remote, "app/db", "second")
         self.check("apps")
-        self.assertEqual(self.alerts("app/db"), [])
+        stale.probability = 1
+        self.check("apps")
+        self.assertEqual((stale.hits, self.alerts("app/db")), (1, []))
+
+    def test_an_equal_secret_is_not_claimed_when_the_first_attempt_fails(self):
+        self.remote.put("app/db", "first")
+        self.remote.inject("throttle", name="db", count=1)
+        self.push()
+        self.sh("holdfast route delete apps --remove-copies --yes")
+        self.assertEqual(self.remote.get("app/db"), "first")
 
     def test_a_pulled_secret_that_is_deleted_outside_stays_readable(self):
         self.remote.put("in/db", "value")
@@ -169,11 +177,57 @@ class Cloud(AnyStore):
         self.assertEqual((len(self.remote.service.names()), self.audit("--operation store.down")), (30, []))
 
 
+class SoftDeletion(Cloud):
+    def test_an_edit_during_the_recovery_of_a_deleted_name_is_not_lost(self):
+        self.remote.put("app/db", "deleted")
+        self.remote.remove("app/db")
+        race = self.remote.inject("race", operations=["RestoreSecret", "RecoverDeletedSecret"], count=1, value="theirs")
+        self.api.put("app/db", "ours")
+        self.route("apps", "--prefix app/ --to out", code=6)
+        self.sh("holdfast route resolve app/db --keep ours")
+        self.assertEqual((race.hits, self.api.history("app/db")), (1, ["ours", "theirs", "ours"]))
+
+
+class NoConditionalWrite(Cloud):
+    def overwrite_unknowingly(self):
+        """Our write lands on a foreign one, and the store goes down before it answers."""
+        self.remote.inject("race", operations=VALUE_WRITES, count=1, value="theirs")
+        held = self.remote.inject("timeout_after_success", operations=VALUE_WRITES, count=1)
+        self.api.put("app/db", "second")
+        until("the store has the write", lambda: self.remote.get("app/db") == "second")
+        self.remote.inject("reset")
+        self.remote.clear(held)
+        until("the breaker is open", lambda: self.api.status("apps")["state"] == "down")
+        self.api.put("app/db", "third")
+
+    def assert_theirs_is_kept(self):
+        self.remote.clear()
+        until("it has drifted", lambda: self.api.copies()["app/db"]["state"] == "drift")
+        self.sh("holdfast route resolve app/db --keep ours")
+        self.assertIn("theirs", self.api.history("app/db"))
+
+    def test_a_displaced_value_is_found_after_an_outage(self):
+        self.push()
+        self.overwrite_unknowingly()
+        self.assert_theirs_is_kept()
+
+    def test_a_displaced_value_is_found_behind_a_later_edit(self):
+        self.push()
+        self.overwrite_unknowingly()
+        self.remote.put("app/db", "later")
+        self.assert_theirs_is_kept()
+
+    def test_a_value_that_the_first_write_displaced_is_found(self):
+        self.route("apps", "--prefix app/ --to out")
+        self.overwrite_unknowingly()
+        self.assert_theirs_is_kept()
+
+
 class Vault(AnyStore, StoreCase):
     kind = "vault"
 
 
-class Aws(Cloud, StoreCase):
+class Aws(SoftDeletion, StoreCase):
     kind = "aws"
 
     def test_the_store_rotates_a_pulled_secret_on_request(self):
@@ -193,11 +247,11 @@ class Aws(Cloud, StoreCase):
         self.assertEqual(self.remote.service.metadata("app/db")["KmsKeyId"], "alias/app")
 
 
-class Azure(Cloud, StoreCase):
+class Azure(SoftDeletion, NoConditionalWrite, StoreCase):
     kind = "azure"
 
 
-class Gcp(Cloud, StoreCase):
+class Gcp(NoConditionalWrite, StoreCase):
     kind = "gcp"
 
     def test_superseded_versions_are_destroyed_but_foreign_ones_are_not(self):

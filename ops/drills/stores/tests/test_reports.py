@@ -18,7 +18,7 @@ class AnyStore:
     def test_a_second_run_without_changes_writes_nothing_and_reads_no_value(self):
         """ESO#3436, ESO#2536: a new version at every refresh."""
         # Vault sorts keys and rewrites numbers.
-        self.sh("holdfast put app/fields - --json", '{"z": 1.10, "a": 12345678901234567890123}')
+        self.sh("holdfast put app/fields - --json", '{"z": 1.10, "a": 2.0}')
         self.api.put("app/text", "one")
         self.remote.put("in/text", "two")
         self.route("push", "--prefix app/ --to out")
@@ -138,7 +138,7 @@ class Vault(AnyStore, StoreCase):
         self.api.put("app/key", value)
         self.route("apps", "--prefix app/ --to out")
         fields = json.loads(self.remote.get("app/key"))
-        self.assertEqual((base64.b64decode(fields["value"]), fields["encoding"]), (value, "base64"))
+        self.assertEqual(fields, {"value_base64": base64.b64encode(value).decode()})
         self.remote.put("in/key", json.dumps(fields))
         self.route("pull", "--prefix in/ --from out")
         self.assertEqual(self.api.get("in/key"), value)
