@@ -99,6 +99,26 @@ impl Workload {
         self.history.lock().expect("no task panicked").acknowledged()
     }
 
+    /// Waits until `count` more writes have been acknowledged, and as many reads answered.
+    ///
+    /// # Panics
+    /// When a task panicked, or after a minute.
+    pub async fn wait_for_progress(&self, count: usize) {
+        let answered = || {
+            let history = self.history.lock().expect("no task panicked");
+            (history.acknowledged(), history.reads.len())
+        };
+        let (before, deadline) = (answered(), Instant::now() + Duration::from_secs(60));
+        loop {
+            let (writes, reads) = answered();
+            if writes >= before.0 + count && reads >= before.1 + count {
+                return;
+            }
+            assert!(Instant::now() < deadline, "the workload made no progress");
+            tokio::time::sleep(AGAIN).await;
+        }
+    }
+
     /// Stops and returns everything that was told.
     ///
     /// # Panics

@@ -31,7 +31,8 @@ async fn killing_the_leader_under_load_loses_no_acknowledged_write_and_no_record
     let mut history = History::default();
     for _ in 0..rounds("HOLDFAST_LEADER_KILLS", 3) {
         let workload = Workload::start(&[client.clone(), cluster.client(None).await], WRITERS, READERS, history);
-        tokio::time::sleep(Duration::from_millis(700)).await;
+        workload.wait_for_progress(20).await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
         cluster.kill(leader);
         tokio::time::sleep(Duration::from_millis(1500)).await;
         cluster.start(leader);
@@ -54,7 +55,8 @@ async fn killing_all_nodes_at_once_loses_nothing_acknowledged() {
         cluster.start_all();
         cluster.ready().await;
         let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, history);
-        tokio::time::sleep(Duration::from_millis(chance.random_range(50..900))).await;
+        workload.wait_for_progress(WRITERS).await;
+        tokio::time::sleep(Duration::from_millis(chance.random_range(0..800))).await;
         cluster.kill_all();
         history = workload.so_far();
         workload.abandon();
@@ -94,7 +96,8 @@ async fn cutting_the_power_of_all_disks_at_once_loses_nothing_acknowledged() {
         cluster.start_all();
         cluster.ready().await;
         let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, history);
-        tokio::time::sleep(Duration::from_millis(chance.random_range(50..900))).await;
+        workload.wait_for_progress(WRITERS).await;
+        tokio::time::sleep(Duration::from_millis(chance.random_range(0..800))).await;
         // Before the first cut: an fdatasync under way while the file system dies may still report success.
         history = workload.so_far();
         for disk in &disks {
