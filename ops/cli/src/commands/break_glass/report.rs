@@ -1,11 +1,10 @@
 //! `holdfast break-glass report`.
 
 mod content;
-mod render;
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use proto_client::{Client, v1};
 use serde_json::json;
 
@@ -13,7 +12,10 @@ use super::status;
 use crate::{
     exit::{Doing, Failure},
     numbers,
-    output::{Format, document},
+    output::{
+        Format, document, page,
+        report_file::{ReportFormat, format_of, write},
+    },
     settings::Session,
 };
 
@@ -43,14 +45,6 @@ pub(crate) struct Report {
     signatures: Option<PathBuf>,
 }
 
-#[derive(Clone, Copy, ValueEnum)]
-enum ReportFormat {
-    #[value(alias = "md")]
-    Markdown,
-    Html,
-    Json,
-}
-
 impl Report {
     pub(super) async fn run(self, session: &Session, client: &Client) -> Result<(), Failure> {
         let id = self.id;
@@ -69,8 +63,8 @@ impl Report {
             return session.out.show(&content::document(&report, &request), |_| Ok(()));
         }
         let text = match format {
-            ReportFormat::Markdown => render::markdown(&content::blocks(&report, &request)),
-            ReportFormat::Html => render::html(&content::blocks(&report, &request)),
+            ReportFormat::Markdown => page::markdown(&content::blocks(&report, &request)),
+            ReportFormat::Html => page::html(&content::blocks(&report, &request)),
             ReportFormat::Json => document::json(&content::document(&report, &request)) + "\n",
         };
         match &self.out {
@@ -86,23 +80,6 @@ impl Report {
         }
         Ok(())
     }
-}
-
-fn format_of(path: &Path) -> Result<ReportFormat, Failure> {
-    match path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase().as_str() {
-        "html" | "htm" => Ok(ReportFormat::Html),
-        "json" => Ok(ReportFormat::Json),
-        "" | "md" | "markdown" | "txt" => Ok(ReportFormat::Markdown),
-        _ => Err(Failure::usage(
-            format!("cannot write the report to {}", path.display()),
-            "a report is HTML, Markdown or JSON",
-            "use the extension .html, .md or .json, or give --format. For a PDF, print the HTML page",
-        )),
-    }
-}
-
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    std::fs::write(path, text).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))
 }
 
 fn write_signatures(

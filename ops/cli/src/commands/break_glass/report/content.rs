@@ -3,8 +3,10 @@
 use proto_client::v1::{BreakGlassAction, BreakGlassApproval, BreakGlassExposure, BreakGlassReport, BreakGlassRequest};
 use serde_json::{Value, json};
 
-use super::render::Block;
-use crate::{commands::break_glass::status, output::time};
+use crate::{
+    commands::break_glass::status,
+    output::{page::Block, time},
+};
 
 pub(super) fn blocks(report: &BreakGlassReport, request: &BreakGlassRequest) -> Vec<Block> {
     let kind = if request.kind == "drill" { "drill" } else { "incident" };

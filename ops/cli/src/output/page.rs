@@ -3,7 +3,7 @@
 use crate::output::mask::{harmless, harmless_lines};
 
 /// One part of a report, as plain text.
-pub(super) enum Block {
+pub(crate) enum Block {
     Title(String),
     Heading(&'static str),
     Paragraph(String),
@@ -42,7 +42,7 @@ tr, figure { break-inside: avoid; }
 const SHORT_BYTES_MAX: usize = 23;
 
 /// A page without scripts or external resources.
-pub(super) fn html(blocks: &[Block]) -> String {
+pub(crate) fn html(blocks: &[Block]) -> String {
     let text = |text: &str| harmless_lines(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let cell =
         |one: &String| format!("<td{}>{}</td>", if one.len() <= SHORT_BYTES_MAX { " class=\"short\"" } else { "" }, text(one));
@@ -69,7 +69,7 @@ pub(super) fn html(blocks: &[Block]) -> String {
 }
 
 /// GitHub Flavored Markdown, with aligned tables so that it also reads well in a terminal.
-pub(super) fn markdown(blocks: &[Block]) -> String {
+pub(crate) fn markdown(blocks: &[Block]) -> String {
     let part = |block: &Block| match block {
         Block::Title(title) => format!("# {}", inline(title)),
         Block::Heading(heading) => format!("## {heading}"),
