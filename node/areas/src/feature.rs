@@ -3,16 +3,18 @@
 use axum::Router;
 use axum::http::HeaderMap;
 use futures::future::BoxFuture;
+use node_core::backups::Saving;
 use node_core::clock::Clock;
-use node_core::config::UiConfig;
+use node_core::config::{BackupConfig, UiConfig};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
-use node_services::health::Indicator;
+use node_services::health::{Health, Indicator};
 use node_services::request::ServiceContext;
 use node_services::request::grpc::Routes;
 use raft::Replica;
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
 
 /// Runs on every node and is dropped when the node stops. Work for the leader alone uses `run_periodically`.
 pub type BackgroundTask = BoxFuture<'static, ()>;
@@ -30,12 +32,28 @@ pub struct FeatureContext {
     pub ui: UiConfig,
 }
 
+/// The parts of a node that are created after its features. Health refers to the features, so they must not keep it alive.
+#[derive(Clone)]
+pub struct NodeParts {
+    /// This node's health.
+    pub health: Weak<Health>,
+    /// Saves snapshots to `backup.to`.
+    pub saving: Weak<Saving>,
+    /// The settings of snapshots.
+    pub backup: BackupConfig,
+    /// The directory of `seal.json`.
+    pub seal_directory: PathBuf,
+}
+
 /// One feature of the server. It owns its runtime state, and implements only the methods that it needs.
 pub(crate) trait Feature: Send + Sync + 'static {
     /// Creates the feature when the node has been unsealed.
     fn new(context: &FeatureContext) -> Self
     where
         Self: Sized;
+
+    /// Takes the parts of the node that did not exist yet when it was created.
+    fn attach(&self, _parts: &NodeParts) {}
 
     /// The metrics that it records. They are registered when the process starts.
     fn metrics() -> &'static [Metric]

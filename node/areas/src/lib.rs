@@ -10,6 +10,7 @@ mod break_glass;
 mod derived_token;
 mod feature;
 mod pipelines;
+mod posture;
 mod scan;
 mod ssh;
 pub mod web;
@@ -17,7 +18,7 @@ pub mod web;
 use axum::Router;
 use axum::http::HeaderMap;
 use feature::Feature;
-pub use feature::{BackgroundTask, FeatureContext};
+pub use feature::{BackgroundTask, FeatureContext, NodeParts};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
@@ -32,6 +33,7 @@ const FEATURES: &[Registration] = &[
     register::<break_glass::BreakGlass>(),
     register::<pipelines::Pipelines>(),
     register::<audit_streams::AuditStreams>(),
+    register::<posture::Posture>(),
 ];
 
 /// The metrics of all features.
@@ -46,6 +48,11 @@ impl Features {
     /// Creates all of them.
     pub fn new(context: &FeatureContext) -> Features {
         Features(FEATURES.iter().map(|feature| (feature.new)(context)).collect())
+    }
+
+    /// Gives them the parts of the node that are created after them. This is called once, before the node serves clients.
+    pub fn attach(&self, parts: &NodeParts) {
+        self.0.iter().for_each(|feature| feature.attach(parts));
     }
 
     /// Adds their gRPC services to `routes`.

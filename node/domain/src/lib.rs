@@ -29,6 +29,7 @@ pub mod recovery;
 pub mod rejection;
 pub mod repair;
 pub mod replay;
+pub mod review;
 pub mod role_ids;
 pub mod rotation;
 pub mod secret;

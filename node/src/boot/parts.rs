@@ -1,9 +1,9 @@
 //! The parts that a node consists of, made from its settings and from what was opened.
 
-use node_areas::Features;
+use node_areas::{Features, NodeParts};
 use node_core::ambient::{Ambient, BootError, failed};
 use node_core::archive::Archive;
-use node_core::backups::{Backups, Place};
+use node_core::backups::{Backups, Place, Saving};
 use node_core::certificates::Certificates;
 use node_core::clock::agreed::AgreedClock;
 use node_core::config::Config;
@@ -139,6 +139,13 @@ pub(super) fn open_health(
         features: features.clone(),
     };
     Arc::new(Health::new(watched, config))
+}
+
+/// What features get once the rest of the node exists.
+pub(super) fn for_features(config: &Config, health: &Arc<Health>, saving: &Arc<Saving>) -> NodeParts {
+    let seal = std::path::absolute(&config.seal.file).unwrap_or_else(|_| config.seal.file.clone());
+    let seal_directory = seal.parent().map(ToOwned::to_owned).unwrap_or_default();
+    NodeParts { health: Arc::downgrade(health), saving: Arc::downgrade(saving), backup: config.backup.clone(), seal_directory }
 }
 
 /// The services for other nodes: replication, commands for the leader, seal files, repair and greetings.

@@ -14,6 +14,7 @@ pub mod pipelines;
 #[macro_use]
 mod plumbing;
 pub mod pki;
+pub mod posture;
 pub mod scan;
 pub mod ssh;
 pub mod transit;
@@ -39,6 +40,7 @@ macro_rules! each_area {
             BreakGlass break_glass: break_glass::BreakGlass;
             Pipelines pipelines: pipelines::Pipelines;
             AuditStreams audit_streams: audit_streams::AuditStreams;
+            Posture posture: posture::Posture;
         }
     };
 }

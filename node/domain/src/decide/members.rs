@@ -28,14 +28,14 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) 
         }
     };
     events.iter().try_for_each(|event| supposed.fold(event, &at)).map_err(Rejection::invalid)?;
-    if let Some(level) = supposed.common_level().filter(|level| *level > state.members.level) {
-        events.push(MembersEvent::LevelRaised { level });
-    }
+    let raised = supposed.common_level().filter(|level| *level > state.members.level);
+    events.extend(raised.map(|level| MembersEvent::LevelRaised { level }));
     if events.is_empty() {
         let event = Event::Observed { operation: Operation::MemberSeen, environment: None, subject: "members".to_owned() };
         return Ok((vec![event], Answer::Done));
     }
-    Ok((events.into_iter().map(Event::Members).collect(), Answer::Done))
+    let upgraded = raised.and_then(|level| super::areas::posture::on_level_raised(state, context, level));
+    Ok((events.into_iter().map(Event::Members).chain(upgraded).collect(), Answer::Done))
 }
 
 /// What is different from what the state has.

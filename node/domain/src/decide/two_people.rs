@@ -96,7 +96,8 @@ impl State {
     }
 
     /// Whether the token names the policy root, or a role that gives it.
-    pub(crate) fn gives_root(&self, token: &Token) -> bool {
+    #[must_use]
+    pub fn gives_root(&self, token: &Token) -> bool {
         // No entity gives it.
         PolicyName::parse(ROOT).is_ok_and(|root| self.names_policy(token, &root))
     }

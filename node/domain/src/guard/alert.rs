@@ -55,6 +55,12 @@ words! {
         BreakGlassReview "break-glass-review",
         /// A scan found the value of a secret.
         Leak "leak",
+        /// Secrets that a person has to replace are expiring or overdue.
+        Expiry "expiry",
+        /// A PDCA cycle left something that it could not fix.
+        Pdca "pdca",
+        /// Maintenance was announced or cancelled.
+        Maintenance "maintenance",
     }
 }
 

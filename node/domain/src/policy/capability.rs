@@ -120,7 +120,7 @@ impl Capabilities {
     }
 
     /// What a rule with this set covers: see [`Capabilities::EVERY`].
-    pub(super) fn effective(self) -> Capabilities {
+    pub(crate) fn effective(self) -> Capabilities {
         if self.covers(Capabilities::EVERY) { Capabilities(self.0 | Capability::Scan as u32) } else { self }
     }
 
@@ -148,8 +148,20 @@ impl Capabilities {
         Capabilities(self.0 | other.0)
     }
 
+    /// What is in this set and not in `other`.
+    #[must_use]
+    pub fn without(self, other: Capabilities) -> Capabilities {
+        Capabilities(self.0 & !other.0)
+    }
+
     /// The words of the set, in their fixed order.
     pub fn words(self) -> impl Iterator<Item = &'static str> {
         Capability::ALL.into_iter().filter(move |(capability, _)| self.has(*capability)).map(|(_, word)| word)
+    }
+}
+
+impl From<Capability> for Capabilities {
+    fn from(capability: Capability) -> Capabilities {
+        Capabilities(capability as u32)
     }
 }

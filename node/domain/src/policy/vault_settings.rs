@@ -9,7 +9,7 @@ use super::Capability::{
     Audit, Create, Delete, Destroy, Environments, Governance, Identities, Metadata, Policies, Promote, Read, Tokens, Update,
 };
 use super::{Capability, ROOT, Rule};
-use crate::ids::{EnvironmentName, PrincipalName};
+use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::limits::CUSTOM_VALUE_BYTES_MAX;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -293,6 +293,13 @@ pub fn is_mount(environment: &EnvironmentName, path: &str) -> bool {
 pub(crate) fn is_checked_when_written(environment: &EnvironmentName, path: &str) -> bool {
     let is_of_mount = environment.as_str() == HOME && [LOGINS, SETTINGS].iter().any(|folder| path.starts_with(folder));
     is_of_mount || is_signed(environment, path) || giving_by(Update, environment, path).is_some()
+}
+
+/// Whether a secret is a policy, role, mount or connection of the Vault API, which keeps those as secrets.
+#[must_use]
+pub fn is_setting(environment: &EnvironmentName, path: &SecretPath) -> bool {
+    let path = path.as_str();
+    path.starts_with('~') || is_checked_when_written(environment, path) || besides(Update, environment, path, |_| None).is_some()
 }
 
 /// Adds an author to the [`WRITERS`] of a setting that somebody else keeps again in his own name.

@@ -395,6 +395,7 @@ impl State {
             }
             Event::Guard(GuardEvent::PromotionPlanned { plan }) => vec![(plan.id, None)],
             Event::Area(AreaEvent::BreakGlass(BreakGlassEvent::Requested { request, .. })) => vec![(request.id, None)],
+            Event::Area(AreaEvent::Posture(event)) => event.new_id().map(|id| (id, None)).into_iter().collect(),
             Event::Guard(GuardEvent::RulePut { rule }) => vec![(rule.version, None)],
             Event::PolicyPut { version, .. } | Event::RolePut { version, .. } => vec![(*version, None)],
             Event::Keys(KeysEvent::EnvironmentKeyAdded { version, .. } | KeysEvent::SystemKeyAdded { version, .. }) => {

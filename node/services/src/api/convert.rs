@@ -5,6 +5,7 @@ use crate::request::Asked;
 use bytes::Bytes;
 use ipnet::IpNet;
 use node_domain::Rejection;
+use node_domain::areas::posture::{ExpirySettings, MaintenanceWindow};
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, SecretPath, Stamp};
 use node_domain::limits;
@@ -293,7 +294,17 @@ pub fn show_end(expires: Option<Stamp>) -> u64 {
     expires.map_or(0, Stamp::as_ms)
 }
 
-pub(crate) fn show_version(secret: &Secret, version: &Version) -> v1::Version {
+pub fn show_maintenance(window: &MaintenanceWindow) -> v1::MaintenanceWindow {
+    v1::MaintenanceWindow {
+        id: window.id,
+        text: window.text.clone(),
+        starts_at_ms: window.starts.as_ms(),
+        ends_at_ms: window.ends.as_ms(),
+        cancelled: window.is_cancelled,
+    }
+}
+
+pub(crate) fn show_version(expiry: &ExpirySettings, secret: &Secret, version: &Version) -> v1::Version {
     let state = match version.state {
         VersionState::Live => v1::VersionState::Live,
         VersionState::Deleted => v1::VersionState::Deleted,
@@ -308,11 +319,11 @@ pub(crate) fn show_version(secret: &Secret, version: &Version) -> v1::Version {
         size_bytes: version.seal.size_bytes,
         structured: version.seal.structured,
         index: version.index.0,
-        rotation_due_at_ms: show_end(secret.due_of(version)),
+        rotation_due_at_ms: show_end(expiry.due_of(secret, version)),
     }
 }
 
-pub(crate) fn show_secret(secret: &Secret) -> v1::SecretSummary {
+pub(crate) fn show_secret(expiry: &ExpirySettings, secret: &Secret) -> v1::SecretSummary {
     let (about, newest) = (&secret.about, secret.versions.last());
     v1::SecretSummary {
         id: secret.id.0,
@@ -328,7 +339,7 @@ pub(crate) fn show_secret(secret: &Secret) -> v1::SecretSummary {
         updated_at_ms: secret.updated.as_ms(),
         deleted: secret.live().is_none(),
         expires_at_ms: show_end(newest.and_then(|newest| secret.end_of(newest))),
-        rotation_due_at_ms: show_end(newest.and_then(|newest| secret.due_of(newest))),
+        rotation_due_at_ms: show_end(newest.and_then(|newest| expiry.due_of(secret, newest))),
     }
 }
 

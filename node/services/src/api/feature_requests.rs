@@ -7,6 +7,7 @@ use crate::request::Asked;
 use node_domain::areas::audit_streams::{retention_path, snapshot_name_path, stream_path};
 use node_domain::areas::break_glass::{audit_tag, profile_path};
 use node_domain::areas::pipelines::{pipeline_path, run_path};
+use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::ssh::Part;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -64,6 +65,46 @@ asked_with_subject! {
     v1::PutAuditStreamRequest: name by stream_path, v1::DeleteAuditStreamRequest: name by stream_path,
     v1::SetAuditRetentionRequest: environment by retention_path,
     v1::PutSnapshotNameRequest: name by snapshot_name_path, v1::DeleteSnapshotNameRequest: name by snapshot_name_path,
+}
+
+asked_with_subject! { v1::PdcaCycleRequest: id by cycle_tag, v1::CancelMaintenanceRequest: id by maintenance_tag }
+convert::asked_of_system! { v1::ReviewAccessRequest: policy }
+
+/// `Message: subject`, for requests whose records always have the same subject.
+macro_rules! asked_about {
+    ($($message:ty: $subject:expr),* $(,)?) => {
+        $(impl Asked for $message {
+            fn subject(&self) -> &str {
+                $subject
+            }
+        })*
+    };
+}
+
+asked_about! {
+    v1::SetExpiryRequest: posture::EXPIRY_PATH, v1::PlanPdcaRequest: posture::CYCLES_FOLDER, v1::ListPdcaCyclesRequest: posture::CYCLES_FOLDER,
+    v1::GetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH, v1::SetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH,
+    v1::AnnounceMaintenanceRequest: posture::MAINTENANCE_FOLDER, v1::ListMaintenanceRequest: posture::MAINTENANCE_FOLDER,
+}
+
+impl Asked for v1::PostureReportRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+impl Asked for v1::ExpiryStatusRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+fn cycle_tag(id: &u64) -> String {
+    cycle_path(*id)
+}
+
+fn maintenance_tag(id: &u64) -> String {
+    maintenance_path(*id)
 }
 
 fn request_tag(id: &u64) -> String {

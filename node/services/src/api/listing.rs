@@ -1,6 +1,7 @@
 //! Pages of secrets from a view: one level, all levels, or those that match a search.
 
 use crate::api::convert;
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
@@ -33,15 +34,15 @@ pub(crate) fn page_size(asked: u32) -> usize {
 }
 
 /// Makes the entry of a secret.
-pub(crate) type Show = fn(&Secret) -> v1::ListEntry;
+pub(crate) type Show = fn(&ExpirySettings, &Secret) -> v1::ListEntry;
 
 /// An entry with the path and the metadata of a secret.
-pub(crate) fn described(secret: &Secret) -> v1::ListEntry {
-    v1::ListEntry { path: secret.path.to_string(), secret: Some(convert::show_secret(secret)) }
+pub(crate) fn described(expiry: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
+    v1::ListEntry { path: secret.path.to_string(), secret: Some(convert::show_secret(expiry, secret)) }
 }
 
 /// An entry with the path of a secret only.
-pub(crate) fn named(secret: &Secret) -> v1::ListEntry {
+pub(crate) fn named(_: &ExpirySettings, secret: &Secret) -> v1::ListEntry {
     v1::ListEntry { path: secret.path.to_string(), secret: None }
 }
 
@@ -55,6 +56,7 @@ pub(crate) struct Wanted<'a, F> {
     pub(crate) size: usize,
     pub(crate) fits: F,
     pub(crate) show: Show,
+    pub(crate) expiry: &'a ExpirySettings,
 }
 
 impl<F: Fn(&Secret) -> bool> Wanted<'_, F> {
@@ -64,7 +66,7 @@ impl<F: Fn(&Secret) -> bool> Wanted<'_, F> {
         let mut entries = Vec::new();
         while entries.len() < self.size {
             let Some(secret) = matching.next() else { break };
-            entries.push((self.show)(secret));
+            entries.push((self.show)(self.expiry, secret));
         }
         let more = matching.peek().is_some();
         page(entries, more)
@@ -86,7 +88,7 @@ impl<F: Fn(&Secret) -> bool> Wanted<'_, F> {
                     folder_met = Some(path[..=start + end].to_owned());
                     break;
                 }
-                entries.push((self.show)(secret));
+                entries.push((self.show)(self.expiry, secret));
             }
             // Behind a folder the search begins anew, past everything in it.
             let Some(path) = folder_met else { return page(entries, false) };

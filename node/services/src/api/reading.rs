@@ -107,7 +107,8 @@ impl ServiceContext {
         let value =
             convert::value(&opened, version.seal.structured).map_err(|error| Refused::fault("decrypt a value", &error))?;
         let home = view.state.environment(environment)?;
-        let version = home.secret_by_id(secret).map(|secret| convert::show_version(secret, &version));
+        let version =
+            home.secret_by_id(secret).map(|secret| convert::show_version(view.state.areas().posture.expiry(), secret, &version));
         Ok(v1::GetResponse { value: Some(value), version, index: index.0 })
     }
 }

@@ -6,6 +6,7 @@ use crate::request::grpc::Messages;
 use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, TRIES, served};
 use futures::{Stream, StreamExt};
 use node_core::status::{Code, Refused};
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
@@ -45,7 +46,7 @@ fn written(caller: &Caller, done: &Done, environment: &str, path: &str) -> Reply
     let before = secret.version(version - 1).filter(|before| before.state == VersionState::Live && before.reuse.is_some());
     let same = before.is_some_and(|before| (before.reuse, before.seal.structured) == (added.reuse, added.seal.structured));
     answer.expires_at_ms = convert::show_end(secret.end_of(added));
-    answer.rotation_due_at_ms = convert::show_end(secret.due_of(added));
+    answer.rotation_due_at_ms = convert::show_end(done.view.state.areas().posture.expiry().due_of(secret, added));
     answer.unchanged = same && may_read(caller, done, &secret.path, environment);
     answer.warning = warnings::of_new_version(&done.view.state, environment, path).filter(|_| !answer.unchanged).map(i32::from);
     Ok(answer)
@@ -89,7 +90,7 @@ impl SecretsService {
         caller: &Caller,
         asked: &(dyn Asked + Sync),
         within: Result<(EnvironmentName, Folder), Rejection>,
-        page: impl FnOnce(&Environment, &Folder, &Sight<'_>) -> listing::Page,
+        page: impl FnOnce(&Environment, &Folder, &Sight<'_>, &ExpirySettings) -> listing::Page,
     ) -> Reply<v1::ListResponse> {
         let folder = within.as_ref().map(|(_, folder)| folder.clone()).unwrap_or_default();
         let command = within.map(|(environment, folder)| match caller.operation {
@@ -100,7 +101,7 @@ impl SecretsService {
         let home = home(&done, asked.environment())?;
         let token = caller.token_of_answer(&done.view)?;
         let sight = done.view.state.sight(&caller.asking(&done.view, token), &home.about.name);
-        let look = || page(home, &folder, &sight);
+        let look = || page(home, &folder, &sight, done.view.state.areas().posture.expiry());
         // A listing may look at every secret of the environment. Where these are many, other threads take over the calls that would wait for it.
         // In a simulation there are no others.
         let is_quick = home.secrets.len() <= QUICK_MAX || storage::workers::are_simulated();
@@ -214,13 +215,13 @@ impl SecretsService {
 
     async fn list(&self, call: Call<v1::ListRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretList);
-        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>| {
+        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
             let all = sight.shows_all(folder.as_str());
             let is_shown = |secret: &Secret| all || sight.shows(secret.path.as_str());
             let fits = |secret: &Secret| (message.include_deleted || secret.live().is_some()) && is_shown(secret);
             let show: listing::Show = if message.names_only { listing::named } else { listing::described };
             let (cursor, size) = (message.cursor.as_str(), listing::page_size(message.limit));
-            let wanted = listing::Wanted { home, folder, cursor, size, fits, show };
+            let wanted = listing::Wanted { home, folder, cursor, size, fits, show, expiry };
             if message.recursive { wanted.deep() } else { wanted.shallow() }
         };
         let within = within(&message.environment, &message.prefix);
@@ -229,10 +230,10 @@ impl SecretsService {
 
     async fn search(&self, call: Call<v1::SearchRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretSearch);
-        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>| {
+        let page = |home: &Environment, folder: &Folder, sight: &Sight<'_>, expiry: &ExpirySettings| {
             let fits = |secret: &Secret| listing::matches(&message, secret) && sight.shows(secret.path.as_str());
             let (cursor, size) = (message.cursor.as_str(), listing::page_size(message.limit));
-            listing::Wanted { home, folder, cursor, size, fits, show: listing::described }.deep()
+            listing::Wanted { home, folder, cursor, size, fits, show: listing::described, expiry }.deep()
         };
         let within = listing::check(&message).and_then(|()| within(&message.environment, &message.prefix));
         self.list_page(&caller, &message, within, page).await
@@ -249,9 +250,10 @@ impl SecretsService {
         let done = self.0.submit(&caller, &message, parse()).await?;
         let path = convert::path(&message.path)?;
         let secret = home(&done, &message.environment)?.secret(&path)?;
+        let expiry = done.view.state.areas().posture.expiry();
         Ok(v1::HistoryResponse {
-            secret: Some(convert::show_secret(secret)),
-            versions: secret.versions.iter().map(|version| convert::show_version(secret, version)).collect(),
+            secret: Some(convert::show_secret(expiry, secret)),
+            versions: secret.versions.iter().map(|version| convert::show_version(expiry, secret, version)).collect(),
             index: done.index,
         })
     }

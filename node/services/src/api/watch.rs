@@ -1,5 +1,6 @@
 //! Changes since an index and as they happen: read from the journal, so a watch misses nothing and repeats nothing.
 
+use crate::api::convert;
 use crate::request::streams::OpenStream;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_core::engine::View;
@@ -11,6 +12,7 @@ use node_domain::policy::Sight;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::{JournalError, StoredRecord};
@@ -83,6 +85,7 @@ impl Watch {
         });
         let mut next_progress = std::pin::pin!(tokio::time::sleep(PROGRESS));
         let mut is_progress_due = false;
+        let mut announced = BTreeSet::new();
         loop {
             let mut is_behind = true;
             while is_behind {
@@ -102,6 +105,11 @@ impl Watch {
                     }
                 }
             }
+            for window in self.new_maintenance(&mut announced) {
+                if self.sender.send(Ok(v1::WatchEvent { maintenance: Some(window), ..progress(cursor) })).await.is_err() {
+                    return Ok(());
+                }
+            }
             if std::mem::take(&mut is_progress_due) && self.sender.send(Ok(progress(cursor))).await.is_err() {
                 return Ok(());
             }
@@ -116,6 +124,15 @@ impl Watch {
                 }
             }
         }
+    }
+
+    /// The announcements and cancellations of maintenance that are not in `announced` yet. A watcher whose access has ended gets none.
+    fn new_maintenance(&self, announced: &mut BTreeSet<(u64, bool)>) -> Vec<v1::MaintenanceWindow> {
+        let view = self.door.view();
+        let current = || view.state.areas().posture.windows().filter(|window| window.ends > view.state.stamp());
+        let before = std::mem::replace(announced, current().map(|window| (window.id, window.is_cancelled)).collect());
+        let new = current().filter(|window| !before.contains(&(window.id, window.is_cancelled)) && self.sight(&view).is_ok());
+        new.map(convert::show_maintenance).collect()
     }
 
     /// What the watcher may see. A token that was revoked, or a right that was taken away, ends the watch.
@@ -151,7 +168,7 @@ impl Watch {
         // A move is seen where it arrived, or else where it left; the other end may be out of sight.
         let Some(path) = moved_to.filter(is_seen).or(Some(leaf.subject).filter(is_seen)) else { return Ok(None) };
         let (stamp_ms, path) = (leaf.stamp_us / 1000, path.to_owned());
-        Ok(Some(v1::WatchEvent { index: record.seq, stamp_ms, path, change: change.into(), versions, progress: false }))
+        Ok(Some(v1::WatchEvent { index: record.seq, stamp_ms, path, change: change.into(), versions, ..Default::default() }))
     }
 }
 

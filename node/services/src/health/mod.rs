@@ -116,6 +116,11 @@ impl Indicator {
 }
 
 impl Report {
+    /// The name and grade of each indicator that does not pass.
+    pub fn problems(&self) -> impl Iterator<Item = (&'static str, Grade)> {
+        self.indicators.iter().filter(|one| one.status != Grade::Pass).map(|one| (one.name, one.status))
+    }
+
     /// For a caller with a valid token.
     pub(crate) fn in_full(&self) -> Report {
         self.saying(Indicator::in_full)

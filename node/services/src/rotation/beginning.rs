@@ -273,7 +273,7 @@ fn connection_of<'a>(job: &Job<'a>, account: &Account) -> Result<&'a Connection,
 /// Since when a secret is due that nobody asked for; or when it may be.
 fn due_now(job: &Job<'_>, schedule: &Schedule, now: Stamp) -> Result<Stamp, Option<Stamp>> {
     let calendar = Calendar::of(schedule).map_err(|_| None)?;
-    let due = calendar.due_of(job.rotation, job.secret).ok_or(None)?;
+    let due = calendar.due_of(job.rotation, job.view.state.areas().posture.expiry(), job.secret).ok_or(None)?;
     let begins = calendar.opening(due.max(now));
     if begins > now { Err(Some(begins)) } else { Ok(due) }
 }

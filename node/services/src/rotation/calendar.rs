@@ -7,6 +7,7 @@ use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan, Zoned};
 use node_domain::Rejection;
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::ids::Stamp;
 use node_domain::rotation::{Home, Schedule, When, Window};
 use node_domain::secret::{Secret, Version};
@@ -14,7 +15,7 @@ use node_domain::secret::{Secret, Version};
 const DAY_US: u64 = 24 * 60 * 60 * 1_000_000;
 
 /// A schedule, ready to be asked.
-pub(crate) struct Calendar {
+pub struct Calendar {
     when: When,
     window: Option<Window>,
     zone: TimeZone,
@@ -26,7 +27,7 @@ impl Calendar {
     ///
     /// # Errors
     /// When its cron expression or its time zone says nothing to this node.
-    pub(crate) fn of(schedule: &Schedule) -> Result<Calendar, Rejection> {
+    pub fn of(schedule: &Schedule) -> Result<Calendar, Rejection> {
         let name = &schedule.time_zone;
         let zone = if name.is_empty() { Ok(TimeZone::UTC) } else { TimeZone::get(name) };
         let zone = zone.map_err(|_| {
@@ -40,10 +41,11 @@ impl Calendar {
     }
 
     /// When a secret has to change by itself. `None`: never, or it has no value.
-    pub(crate) fn due_of(&self, rotation: &Home, secret: &Secret) -> Option<Stamp> {
+    pub fn due_of(&self, rotation: &Home, expiry: &ExpirySettings, secret: &Secret) -> Option<Stamp> {
         let newest = secret.live()?;
         let of_newest = |(version, at): &(u64, Stamp)| (*version == newest.number).then_some(*at);
-        let due = self.due(newest, rotation.reads.get(&secret.id).and_then(of_newest))?;
+        let date = expiry.schedule_date_of(secret, newest);
+        let due = self.due(newest, date, rotation.reads.get(&secret.id).and_then(of_newest))?;
         let kept = rotation.kept.get(&secret.id).and_then(of_newest);
         // Who cancels a change that is not due yet keeps nothing beyond that.
         kept.filter(|kept| due <= *kept).map_or(Some(due), |kept| self.due_after(kept))
@@ -61,13 +63,13 @@ impl Calendar {
         }
     }
 
-    /// When a secret is due that nobody has kept, by its newest version and the time of its first read.
-    fn due(&self, version: &Version, first_read: Option<Stamp>) -> Option<Stamp> {
+    /// When a secret is due that nobody has kept, by its newest version, the date of its expiry and the time of its first read.
+    fn due(&self, version: &Version, date: Option<Stamp>, first_read: Option<Stamp>) -> Option<Stamp> {
         let made = version.created;
         match &self.when {
             When::Never | When::Every(_) | When::Monthly | When::Cron(_) => self.due_after(made),
             When::BeforeExpiry(days) => {
-                let ends = version.expires?.0;
+                let ends = date?.0;
                 // A version that lasts for less would be due as soon as it is there, and the next one, too.
                 let half = made.0 + ends.saturating_sub(made.0) / 2;
                 Some(Stamp(ends.saturating_sub(u64::from(*days) * DAY_US).max(half)))
@@ -77,7 +79,7 @@ impl Calendar {
     }
 
     /// The first moment from `at` on at which a rotation may begin.
-    pub(crate) fn opening(&self, at: Stamp) -> Stamp {
+    pub fn opening(&self, at: Stamp) -> Stamp {
         let Some(window) = self.window else { return at };
         self.next_opening(window, at).unwrap_or(at)
     }
@@ -181,7 +183,7 @@ pub(super) mod tests {
             reuse: None,
             index: Revision(1),
         };
-        calendar(when, None).due(&version, None)
+        calendar(when, None).due(&version, version.expires, None)
     }
 
     #[test]

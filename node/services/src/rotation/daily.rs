@@ -91,7 +91,7 @@ fn date(now: Stamp) -> Option<String> {
 
 impl Day {
     fn of(state: &State, home: &Environment, now: Stamp) -> Day {
-        let rotation = state.rotation().of(&home.about.name);
+        let (rotation, expiry) = (state.rotation().of(&home.about.name), state.areas().posture.expiry());
         let (mut day, mut calendars) = (Day::default(), HashMap::new());
         if rotation.is_idle() {
             return day;
@@ -101,7 +101,7 @@ impl Day {
             let is_new = newest.created.plus_ms(DAY_MS) > now;
             day.changed += usize::from(is_new && newest.created_by.as_str() == FOUNDER);
             let calendar = calendars.entry(&schedule.target).or_insert_with(|| Calendar::of(schedule).ok());
-            let due = calendar.as_ref().and_then(|calendar| Some(calendar.opening(calendar.due_of(rotation, secret)?)));
+            let due = calendar.as_ref().and_then(|calendar| Some(calendar.opening(calendar.due_of(rotation, expiry, secret)?)));
             day.due.extend(due.filter(|due| *due <= now.plus_ms(DAY_MS)).map(|due| (due, secret.path.clone())));
         }
         day.due.sort_unstable();

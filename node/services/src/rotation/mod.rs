@@ -7,7 +7,7 @@ pub(crate) mod ages;
 mod agreement;
 mod answering;
 mod beginning;
-pub(crate) mod calendar;
+pub mod calendar;
 mod connection_string;
 mod credential;
 pub(crate) mod daily;

@@ -3,6 +3,7 @@
 
 use super::calendar::Calendar;
 use node_domain::State;
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretId, Stamp};
 use node_domain::rotation::{Home, Phase, Run, Target};
@@ -38,6 +39,7 @@ struct Line {
     /// What the line goes by: the newest state that it has followed.
     home: Environment,
     rotation: Home,
+    expiry: ExpirySettings,
     is_open: bool,
     /// Ids are reversed bit by bit, so that neighbours, which are often of one system, do not come one after the other.
     due: BTreeSet<(Stamp, u64)>,
@@ -58,9 +60,11 @@ impl Queue {
                 continue;
             }
             let is_open = state.keys().sealed(name).is_none();
-            match self.lines.get_mut(name) {
+            // Another period moves the dates of all secrets of a type.
+            let expiry = state.areas().posture.expiry();
+            match self.lines.get_mut(name).filter(|line| line.expiry == *expiry) {
                 Some(line) => line.follow(home, rotation, is_open),
-                None => drop(self.lines.insert(name.clone(), Line::new(home, rotation, is_open))),
+                None => drop(self.lines.insert(name.clone(), Line::new(home, rotation, expiry, is_open))),
             }
         }
     }
@@ -96,9 +100,10 @@ impl Queue {
 }
 
 impl Line {
-    fn new(home: &Environment, rotation: &Home, is_open: bool) -> Line {
+    fn new(home: &Environment, rotation: &Home, expiry: &ExpirySettings, is_open: bool) -> Line {
         let (due, places, calendars) = (BTreeSet::new(), HashMap::new(), HashMap::new());
-        let mut line = Line { home: home.clone(), rotation: rotation.clone(), is_open, due, places, calendars };
+        let mut line =
+            Line { home: home.clone(), rotation: rotation.clone(), expiry: expiry.clone(), is_open, due, places, calendars };
         home.secrets.values().for_each(|secret| line.place(secret.id));
         line
     }
@@ -153,7 +158,7 @@ impl Line {
         }
         let secret = self.home.secret_by_id(id)?.clone();
         let calendar = self.calendar(&secret)?;
-        Some(calendar.opening(calendar.due_of(&self.rotation, &secret)?))
+        Some(calendar.opening(calendar.due_of(&self.rotation, &self.expiry, &secret)?))
     }
 
     /// The calendar of the schedule that counts for a secret: each is made once.
@@ -207,7 +212,7 @@ mod tests {
             rotation.schedules.insert(schedule.target.clone(), Arc::new(schedule));
             rotation
         };
-        let mut line = Line::new(home, &scheduled(When::Never), true);
+        let mut line = Line::new(home, &scheduled(When::Never), &ExpirySettings::default(), true);
         assert!(line.due.is_empty());
         line.follow(home, &scheduled(When::Monthly), true);
         assert_eq!(line.due.len(), 1);

@@ -3,6 +3,7 @@
 use super::calendar::Calendar;
 use node_core::engine::{Engine, View};
 use node_core::journal_index::{self, ReadBy};
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
 use node_domain::rotation::{Home, Run};
 use node_domain::secret::Secret;
@@ -25,7 +26,7 @@ pub(crate) async fn waits_for(
     let reads = journal_index::reads_by_token(engine, run.secret, since, is_valid).await;
     let reads =
         reads.inspect_err(|why| tracing::debug!(%why, "the readers of a secret could not be looked up in the journal")).ok()?;
-    let is_due = is_due(view.state.rotation().of(environment), secret, now);
+    let is_due = is_due(view.state.rotation().of(environment), view.state.areas().posture.expiry(), secret, now);
     Some(behind(&reads, (run.beginning.from, run.version), is_due))
 }
 
@@ -44,9 +45,9 @@ fn behind(reads: &BTreeSet<ReadBy>, (old, new): (u64, u64), is_due: bool) -> BTr
 }
 
 /// Whether the schedule wants the next change already.
-fn is_due(rotation: &Home, secret: &Secret, now: Stamp) -> bool {
+fn is_due(rotation: &Home, expiry: &ExpirySettings, secret: &Secret, now: Stamp) -> bool {
     let calendar = rotation.schedule(secret).and_then(|schedule| Calendar::of(schedule).ok());
-    calendar.is_some_and(|calendar| calendar.due_of(rotation, secret).is_some_and(|due| calendar.opening(due) <= now))
+    calendar.is_some_and(|calendar| calendar.due_of(rotation, expiry, secret).is_some_and(|due| calendar.opening(due) <= now))
 }
 
 #[cfg(test)]

@@ -43,7 +43,11 @@ where
     }
 }
 
-async fn submit(engine: &Engine, name: &str, step: AreaUpkeep) -> Result<(), String> {
+/// Has the cluster record one step of the task `name`.
+///
+/// # Errors
+/// The refusal, or why there is no outcome.
+pub async fn submit(engine: &Engine, name: &str, step: AreaUpkeep) -> Result<(), String> {
     let command = Command::Upkeep(Box::new(Upkeep::Area(step)));
     let (decided, _) = engine.submit_own(name, command, STEP_TIMEOUT).await.map_err(|lost| lost.to_string())?;
     decided.answer.map(drop).map_err(|rejection| rejection.to_string())

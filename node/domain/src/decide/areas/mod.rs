@@ -7,6 +7,7 @@ mod entities;
 mod leases;
 pub(super) mod pipelines;
 mod pki;
+pub(super) mod posture;
 mod scan;
 mod ssh;
 mod transit;
@@ -48,6 +49,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
         AreaCommand::BreakGlass(command) => return break_glass::permit_again(desk, command),
         AreaCommand::Pipelines(command) => return pipelines::permit(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
+        AreaCommand::Posture(command) => return posture::permit(desk, command),
         AreaCommand::Scan(command) => return scan::permit(desk, command),
         // Callers revoke their own passwords without any right, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),

@@ -24,7 +24,7 @@ pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, 
 }
 
 /// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.
-fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
         let is_active = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');

@@ -206,10 +206,15 @@ impl Desk<'_> {
     ) -> Result<(), Rejection> {
         let target_of =
             |kind| self.state.rotation.of(environment).schedule_of(&secret.path, kind).map(|schedule| &schedule.target);
-        if target_of(kind).is_none() || target_of(kind) == target_of(secret.about.kind) {
-            return Ok(());
-        }
-        let told = |rejection: Rejection| rejection.because("; a rotation schedule replaces values of that type");
+        let is_rescheduled = target_of(kind).is_some() && target_of(kind) != target_of(secret.about.kind);
+        // Without a schedule, the type's date rotates a generated value.
+        let is_redated = kind != secret.about.kind && target_of(kind).is_none() && self.state.is_generated(environment, secret);
+        let why = match (is_rescheduled, is_redated) {
+            (true, _) => "; a rotation schedule replaces values of that type",
+            (_, true) => "; the type decides when this generated value is rotated",
+            _ => return Ok(()),
+        };
+        let told = |rejection: Rejection| rejection.because(why);
         self.permit(Capability::Update, environment, secret.path.clone()).map(drop).map_err(told)
     }
 

@@ -85,6 +85,7 @@ mod tests {
             &["token_age_ms_max", "silent_ms", "saved_age_ms", "drill_age_ms", "older_than_ms", "took_ms"],
             &["every_ms", "after_read_ms", "grace_ms_min", "grace_ms_max", "within_ms"],
             &["rotate_every_ms"],
+            &["period_ms", "lead_ms", "unused_after_ms", "duration_ms"],
             &["backdate_ms"],
             &["keep_ms"],
             &["crl_ttl_ms", "backdated_ms"],

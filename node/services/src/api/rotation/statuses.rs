@@ -4,6 +4,7 @@ use crate::api::convert;
 use crate::api::listing::page_size;
 use crate::rotation::calendar::Calendar;
 use node_core::engine::View;
+use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::ids::Stamp;
 use node_domain::policy::Sight;
@@ -83,7 +84,7 @@ pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: 
     let newest = secret.versions.last();
     let due = match (run.filter(|run| !run.is_finished()), schedule) {
         (Some(run), _) => Some(run.beginning.due),
-        (None, Some(schedule)) => due(rotation, schedule, secret, calendars),
+        (None, Some(schedule)) => due((rotation, view.state.areas().posture.expiry()), schedule, secret, calendars),
         (None, None) => None,
     };
     let wish = rotation.wishes.get(&secret.id);
@@ -137,8 +138,13 @@ fn word(run: Option<&Arc<Run>>, is_due: bool) -> &'static str {
     }
 }
 
-fn due(rotation: &Home, schedule: &Schedule, secret: &Secret, calendars: &mut Calendars) -> Option<Stamp> {
+fn due(
+    (rotation, expiry): (&Home, &ExpirySettings),
+    schedule: &Schedule,
+    secret: &Secret,
+    calendars: &mut Calendars,
+) -> Option<Stamp> {
     let make = || Calendar::of(schedule).ok().map(Arc::new);
     let calendar = calendars.entry(schedule.target.clone()).or_insert_with(make).clone()?;
-    Some(calendar.opening(calendar.due_of(rotation, secret)?))
+    Some(calendar.opening(calendar.due_of(rotation, expiry, secret)?))
 }

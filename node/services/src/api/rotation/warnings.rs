@@ -65,7 +65,7 @@ pub(super) fn of_schedule(state: &State, environment: &EnvironmentName, schedule
     let (calendar, now) = (Calendar::of(schedule).ok()?, state.stamp());
     let is_due = |secret: &Secret| {
         home.schedule(secret).is_some_and(|applied| applied.target == schedule.target)
-            && calendar.due_of(home, secret).is_some_and(|due| due <= now)
+            && calendar.due_of(home, state.areas().posture.expiry(), secret).is_some_and(|due| due <= now)
     };
     let when = if calendar.opening(now) <= now { "now" } else { "when the window opens" };
     if let Target::Secret(path) = &schedule.target {

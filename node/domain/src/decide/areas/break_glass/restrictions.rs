@@ -9,11 +9,9 @@ use crate::command::Command;
 use crate::decide::Desk;
 use crate::event::Event;
 use crate::identity::IdentityEvent;
-use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::Capability;
-use crate::policy::vault_settings::{besides, is_checked_when_written};
+use crate::policy::vault_settings::is_setting;
 use crate::rejection::Rejection;
 
 /// What a profile must allow for an operation.
@@ -98,20 +96,17 @@ fn needs(desk: &Desk<'_>, incident: &Incident, event: &Event) -> Needs {
     }
 }
 
-/// The Vault API keeps policies, roles, mounts and connections as secrets.
-fn is_setting(environment: &EnvironmentName, path: &SecretPath) -> bool {
-    let path = path.as_str();
-    path.starts_with('~')
-        || is_checked_when_written(environment, path)
-        || besides(Capability::Update, environment, path, |_| None).is_some()
-}
-
 #[rustfmt::skip]
 fn of_operation(operation: Operation) -> Needs {
     use Operation as O;
     match operation {
         O::BreakGlassProfilePut | O::BreakGlassProfileDelete | O::BreakGlassRequest | O::BreakGlassApprove | O::BreakGlassDeny
         | O::BreakGlassActivate | O::BreakGlassReview | O::PromotionApprove | O::RotationApprove => Needs::OwnLogin,
+
+        // The report of a grant could not show which values this looked into.
+        O::PostureInspect => Needs::OwnLogin,
+        O::PostureReport | O::PolicyReview | O::ExpiryStatus | O::PdcaRead | O::PdcaList | O::PdcaSettings | O::MaintenanceList
+        | O::MaintenanceAnnounce | O::MaintenanceCancel => Needs::Nothing,
 
         O::MachineSecretId | O::SshSign | O::PkiIssue | O::PkiSign | O::PkiSignAny | O::TransitExport | O::TransitBackup
         | O::SnapshotSave => Needs::LastingCredentials,

@@ -1,0 +1,130 @@
+//! The handler of `Posture.ReviewAccess`. The review itself is `node_domain::review`.
+
+use super::service::{PostureService, posture};
+use node_core::status::Refused;
+use node_domain::areas::posture::PostureCommand;
+use node_domain::areas::posture::limits::{DAY_MS, PERIOD_MS_MAX};
+use node_domain::ids::{PolicyName, PrincipalName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::policy::Policy;
+use node_domain::review::{AccessReview, Holder, Requests};
+use node_domain::{Rejection, State};
+use node_services::api::convert;
+use node_services::api::policy_rules::show_rule;
+use node_services::request::{Call, Reply, ServiceContext};
+use proto::v1;
+use proto_record::leaf::{Leaf, Outcome};
+use std::collections::BTreeMap;
+use storage::journal::JournalError;
+use storage::journal_index::Wanted;
+
+const PERIOD_MS_DEFAULT: u64 = 90 * DAY_MS;
+/// Principals of one answer, and proposals.
+const LISTED_MAX: usize = 1_000;
+
+#[derive(Clone)]
+struct Selection {
+    policy: Option<PolicyName>,
+    principal: Option<PrincipalName>,
+    within_ms: u64,
+}
+
+impl PostureService {
+    pub(super) async fn review_access(&self, call: Call<v1::ReviewAccessRequest>) -> Reply<v1::AccessReview> {
+        let (caller, message) = self.0.services().receive(call, Operation::PolicyReview);
+        let selection = parse(&message);
+        let command = selection.clone().map(|selection| posture(PostureCommand::ReviewAccess { policy: selection.policy }));
+        let done = self.0.services().submit(&caller, &message, command).await?;
+        let (services, view, selection) = (self.0.context.services.clone(), done.view, selection?);
+        let reviewed = self.0.scan(move || review(&services, &view.state, &selection)).await??;
+        Ok(v1::AccessReview { index: done.index, ..reviewed })
+    }
+}
+
+fn parse(asked: &v1::ReviewAccessRequest) -> Result<Selection, Rejection> {
+    if asked.within_ms > PERIOD_MS_MAX {
+        return Err(Rejection::invalid("a review covers at most ten years"));
+    }
+    Ok(Selection {
+        policy: convert::optional(&asked.policy, PolicyName::parse)?,
+        principal: convert::optional(&asked.principal, PrincipalName::parse)?,
+        within_ms: if asked.within_ms == 0 { PERIOD_MS_DEFAULT } else { asked.within_ms },
+    })
+}
+
+fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Reply<v1::AccessReview> {
+    let (mut review, since) = (AccessReview::new(state), Stamp(state.stamp().0.saturating_sub(selection.within_ms * 1000)));
+    let counted_from = count(services, since, &mut review).map_err(|error| Refused::fault("read the journal", &error))?;
+    let has_policy = |holder: &Holder, name: &PolicyName| holder.policies().any(|held| held == name);
+    let of_principal = |(name, _): &(&PrincipalName, &Holder)| selection.principal.as_ref().is_none_or(|wanted| wanted == *name);
+    if let Some(name) = selection.principal.as_ref().filter(|_| !review.holders().any(|holder| of_principal(&holder))) {
+        return Err(Rejection::not_found("principal", name).into());
+    }
+    let of_policy =
+        |(_, holder): &(&PrincipalName, &Holder)| selection.policy.as_ref().is_none_or(|name| has_policy(holder, name));
+    let holders: Vec<_> = review.holders().filter(of_principal).filter(of_policy).collect();
+    let mut holder_counts = BTreeMap::<&PolicyName, u64>::new();
+    review.holders().flat_map(|(_, holder)| holder.policies()).for_each(|name| *holder_counts.entry(name).or_default() += 1);
+    let policies = state.policies().filter(|policy| {
+        selection.policy.as_ref().is_none_or(|name| *name == policy.name)
+            && (selection.principal.is_none() || holders.iter().any(|(_, holder)| has_policy(holder, &policy.name)))
+    });
+    let proposal = |policy: &Policy| {
+        let (rules, holders) = (review.proposal(policy)?, holder_counts.get(&policy.name).copied().unwrap_or(0));
+        Some(v1::PolicyProposal {
+            policy: policy.name.to_string(),
+            version: policy.version,
+            current_rules: policy.rules.iter().map(show_rule).collect(),
+            proposed_rules: rules.iter().map(show_rule).collect(),
+            holders,
+            warnings: warnings(policy, holders, (since, counted_from), review.unattributed()),
+        })
+    };
+    let mut proposals: Vec<_> = policies.filter_map(proposal).collect();
+    let omitted = (proposals.len().saturating_sub(LISTED_MAX) + holders.len().saturating_sub(LISTED_MAX)) as u64;
+    proposals.truncate(LISTED_MAX);
+    let principals = holders.into_iter().take(LISTED_MAX).map(|(name, holder)| show(name, holder, selection)).collect();
+    let (counted_from_ms, unattributed) = (counted_from.as_ms(), review.unattributed());
+    Ok(v1::AccessReview { principals, proposals, omitted, counted_from_ms, unattributed, index: 0 })
+}
+
+/// Records the allowed requests since then, and returns the time from which this node has all of them.
+fn count(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>) -> Result<Stamp, JournalError> {
+    let (first, from) = (services.journal.first_seq(), services.index.first_since(since.0)?);
+    // A request that was refused for a conflict or a missing secret has passed its permission check, and so needs the permission.
+    services.index.count(&Wanted::default(), from, |deed, times| {
+        let is_allowed = matches!(deed.outcome, Outcome::Done | Outcome::Refused);
+        let Some(operation) = Operation::from_number(deed.operation).filter(|_| is_allowed) else { return };
+        let (actor, environment, subject, version) = (deed.actor, deed.environment, deed.subject, deed.version);
+        review.record(&Requests { actor, operation, environment, subject, version, count: times.count });
+    })?;
+    if from > first || first <= 1 {
+        return Ok(since);
+    }
+    let oldest = services.journal.read(first, 1, 1)?;
+    Ok(oldest.first().and_then(|record| Leaf::decode(&record.leaf).ok()).map_or(since, |leaf| Stamp(leaf.stamp_us)))
+}
+
+fn warnings(policy: &Policy, holders: u64, (since, counted_from): (Stamp, Stamp), unattributed: u64) -> Vec<String> {
+    let warnings = [
+        (holders == 0).then(|| "no token, user or machine has this policy".to_owned()),
+        (policy.updated > since)
+            .then(|| "the policy was written during the period, so its holders may not have needed all of it yet".to_owned()),
+        (counted_from > since).then(|| "this node's audit log does not reach back to the start of the period".to_owned()),
+        (unattributed > 0)
+            .then(|| format!("{unattributed} requests came from tokens that no longer exist, which may have had this policy")),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+fn show(name: &PrincipalName, holder: &Holder, selection: &Selection) -> v1::PrincipalAccess {
+    let unused = holder.unused().filter(|(policy, _)| selection.policy.as_ref().is_none_or(|wanted| wanted == *policy));
+    v1::PrincipalAccess {
+        principal: name.to_string(),
+        policies: holder.policies().map(ToString::to_string).collect(),
+        requests: holder.requests,
+        unused: unused
+            .map(|(policy, rule)| v1::UnusedPermission { policy: policy.to_string(), rule: Some(show_rule(&rule)) })
+            .collect(),
+    }
+}

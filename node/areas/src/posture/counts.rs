@@ -1,0 +1,63 @@
+//! Counts of secrets and pending rotations, for the status, the metrics and the health indicator `expiry`.
+
+use super::timing::{Timing, Timings};
+use super::viewer::Viewer;
+use node_domain::areas::posture::{ExpiryStep, Stage};
+use node_domain::ids::EnvironmentName;
+use node_services::health::Indicator;
+use node_services::health::indicators::{pass, warn};
+
+const INDICATOR: &str = "expiry";
+
+/// The fields are those of `ExpiryStatus` in the contract.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counts {
+    pub(super) secrets: u64,
+    pub(super) scheduled: u64,
+    pub(super) expiring: u64,
+    pub(super) overdue: u64,
+    pub(super) pending_rotations: u64,
+    pub(super) failing_rotations: u64,
+}
+
+impl Counts {
+    /// Counts what the viewer may list, in one environment or in all.
+    pub(super) fn of(viewer: &Viewer, only: Option<&EnvironmentName>) -> Counts {
+        let (state, now, mut counts) = (viewer.state(), viewer.now, Counts::default());
+        for home in state.environments().filter(|home| only.is_none_or(|only| *only == home.about.name)) {
+            let name = &home.about.name;
+            let (rotation, mut timings) = (state.rotation().of(name), Timings::new(state, name, now));
+            for secret in viewer.secrets(home) {
+                let (timing, run) = (timings.of(secret), rotation.runs.get(&secret.id));
+                let is_expiring =
+                    matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)));
+                let is_due = match timing {
+                    Timing::Scheduled(due) => due <= now,
+                    Timing::Dated(_, Some(_)) => state.expiry_step(name, secret, now) == Some(ExpiryStep::Rotate),
+                    _ => false,
+                };
+                let is_started = rotation.wishes.contains_key(&secret.id) || run.is_some_and(|run| !run.is_finished());
+                counts.secrets += 1;
+                counts.scheduled += u64::from(matches!(timing, Timing::Scheduled(_)));
+                counts.expiring += u64::from(is_expiring);
+                counts.overdue += u64::from(timing.is_overdue(now));
+                counts.pending_rotations += u64::from(is_due || is_started);
+                counts.failing_rotations += u64::from(run.is_some_and(|run| run.failures > 0));
+            }
+        }
+        counts
+    }
+}
+
+/// A large cluster always has expiring secrets, so only overdue ones are a warning. It never fails: they stay readable.
+pub(super) fn indicator(counts: Option<Counts>) -> Indicator {
+    let Some(Counts { expiring, overdue, pending_rotations, .. }) = counts else {
+        return pass(INDICATOR, "the secrets have not been counted yet".to_owned());
+    };
+    let words = format!("{expiring} secrets are expiring, {overdue} are overdue, and {pending_rotations} rotations are pending");
+    let indicator = match overdue {
+        0 => pass(INDICATOR, words),
+        _ => warn(INDICATOR, format!("{words}: holdfast posture --kind overdue lists them")),
+    };
+    indicator.with(expiring as f64, "secrets expiring")
+}

@@ -1,0 +1,101 @@
+//! Findings about tokens, users and policies.
+
+use super::finding::{Finding, Kind, between};
+use super::{Inputs, Survey};
+use node_domain::areas::posture::limits::DAY_MS;
+use node_domain::areas::posture::{Action, Target};
+use node_domain::guard::Severity;
+use node_domain::policy::{Capability, PathPattern, Policy, Rule};
+use node_domain::token::Token;
+
+/// A token that stays valid for longer is long-lived. It is Vault's default maximum TTL.
+const LONG_LIVED_MS: u64 = 32 * DAY_MS;
+
+pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
+    let (viewer, state) = (inputs.viewer, inputs.viewer.state());
+    let may = |capability, subject: &str| viewer.may(capability, None, subject);
+    if section(inputs, &[Kind::RootToken, Kind::LongLivedToken, Kind::UnusedToken], ("tokens", Capability::Tokens), survey) {
+        for token in
+            state.tokens().filter(|token| token.is_valid_at(viewer.now) && may(Capability::Tokens, token.principal.as_str()))
+        {
+            check_token(inputs, token, survey);
+        }
+    }
+    if section(inputs, &[Kind::NoSecondFactor], ("users", Capability::Identities), survey) {
+        // A user who must have a second factor cannot log in without one.
+        let unprotected = state.identity().users().filter(|user| !user.disabled && user.totp.is_none() && !user.requires_totp);
+        survey.findings.extend(unprotected.filter(|user| may(Capability::Identities, user.name.as_str())).map(|user| {
+            let detail = "the user logs in with a password alone; activate the second factor with `user totp confirm`".to_owned();
+            let fix = format!("holdfast user totp enrol {}", user.name);
+            Finding::new(Kind::NoSecondFactor, Severity::Warning, user.name.as_str(), detail, fix)
+        }));
+    }
+    if section(inputs, &[Kind::WidePolicy], ("policies", Capability::Policies), survey) {
+        let visible = state.policies().filter(|policy| may(Capability::Policies, policy.name.as_str()));
+        survey.findings.extend(visible.filter(|policy| state.is_reviewable(&policy.name)).filter_map(wide));
+    }
+}
+
+/// Whether any of these kinds is wanted. If so, notes whether the viewer may see all of the section.
+pub(super) fn section(inputs: &Inputs<'_>, kinds: &[Kind], (name, capability): (&str, Capability), survey: &mut Survey) -> bool {
+    let is_wanted = kinds.iter().any(|kind| inputs.scope.wants(*kind));
+    match (is_wanted, inputs.viewer.may(capability, None, "")) {
+        (false, _) => {}
+        (true, true) => survey.checked.push(name.to_owned()),
+        (true, false) => survey.skip(format!("{name} without `{}`", capability.word())),
+    }
+    is_wanted
+}
+
+fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, token: &Token, survey: &mut Survey) {
+    let (state, now, accessor) = (viewer.state(), viewer.now, token.accessor);
+    let found = |kind, severity, what: String| {
+        let children = match state.children_count(&accessor) {
+            0 => String::new(),
+            count => format!("; its {count} child tokens are revoked with it"),
+        };
+        let (detail, fix) = (format!("token {accessor} {what}{children}"), format!("holdfast token revoke {accessor}"));
+        Finding::new(kind, severity, token.principal.as_str(), detail, fix)
+    };
+    let lifetime = || token.expires.map_or_else(|| "never expires".to_owned(), |end| format!("expires in {}", between(now, end)));
+    let is_long_lived = token.expires.is_none_or(|end| end > now.plus_ms(LONG_LIVED_MS));
+    if state.gives_root(token) {
+        let severity = if is_long_lived { Severity::Critical } else { Severity::Warning };
+        return survey.findings.push(found(Kind::RootToken, severity, format!("has all permissions and {}", lifetime())));
+    }
+    if is_long_lived {
+        survey.findings.push(found(Kind::LongLivedToken, Severity::Warning, lifetime()));
+    }
+    if scope.wants(Kind::UnusedToken) && token.created < usage.since {
+        match usage.is_in_use(&accessor) {
+            Ok(true) => {}
+            Ok(false) => {
+                let what = format!("was not used in the last {}", between(usage.since, now));
+                let target = Target::Token { accessor, principal: token.principal.clone() };
+                let task = (!state.is_administrative(token)).then_some((Action::RevokeUnusedToken, target));
+                survey.findings.push(Finding { task, ..found(Kind::UnusedToken, Severity::Warning, what) });
+            }
+            Err(why) => survey.skip(format!("unused tokens, because {why}")),
+        }
+    }
+}
+
+/// A policy is wide if it allows access to the values of all environments, or reading all of one, without any condition.
+fn wide(policy: &Policy) -> Option<Finding> {
+    use Capability::{Create, Delete, Destroy, Read, Update};
+    let open =
+        || policy.rules.iter().filter(|rule| !rule.deny && rule.conditions.is_empty() && rule.path == PathPattern::every());
+    let has = |rule: &Rule, any_of: &[Capability]| any_of.iter().any(|capability| rule.capabilities.has(*capability));
+    let everywhere = open().find(|rule| rule.environment.is_none() && has(rule, &[Read, Create, Update, Delete, Destroy]));
+    let rule = everywhere.or_else(|| open().find(|rule| has(rule, &[Read])))?;
+    let (severity, place) =
+        rule.environment.as_ref().map_or((Severity::Warning, "all environments"), |name| (Severity::Note, name.as_str()));
+    let detail = format!("it allows {} on every path of {place}", Vec::from_iter(rule.capabilities.words()).join(", "));
+    Some(Finding::new(
+        Kind::WidePolicy,
+        severity,
+        policy.name.as_str(),
+        detail,
+        format!("holdfast policy review {} --apply", policy.name),
+    ))
+}

@@ -1,0 +1,119 @@
+//! Computes the findings of a posture report from the state and from this node's audit log.
+
+mod access;
+mod finding;
+mod recovery;
+mod secrets;
+mod subject;
+mod usage;
+mod values;
+
+pub(super) use finding::{Finding, Kind};
+pub(super) use usage::Usage;
+pub(super) use values::inspect;
+
+use super::service::Shared;
+use super::viewer::Viewer;
+use node_domain::areas::posture::Measurement;
+use node_domain::guard::Severity;
+use node_domain::ids::EnvironmentName;
+use node_domain::secret::Secret;
+use node_services::request::Reply;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What a report is asked to cover.
+#[derive(Clone)]
+pub(super) struct Scope {
+    pub(super) environment: Option<EnvironmentName>,
+    pub(super) owner: Option<String>,
+    pub(super) kinds: BTreeSet<Kind>,
+    /// `None` means the cluster's setting.
+    pub(super) unused_after_ms: Option<u64>,
+}
+
+/// What was found, and what was looked at.
+#[derive(Default)]
+pub(super) struct Survey {
+    pub(super) findings: Vec<Finding>,
+    pub(super) checked: Vec<String>,
+    pub(super) secrets_checked: u64,
+    /// Secrets that the viewer may read, and that were written before a rule about their contents.
+    pub(super) uninspected: BTreeMap<EnvironmentName, Vec<Arc<Secret>>>,
+    /// What was left out and why, each with the environments in which it was.
+    skipped: BTreeMap<String, BTreeSet<EnvironmentName>>,
+}
+
+/// What every check works with.
+struct Inputs<'a> {
+    viewer: &'a Viewer,
+    scope: &'a Scope,
+    usage: &'a Usage<'a>,
+}
+
+/// Runs all checks except those that decrypt values.
+pub(super) async fn survey(shared: &Shared, viewer: Viewer, scope: Scope) -> Reply<Survey> {
+    let (engine, parts) = (shared.services().engine.clone(), shared.parts.get().cloned());
+    let work = move || {
+        let usage = Usage::new(&engine, &viewer, scope.unused_after_ms);
+        let (inputs, mut survey) = (Inputs { viewer: &viewer, scope: &scope, usage: &usage }, Survey::default());
+        secrets::check(&inputs, &mut survey);
+        access::check(&inputs, &mut survey);
+        if let Some(parts) = &parts {
+            recovery::check(&inputs, parts, &mut survey);
+        }
+        survey.findings.retain(|finding| scope.wants(finding.kind));
+        survey
+    };
+    shared.scan(work).await
+}
+
+impl Scope {
+    pub(super) fn everything() -> Scope {
+        Scope { environment: None, owner: None, kinds: Kind::all().collect(), unused_after_ms: None }
+    }
+
+    pub(super) fn wants(&self, kind: Kind) -> bool {
+        self.kinds.contains(&kind) && (kind.is_of_secret() || (self.environment.is_none() && self.owner.is_none()))
+    }
+}
+
+impl Survey {
+    /// The most severe first, then by kind. Within a kind they stay in the order of their names.
+    pub(super) fn sort(&mut self) {
+        self.findings.sort_by_key(|finding| (Reverse(finding.severity), finding.kind));
+    }
+
+    /// The counts of the findings.
+    pub(super) fn measurement(&self) -> Measurement {
+        let count = |severity| self.findings.iter().filter(|finding| finding.severity == severity).count() as u64;
+        let mut kinds = BTreeMap::<Kind, u64>::new();
+        self.findings.iter().for_each(|finding| *kinds.entry(finding.kind).or_default() += 1);
+        Measurement {
+            critical: count(Severity::Critical),
+            warning: count(Severity::Warning),
+            note: count(Severity::Note),
+            findings: kinds.into_iter().map(|(kind, count)| (kind.word().to_owned(), count)).collect(),
+            ..Measurement::default()
+        }
+    }
+
+    pub(super) fn not_checked(&self) -> Vec<String> {
+        let line = |(what, places): (&String, &BTreeSet<EnvironmentName>)| match Vec::from_iter(
+            places.iter().map(EnvironmentName::as_str),
+        ) {
+            names if names.is_empty() => what.clone(),
+            names => format!("{what} (in {})", names.join(", ")),
+        };
+        self.skipped.iter().map(line).collect()
+    }
+
+    pub(super) fn skip_in(&mut self, environment: &EnvironmentName, what: &str) {
+        self.skipped.entry(what.to_owned()).or_default().insert(environment.clone());
+    }
+
+    fn skip(&mut self, what: String) {
+        self.skipped.entry(what).or_default();
+    }
+}

@@ -1,0 +1,65 @@
+//! Findings about snapshots and restore drills.
+
+use super::access::section;
+use super::finding::{Finding, Kind, between};
+use super::{Inputs, Survey};
+use crate::feature::NodeParts;
+use node_core::config::BackupConfig;
+use node_domain::areas::posture::{Action, Target};
+use node_domain::guard::Severity;
+use node_domain::ids::Stamp;
+use node_domain::policy::Capability;
+use node_domain::recovery::RecoveryState;
+use proto_text::shell_word;
+
+const SUBJECT: &str = "cluster";
+/// Where the commands put snapshots if the node has no `backup.to`.
+const LOCAL_PLACE: &str = "./backups";
+
+pub(super) fn check(inputs: &Inputs<'_>, parts: &NodeParts, survey: &mut Survey) {
+    let is_wanted = section(inputs, &[Kind::NoBackup, Kind::NoDrill], ("backups", Capability::Cluster), survey);
+    if is_wanted && inputs.viewer.may(Capability::Cluster, None, "") {
+        let (recovery, now) = (inputs.viewer.state().recovery(), inputs.viewer.now);
+        survey.findings.extend(backup(recovery, &parts.backup, now).into_iter().chain(drill(recovery, parts, now)));
+    }
+}
+
+/// A snapshot is missing after twice its interval, as in the health indicator `backup`.
+fn backup(recovery: &RecoveryState, config: &BackupConfig, now: Stamp) -> Option<Finding> {
+    let every_ms = if config.to.is_some() { config.due_every_ms() } else { config.full_every_ms };
+    let detail = match recovery.saved() {
+        None => "no snapshot was ever saved".to_owned(),
+        Some(saved) if now > saved.at.plus_ms(every_ms.saturating_mul(2)) => {
+            format!("the newest snapshot is {} old", between(saved.at, now))
+        }
+        Some(_) => return None,
+    };
+    let found = |detail, fix| Finding::new(Kind::NoBackup, Severity::Critical, SUBJECT, detail, fix);
+    Some(match config.to {
+        Some(_) => {
+            Finding { task: Some((Action::SaveSnapshot, Target::Cluster)), ..found(detail, "holdfast snapshot save".to_owned()) }
+        }
+        None => {
+            found(format!("{detail}; set backup.to for automatic ones"), format!("holdfast snapshot save --to {LOCAL_PLACE}"))
+        }
+    })
+}
+
+fn drill(recovery: &RecoveryState, parts: &NodeParts, now: Stamp) -> Option<Finding> {
+    let every_ms = parts.backup.drill_every_ms;
+    let (severity, detail) = match recovery.drill() {
+        Some(last) if !last.drill.passed => {
+            (Severity::Critical, format!("the last restore drill failed {} ago", between(last.at, now)))
+        }
+        _ if every_ms == 0 => return None,
+        None => (Severity::Warning, "no restore drill was ever reported".to_owned()),
+        Some(last) if now > last.at.plus_ms(every_ms) => {
+            (Severity::Warning, format!("the last restore drill was {} ago", between(last.at, now)))
+        }
+        Some(_) => return None,
+    };
+    let (from, seal) =
+        (shell_word(parts.backup.to.as_deref().unwrap_or(LOCAL_PLACE)), shell_word(&parts.seal_directory.to_string_lossy()));
+    let fix = format!("holdfast drill --from {from} --seal {seal} --report-to-cluster");
+    Some(Finding::new(Kind::NoDrill, severity, SUBJECT, detail, fix))
+}

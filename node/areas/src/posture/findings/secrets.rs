@@ -1,0 +1,119 @@
+//! Walks the secrets that a viewer may list, and collects their findings.
+
+use super::finding::{Kind, between};
+use super::subject::Subject;
+use super::values::{self, Reuses};
+use super::{Inputs, Survey};
+use crate::posture::timing::Timings;
+use node_domain::guard::Severity;
+use node_domain::ids::{EnvironmentName, SecretId};
+use node_domain::policy::Capability;
+use node_domain::state::Environment;
+use std::collections::{HashMap, HashSet};
+
+/// Exposed versions by secret, each with how it was exposed.
+type Exposures = HashMap<SecretId, Vec<(u64, String)>>;
+
+pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
+    let Inputs { viewer, scope, .. } = inputs;
+    if !Kind::all().any(|kind| kind.is_of_secret() && scope.wants(kind)) {
+        return;
+    }
+    let (exposures, reuses) = (exposures(inputs, survey), Reuses::of(inputs));
+    for home in
+        viewer.state().environments().filter(|home| scope.environment.as_ref().is_none_or(|only| *only == home.about.name))
+    {
+        let name = &home.about.name;
+        if viewer.state().keys().sealed(name).is_some() {
+            survey.skip_in(name, "secrets of sealed environments");
+        } else if viewer.may_list(name) {
+            survey.checked.push(format!("secrets of {name}"));
+            note_missing_permissions(inputs, name, survey);
+            check_environment(inputs, home, (&exposures, &reuses), survey);
+        } else {
+            survey.skip_in(name, "secrets that you may not list");
+        }
+    }
+}
+
+fn note_missing_permissions(Inputs { viewer, scope, .. }: &Inputs<'_>, name: &EnvironmentName, survey: &mut Survey) {
+    let lacks = |capability| !viewer.may_everywhere(capability, name);
+    let has_rules = viewer.state().guard().rules.rules().any(|rule| rule.looks_into_values());
+    let gaps = [
+        (lacks(Capability::List), "secrets that you may not list"),
+        (scope.wants(Kind::Unused) && lacks(Capability::Audit), "use of secrets without `audit`"),
+        (
+            scope.wants(Kind::Exposed) && lacks(Capability::Audit) && lacks(Capability::Update),
+            "exposure of secrets without `audit` or `update`",
+        ),
+        (scope.wants(Kind::RuleViolation) && has_rules && lacks(Capability::Read), "values against changed rules without `read`"),
+        (
+            scope.wants(Kind::Reused) && lacks(Capability::Read) && !values::may_compare_all(viewer),
+            "reuse of values without `read`",
+        ),
+    ];
+    gaps.into_iter().filter(|(is_missing, _)| *is_missing).for_each(|(_, what)| survey.skip_in(name, what));
+}
+
+fn check_environment(
+    inputs: &Inputs<'_>,
+    home: &Environment,
+    (exposures, reuses): (&Exposures, &Reuses<'_>),
+    survey: &mut Survey,
+) {
+    let Inputs { viewer, scope, usage } = inputs;
+    let (state, environment, now) = (viewer.state(), &home.about.name, viewer.now);
+    let (mut timings, rotation) = (Timings::new(state, environment, now), state.rotation().of(environment));
+    // Holdfast uses these itself, without a read in the audit log.
+    let administrators = rotation.connections.values().filter_map(|connection| connection.admin.as_ref());
+    let own: HashSet<_> =
+        administrators.chain(rotation.schedules.values().filter_map(|one| one.generator.authority.as_ref())).collect();
+    for secret in viewer.secrets(home).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
+        let Some(version) = secret.live() else { continue };
+        let (subject, may) =
+            (Subject { state, environment, secret, version }, |can| viewer.may(can, Some(environment), secret.path.as_str()));
+        survey.secrets_checked += 1;
+        let exposed = exposures.get(&secret.id).filter(|_| may(Capability::Audit) || may(Capability::Update));
+        survey.findings.extend(exposed.and_then(|versions| subject.exposed(versions)));
+        survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timings.of(secret), now)));
+        if scope.wants(Kind::Unused) && secret.created < usage.since && !own.contains(&secret.path) && may(Capability::Audit) {
+            match usage.was_read(secret.id) {
+                Ok(true) => {}
+                Ok(false) => {
+                    let detail = format!("it was not read in the last {}", between(usage.since, now));
+                    survey.findings.push(subject.finding(Kind::Unused, Severity::Note, detail, subject.command("rm", "")));
+                }
+                Err(why) => survey.skip(format!("unused secrets, because {why}")),
+            }
+        }
+        survey.findings.extend(reuses.finding(viewer, &subject));
+        if scope.wants(Kind::RuleViolation) && !viewer.is_cluster() {
+            survey.findings.extend(values::too_long(&subject));
+            if values::predates_a_rule(&subject) && may(Capability::Read) {
+                survey.uninspected.entry(environment.clone()).or_default().push(secret.clone());
+            }
+        }
+    }
+}
+
+/// What scans have found, and what was read under break-glass grants that have ended.
+fn exposures(inputs: &Inputs<'_>, survey: &mut Survey) -> Exposures {
+    let (state, mut exposures) = (inputs.viewer.state(), Exposures::new());
+    if !inputs.scope.wants(Kind::Exposed) {
+        return exposures;
+    }
+    match inputs.usage.leaks() {
+        Ok(leaks) => exposures.extend(leaks.into_iter().map(|(secret, versions)| {
+            (secret, versions.into_iter().map(|version| (version, "a scan has found it".to_owned())).collect())
+        })),
+        Err(why) => survey.skip(format!("leaks that scans have found, because {why}")),
+    }
+    let known = &state.areas().break_glass;
+    for incident in known.incidents().filter(|incident| incident.closure.is_some() && state.open_exposures(incident) > 0) {
+        for key in known.activity(incident.id()).iter().flat_map(|activity| &activity.unresolved) {
+            let how = format!("it was read under break-glass request {}", incident.id());
+            exposures.entry(key.secret).or_default().push((key.version, how));
+        }
+    }
+    exposures
+}

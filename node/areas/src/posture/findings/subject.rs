@@ -1,0 +1,139 @@
+//! The findings of one secret, and the commands that fix them.
+
+use super::finding::{Finding, Kind, between};
+use crate::posture::timing::Timing;
+use node_domain::areas::posture::{Action, Stage, Target};
+use node_domain::decide::FOUNDER;
+use node_domain::guard::Severity;
+use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::rotation::Home;
+use node_domain::secret::{Secret, SecretType, Version};
+use node_domain::{State, limits};
+
+/// One secret with a current value.
+pub(super) struct Subject<'a> {
+    pub(super) state: &'a State,
+    pub(super) environment: &'a EnvironmentName,
+    pub(super) secret: &'a Secret,
+    pub(super) version: &'a Version,
+}
+
+impl Subject<'_> {
+    pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: String) -> Finding {
+        let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix);
+        Finding { environment: Some(self.environment.clone()), owner: self.secret.about.owner.clone(), ..found }
+    }
+
+    /// `holdfast VERB PATH -e ENVIRONMENT` and `flags`, which begin with a space. Paths contain nothing that a shell would expand.
+    pub(super) fn command(&self, verb: &str, flags: &str) -> String {
+        let (path, environment) = (self.secret.path.as_str(), self.environment);
+        // Alone, such a path would be taken for a flag or for `environment:path`.
+        let place = if path.starts_with(['-', '=']) || path.contains(':') { format!("{environment}:") } else { String::new() };
+        format!("holdfast {verb} {place}{path} -e {environment}{flags}")
+    }
+
+    /// The command that stores a value which a person provides.
+    pub(super) fn put(&self, flags: &str) -> String {
+        self.command("put", &format!("{}{flags}", if self.version.seal.structured { " - --json" } else { "" }))
+    }
+
+    /// The command that replaces the value. A random value would be useless for a secret that another system issues.
+    pub(super) fn replacement(&self, rotate_flags: &str) -> String {
+        let method = self.rotation().schedule_on_request(self.secret);
+        let is_own = self.version.created_by.as_str() == FOUNDER || self.state.is_generated(self.environment, self.secret);
+        let can_rotate = self.can_rotate() || method.is_some_and(|schedule| is_own || schedule.outside.is_some());
+        if can_rotate { self.command("rotate now", rotate_flags) } else { self.put("") }
+    }
+
+    pub(super) fn exposed(&self, versions: &[(u64, String)]) -> Option<Finding> {
+        let has_same_value = |old: &Version| old.reuse.is_some() && old.reuse == self.version.reuse;
+        let is_current = |number: u64| number == self.version.number || self.secret.version(number).is_some_and(has_same_value);
+        let (_, how) = versions.iter().find(|(number, _)| is_current(*number))?;
+        let (detail, fix) = (format!("its current value is exposed: {how}"), self.replacement(" --emergency --reason exposed"));
+        Some(self.with_rotation(self.finding(Kind::Exposed, Severity::Critical, detail, fix), Action::RotateExposed))
+    }
+
+    pub(super) fn stuck(&self, now: Stamp) -> Option<Finding> {
+        let run = self.rotation().runs.get(&self.secret.id).filter(|run| run.failures > 0)?;
+        let severity = if now >= run.begun.plus_ms(limits::LATE_MS) { Severity::Critical } else { Severity::Warning };
+        let detail = format!("its rotation has failed {} times; fix the cause first: {}", run.failures, run.last_failure);
+        let found = self.finding(Kind::RotationStuck, severity, detail, self.command("rotate resume", ""));
+        Some(Finding { task: Some((Action::RetryRotation, self.target())), ..found })
+    }
+
+    pub(super) fn by_timing(&self, timing: Timing, now: Stamp) -> Option<Finding> {
+        let rotation = self.rotation();
+        let wished = rotation.wishes.get(&self.secret.id).map(|wish| wish.since);
+        let started = wished.or(rotation.runs.get(&self.secret.id).filter(|run| !run.is_finished()).map(|run| run.begun));
+        if started.is_some_and(|since| now < since.plus_ms(limits::LATE_MS)) {
+            return None;
+        }
+        let is_automatic = self.state.areas().posture.expiry().is_automatic() && self.can_rotate();
+        let (kind, detail) = match timing {
+            Timing::Scheduled(date) | Timing::Dated(date, _) if timing.is_overdue(now) => return Some(self.overdue(date, now)),
+            Timing::Expires(end, Some(Stage::Overdue)) => {
+                (Kind::Overdue, format!("it expired {} ago, and cannot be read", between(end, now)))
+            }
+            Timing::Expires(end, Some(Stage::Expiring)) => {
+                (Kind::Expiring, format!("it becomes unreadable in {}", between(end, now)))
+            }
+            Timing::Dated(date, Some(_)) if !is_automatic => {
+                (Kind::Expiring, format!("it is due for rotation in {}", between(date, now)))
+            }
+            Timing::Undated => return self.undated(),
+            Timing::Scheduled(_) | Timing::Dated(..) | Timing::Expires(..) => return None,
+        };
+        Some(self.finding(kind, Severity::Warning, detail, self.replacement("")))
+    }
+
+    fn overdue(&self, date: Stamp, now: Stamp) -> Finding {
+        let (rotation, detail) = (self.rotation(), format!("it was due for rotation {} ago", between(date, now)));
+        let outside = rotation.schedule(self.secret).and_then(|schedule| schedule.outside.as_ref());
+        match outside.and_then(|outside| rotation.connections.get(&outside.connection)).filter(|known| known.is_paused) {
+            Some(paused) => {
+                let fix = format!("holdfast connection check {} -e {}", paused.name, self.environment);
+                self.finding(Kind::Overdue, Severity::Critical, format!("{detail}, and its connection is paused"), fix)
+            }
+            None => self.with_rotation(
+                self.finding(Kind::Overdue, Severity::Critical, detail, self.replacement("")),
+                Action::RotateOverdue,
+            ),
+        }
+    }
+
+    /// A schedule or a TTL, even `--never` or `0s`, is a decision about its lifetime.
+    fn undated(&self) -> Option<Finding> {
+        let about = &self.secret.about;
+        if about.ttl_ms.is_some() || self.rotation().schedule(self.secret).is_some() {
+            return None;
+        }
+        let can_retype =
+            about.kind == SecretType::Generic && self.state.areas().posture.expiry().period_ms(SecretType::Password).is_some();
+        let fix = match can_retype {
+            true => self.command("secret metadata", " --type password"),
+            false => format!("holdfast expiry set --type {} --period 90d", about.kind.word()),
+        };
+        let detail = "it has neither a rotation schedule nor a date when it is due".to_owned();
+        Some(self.finding(Kind::NoRotation, Severity::Note, detail, fix))
+    }
+
+    /// Adds the task that rotates the secret, if a cycle could start one now.
+    fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
+        let (rotation, id) = (self.rotation(), &self.secret.id);
+        let can_start = self.can_rotate() && !rotation.runs.contains_key(id) && !rotation.wishes.contains_key(id);
+        Finding { task: can_start.then(|| (action, self.target())), ..finding }
+    }
+
+    fn can_rotate(&self) -> bool {
+        self.state.can_rotate_unattended(self.environment, self.secret)
+    }
+
+    pub(super) fn rotation(&self) -> &Home {
+        self.state.rotation().of(self.environment)
+    }
+
+    fn target(&self) -> Target {
+        let (environment, path) = (self.environment.clone(), self.secret.path.clone());
+        Target::Secret { environment, path, secret: self.secret.id, version: self.version.number }
+    }
+}

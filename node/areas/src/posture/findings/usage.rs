@@ -1,0 +1,87 @@
+//! What the audit log says about secrets and tokens. It is searched only when a check needs it.
+
+use crate::posture::viewer::Viewer;
+use node_core::engine::Engine;
+use node_domain::ids::{Accessor, SecretId, Stamp};
+use node_domain::operation::Operation;
+use proto_record::leaf::Outcome;
+use std::cell::OnceCell;
+use std::collections::{HashMap, HashSet};
+use storage::journal::JournalError;
+use storage::journal_index::Wanted;
+
+const TOO_SHORT: &str = "this node's audit log does not reach back far enough: use a shorter --unused-after";
+const UNREADABLE: &str = "this node's audit log cannot be read";
+
+/// An error is the reason why nothing can be said, which never means that nothing was used.
+pub(in crate::posture) struct Usage<'a> {
+    engine: &'a Engine,
+    viewer: &'a Viewer,
+    /// What was not used since then is unused.
+    pub(super) since: Stamp,
+    used: OnceCell<Result<Used, &'static str>>,
+}
+
+struct Used {
+    secrets: HashSet<SecretId>,
+    tokens: HashSet<Accessor>,
+}
+
+impl<'a> Usage<'a> {
+    pub(in crate::posture) fn new(engine: &'a Engine, viewer: &'a Viewer, unused_after_ms: Option<u64>) -> Usage<'a> {
+        let idle_ms = unused_after_ms.unwrap_or_else(|| viewer.state().areas().posture.pdca().idle_ms_max());
+        Usage { engine, viewer, since: Stamp(viewer.now.0.saturating_sub(idle_ms * 1000)), used: OnceCell::new() }
+    }
+
+    pub(super) fn was_read(&self, secret: SecretId) -> Result<bool, &'static str> {
+        Ok(self.used()?.secrets.contains(&secret))
+    }
+
+    /// A token is also in use while it has a lease, or a descendant that is new or in use: those would end with it.
+    pub(in crate::posture) fn is_in_use(&self, token: &Accessor) -> Result<bool, &'static str> {
+        Ok(self.used()?.tokens.contains(token))
+    }
+
+    /// The versions that a scan has found, by secret.
+    pub(super) fn leaks(&self) -> Result<HashMap<SecretId, Vec<u64>>, &'static str> {
+        let wanted = Wanted { operation: Some(Operation::ScanLeak as u16), outcome: Some(Outcome::Done), ..Wanted::default() };
+        let (index, mut leaks) = (&self.engine.index, HashMap::<SecretId, Vec<u64>>::new());
+        let from = index.first_since(0).map_err(unreadable)?;
+        index
+            .count(&wanted, from, |deed, _| leaks.entry(SecretId(deed.secret)).or_default().push(deed.version))
+            .map_err(unreadable)?;
+        Ok(leaks)
+    }
+
+    fn used(&self) -> Result<&Used, &'static str> {
+        self.used.get_or_init(|| self.search()).as_ref().map_err(|why| *why)
+    }
+
+    fn search(&self) -> Result<Used, &'static str> {
+        let (index, state) = (&self.engine.index, self.viewer.state());
+        let (first, from) = (self.engine.journal.first_seq(), index.first_since(self.since.0).map_err(unreadable)?);
+        if from <= first && first > 1 {
+            return Err(TOO_SHORT);
+        }
+        let mut used = Used { secrets: HashSet::new(), tokens: HashSet::new() };
+        let counted = index.count(&Wanted::default(), from, |deed, _| {
+            if deed.operation == Operation::SecretRead as u16 && deed.outcome == Outcome::Done {
+                used.secrets.insert(SecretId(deed.secret));
+            }
+            if state.token_by_accessor(&Accessor(deed.accessor)).is_some() {
+                used.tokens.insert(Accessor(deed.accessor));
+            }
+        });
+        counted.map_err(unreadable)?;
+        used.tokens.extend(state.areas().leases.all().map(|lease| lease.beginning.token));
+        let active = state.tokens().filter(|token| token.created >= self.since || used.tokens.contains(&token.accessor));
+        let with_ancestors: HashSet<Accessor> =
+            active.flat_map(|token| state.lineage(token)).map(|token| token.accessor).collect();
+        Ok(Used { tokens: with_ancestors, ..used })
+    }
+}
+
+fn unreadable(error: JournalError) -> &'static str {
+    tracing::warn!(%error, "the posture report could not search the journal");
+    UNREADABLE
+}

@@ -1,0 +1,51 @@
+//! The handlers of the service `Maintenance`.
+
+use super::service::{MaintenanceService, new_id, posture};
+use jiff::Timestamp;
+use node_domain::areas::posture::PostureCommand;
+use node_domain::ids::Stamp;
+use node_domain::operation::Operation;
+use node_domain::{Rejection, State};
+use node_services::api::convert::show_maintenance;
+use node_services::request::{Call, Reply};
+use proto::v1;
+
+impl MaintenanceService {
+    pub(super) async fn announce(&self, call: Call<v1::AnnounceMaintenanceRequest>) -> Reply<v1::MaintenanceWindow> {
+        let services = self.0.services();
+        let (caller, message) = services.receive_change(call, Operation::MaintenanceAnnounce);
+        let starts =
+            if message.starts_at_ms == 0 { self.0.now(&services.view().state) } else { Stamp(0).plus_ms(message.starts_at_ms) };
+        let (text, duration_ms) = (message.text.clone(), message.duration_ms);
+        let when = format!("from {} to {} UTC", minute(starts), minute(starts.plus_ms(duration_ms)));
+        let command = posture(PostureCommand::Announce { text, starts, duration_ms, when });
+        let done = services.submit(&caller, &message, Ok(command)).await?;
+        find(&done.view.state, new_id(&done)?)
+    }
+
+    pub(super) async fn list(&self, call: Call<v1::ListMaintenanceRequest>) -> Reply<v1::ListMaintenanceResponse> {
+        let (caller, message) = self.0.services().receive(call, Operation::MaintenanceList);
+        let done = self.0.services().submit(&caller, &message, Ok(posture(PostureCommand::ListMaintenance))).await?;
+        let state = &done.view.state;
+        let planned = state.areas().posture.windows().filter(|window| !window.is_cancelled && window.ends > state.stamp());
+        let mut windows: Vec<_> = planned.map(show_maintenance).collect();
+        windows.sort_by_key(|window| window.starts_at_ms);
+        Ok(v1::ListMaintenanceResponse { windows, index: done.index })
+    }
+
+    pub(super) async fn cancel(&self, call: Call<v1::CancelMaintenanceRequest>) -> Reply<v1::MaintenanceWindow> {
+        let (caller, message) = self.0.services().receive_change(call, Operation::MaintenanceCancel);
+        let command = posture(PostureCommand::CancelMaintenance { id: message.id });
+        find(&self.0.services().submit(&caller, &message, Ok(command)).await?.view.state, message.id)
+    }
+}
+
+fn find(state: &State, id: u64) -> Reply<v1::MaintenanceWindow> {
+    Ok(show_maintenance(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
+}
+
+/// Empty for a time beyond the calendar, which the domain refuses.
+fn minute(at: Stamp) -> String {
+    let moment = i64::try_from(at.0).ok().and_then(|us| Timestamp::from_microsecond(us).ok());
+    moment.map(|moment| moment.strftime("%Y-%m-%d %H:%M").to_string()).unwrap_or_default()
+}

@@ -1,0 +1,105 @@
+//! The gRPC services of this area, and what they share with its background tasks.
+
+use super::counts::Counts;
+use crate::feature::{FeatureContext, NodeParts};
+use node_core::status::Refused;
+use node_domain::areas::AreaCommand;
+use node_domain::areas::posture::PostureCommand;
+use node_domain::ids::Stamp;
+use node_domain::{Answer, Command, State};
+use node_services::request::{Done, Reply, ServiceContext, served};
+use parking_lot::Mutex;
+use proto::v1;
+use std::sync::{Arc, OnceLock};
+use tokio::sync::{Notify, Semaphore};
+
+/// Scans of the whole state that a node runs at once. Any token can ask for one.
+const SCANS_MAX: usize = 2;
+
+pub(super) struct Shared {
+    pub(super) context: FeatureContext,
+    /// Set before the node serves clients.
+    pub(super) parts: OnceLock<NodeParts>,
+    /// The result of the expiry task's latest scan.
+    pub(super) counts: Mutex<Option<Counts>>,
+    /// A cycle has asked this node for a snapshot.
+    pub(super) snapshot_wanted: Notify,
+    scans: Arc<Semaphore>,
+}
+
+pub(super) struct PostureService(pub(super) Arc<Shared>);
+pub(super) struct ExpiryService(pub(super) Arc<Shared>);
+pub(super) struct PdcaService(pub(super) Arc<Shared>);
+pub(super) struct MaintenanceService(pub(super) Arc<Shared>);
+
+impl Shared {
+    pub(super) fn new(context: FeatureContext) -> Shared {
+        let scans = Arc::new(Semaphore::new(SCANS_MAX));
+        Shared { context, parts: OnceLock::new(), counts: Mutex::new(None), snapshot_wanted: Notify::new(), scans }
+    }
+
+    pub(super) fn services(&self) -> &ServiceContext {
+        &self.context.services
+    }
+
+    pub(super) fn now(&self, state: &State) -> Stamp {
+        state.stamp().max(self.context.clock.now())
+    }
+
+    /// Runs `work` off the async threads. It keeps its place even if its caller stops waiting.
+    pub(super) async fn scan<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Reply<T> {
+        let permit = self.scans.clone().acquire_owned().await;
+        let scanned = raft::offload(move || {
+            let _permit = permit;
+            work()
+        });
+        scanned.await.map_err(|error| Refused::fault("scan the state", &error))
+    }
+}
+
+pub(super) fn posture(command: PostureCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Posture(command)))
+}
+
+/// The id of the cycle or window that a request created, also when it was repeated.
+pub(super) fn new_id(done: &Done) -> Reply<u64> {
+    match done.answer {
+        Answer::Written { version, .. } => Ok(version),
+        _ => Err(Refused::failed_precondition("this request id was used for another request")),
+    }
+}
+
+served! {
+    posture_server::Posture for PostureService {
+        report(v1::PostureReportRequest) -> v1::PostureReport;
+        review_access(v1::ReviewAccessRequest) -> v1::AccessReview;
+    }
+}
+
+served! {
+    expiry_server::Expiry for ExpiryService {
+        status(v1::ExpiryStatusRequest) -> v1::ExpiryStatus;
+        set(v1::SetExpiryRequest) -> v1::ExpirySettings;
+    }
+}
+
+served! {
+    pdca_server::Pdca for PdcaService {
+        plan_phase(v1::PlanPdcaRequest) -> v1::PdcaCycle;
+        do_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
+        check_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
+        act_phase(v1::PdcaCycleRequest) -> v1::PdcaCycle;
+        get(v1::PdcaCycleRequest) -> v1::PdcaCycle;
+        list(v1::ListPdcaCyclesRequest) -> v1::ListPdcaCyclesResponse;
+        get_settings(v1::GetPdcaSettingsRequest) -> v1::PdcaSettings;
+        set_settings(v1::SetPdcaSettingsRequest) -> v1::PdcaSettings;
+    }
+}
+
+served! {
+    maintenance_server::Maintenance for MaintenanceService {
+        announce(v1::AnnounceMaintenanceRequest) -> v1::MaintenanceWindow;
+        list(v1::ListMaintenanceRequest) -> v1::ListMaintenanceResponse;
+        cancel(v1::CancelMaintenanceRequest) -> v1::MaintenanceWindow;
+    }
+}

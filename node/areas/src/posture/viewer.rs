@@ -1,0 +1,74 @@
+//! Who a report is for. It contains only what they may see.
+
+use node_core::engine::View;
+use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::policy::vault_settings::is_setting;
+use node_domain::policy::{Asking, Capability};
+use node_domain::secret::Secret;
+use node_domain::state::Environment;
+use node_domain::token::Token;
+use node_domain::{Rejection, State};
+use node_services::request::Caller;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// A state, as one caller or the cluster itself sees it.
+#[derive(Clone)]
+pub(super) struct Viewer {
+    view: Arc<View>,
+    /// `None` is the cluster itself, which sees everything except what depends on values.
+    caller: Option<(Token, Option<IpAddr>)>,
+    pub(super) now: Stamp,
+}
+
+impl Viewer {
+    /// `view` contains the record of the caller's request.
+    pub(super) fn caller(caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
+        let Asking { token, address, now } = caller.asking(view, caller.token_of_answer(view)?);
+        Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address)), now })
+    }
+
+    pub(super) fn cluster(view: Arc<View>, now: Stamp) -> Viewer {
+        Viewer { view, caller: None, now }
+    }
+
+    pub(super) fn state(&self) -> &State {
+        &self.view.state
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        self.caller.is_none()
+    }
+
+    /// No environment is the system.
+    pub(super) fn may(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> bool {
+        self.asking().is_none_or(|asking| self.state().judge(&asking, capability, environment, subject).is_allowed())
+    }
+
+    /// Whether the capability applies to every path of an environment.
+    pub(super) fn may_everywhere(&self, capability: Capability, environment: &EnvironmentName) -> bool {
+        self.asking().is_none_or(|asking| self.state().authorize_all_under(&asking, capability, environment, "").is_ok())
+    }
+
+    pub(super) fn may_list(&self, environment: &EnvironmentName) -> bool {
+        self.asking().is_none_or(|asking| self.state().judge_listing(&asking, environment, "").is_allowed())
+    }
+
+    /// The secrets with a current value that the viewer may list. Settings of the Vault API are stored as secrets, but are none.
+    pub(super) fn secrets<'a>(&'a self, home: &'a Environment) -> impl Iterator<Item = &'a Arc<Secret>> {
+        let (state, name) = (self.state(), &home.about.name);
+        let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
+        let sight = self.asking().map(|asking| state.sight(&asking, name)).filter(|sight| !sight.shows_all(""));
+        home.secrets.values().take_while(move |_| is_listed).filter(move |secret| {
+            let path = secret.path.as_str();
+            secret.live().is_some()
+                && !is_setting(name, &secret.path)
+                && sight.as_ref().is_none_or(|sight| sight.shows(path))
+                && state.check_open_at(name, path).is_ok()
+        })
+    }
+
+    fn asking(&self) -> Option<Asking<'_>> {
+        self.caller.as_ref().map(|(token, address)| Asking { token, address: *address, now: self.now })
+    }
+}

@@ -1,0 +1,141 @@
+//! When a secret's type makes it due. Dates are computed when they are needed, so a changed period applies to existing secrets.
+
+use super::limits::{LEAD_MS_DEFAULT, PERIOD_MS_MAX, PERIOD_MS_MIN};
+use crate::ids::Stamp;
+use crate::rejection::Rejection;
+use crate::secret::{Secret, SecretType, Version};
+use crate::words::words;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The system path of the settings.
+pub const EXPIRY_PATH: &str = "expiry";
+
+/// What was set about expiry. What was not set has its default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExpirySettings {
+    /// Whether generated values are rotated.
+    pub automatic: Option<bool>,
+    /// The periods of each type.
+    pub types: BTreeMap<SecretType, TypePeriods>,
+}
+
+/// What was set about one type.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TypePeriods {
+    /// The age at which a value is due; 0 for never.
+    pub period_ms: Option<u64>,
+    /// How long before that it is rotated or its owner is notified.
+    pub lead_ms: Option<u64>,
+}
+
+/// A change of the settings. What is `None` stays.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct ExpiryChange {
+    pub automatic: Option<bool>,
+    pub kind: Option<SecretType>,
+    pub periods: TypePeriods,
+}
+
+words! {
+    /// How close a value is to its type's date.
+    Stage, "the stage of an expiry" {
+        /// It is within the lead time.
+        Expiring "expiring",
+        /// The date has passed.
+        Overdue "overdue",
+    }
+}
+
+/// What the leader has to do about a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpiryStep {
+    /// Request its rotation.
+    Rotate,
+    /// Notify its owner.
+    Notify(Stage),
+}
+
+impl ExpirySettings {
+    /// Whether generated values are rotated.
+    #[must_use]
+    pub fn is_automatic(&self) -> bool {
+        self.automatic.unwrap_or(true)
+    }
+
+    /// The age at which a value of this type is due; `None` for never.
+    #[must_use]
+    pub fn period_ms(&self, kind: SecretType) -> Option<u64> {
+        self.set_period_ms(kind).or(kind.validity_ms()).filter(|ms| *ms > 0)
+    }
+
+    /// How long before its date a value of this type is expiring.
+    #[must_use]
+    pub fn lead_ms(&self, kind: SecretType) -> u64 {
+        self.types.get(&kind).and_then(|periods| periods.lead_ms).unwrap_or(LEAD_MS_DEFAULT)
+    }
+
+    /// When a version is due for rotation by its secret's type. It stays readable after that.
+    #[must_use]
+    pub fn due_of(&self, secret: &Secret, version: &Version) -> Option<Stamp> {
+        let by_type = || self.period_ms(secret.about.kind).map(|ms| version.created.plus_ms(ms));
+        match secret.due_of(version) {
+            stored if secret.about.ttl_ms.is_some() => stored,
+            Some(stored) if self.set_period_ms(secret.about.kind).is_none() => Some(stored),
+            _ => by_type(),
+        }
+    }
+
+    /// The date that a schedule with `--before-expiry` counts back from.
+    #[must_use]
+    pub fn schedule_date_of(&self, secret: &Secret, version: &Version) -> Option<Stamp> {
+        let is_set = secret.about.ttl_ms.is_none() && self.set_period_ms(secret.about.kind).is_some();
+        if is_set { self.due_of(secret, version) } else { version.expires }
+    }
+
+    /// The stage of a secret's current value, with its type's date. `None` before the lead time, or without a date.
+    #[must_use]
+    pub fn stage_of(&self, secret: &Secret, now: Stamp) -> Option<(Stage, Stamp)> {
+        let version = secret.live()?;
+        let date = self.due_of(secret, version)?;
+        Some((self.stage_before(date, (secret.about.kind, version.created), now)?, date))
+    }
+
+    /// The stage of a value that was written at `created` and has to be replaced by `date`.
+    #[must_use]
+    pub fn stage_before(&self, date: Stamp, (kind, created): (SecretType, Stamp), now: Stamp) -> Option<Stage> {
+        // With a lead time as long as the period, each new value would be expiring at once.
+        let lead_us = self.lead_ms(kind).saturating_mul(1000).min(date.0.saturating_sub(created.0) / 2);
+        if now >= date { Some(Stage::Overdue) } else { (now.0 >= date.0 - lead_us).then_some(Stage::Expiring) }
+    }
+
+    /// The settings after a change.
+    pub(crate) fn changed(&self, change: &ExpiryChange) -> Result<ExpirySettings, Rejection> {
+        let TypePeriods { period_ms, lead_ms } = change.periods;
+        match (change.kind.is_some(), period_ms.or(lead_ms).is_some()) {
+            (false, true) => return Err(Rejection::invalid("a period or lead time needs the type that it applies to")),
+            (true, false) => return Err(Rejection::invalid("give the period or the lead time to set for the type")),
+            (false, false) if change.automatic.is_none() => {
+                return Err(Rejection::invalid("name at least one setting to change"));
+            }
+            _ => {}
+        }
+        if period_ms.is_some_and(|ms| ms != 0 && !(PERIOD_MS_MIN..=PERIOD_MS_MAX).contains(&ms)) {
+            return Err(Rejection::invalid("the period must be between one second and ten years, or 0 for never"));
+        }
+        if lead_ms.is_some_and(|ms| ms > PERIOD_MS_MAX) {
+            return Err(Rejection::invalid("the lead time can be at most ten years"));
+        }
+        let mut changed = ExpirySettings { automatic: change.automatic.or(self.automatic), types: self.types.clone() };
+        if let Some(kind) = change.kind {
+            let old = changed.types.entry(kind).or_default();
+            *old = TypePeriods { period_ms: period_ms.or(old.period_ms), lead_ms: lead_ms.or(old.lead_ms) };
+        }
+        Ok(changed)
+    }
+
+    fn set_period_ms(&self, kind: SecretType) -> Option<u64> {
+        self.types.get(&kind)?.period_ms
+    }
+}

@@ -1,0 +1,158 @@
+//! What happens when a secret nears its type's date. A schedule takes precedence; without one, a generated value is rotated, and the owner
+//! of any other is notified once per version and stage.
+
+use super::recorded;
+use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NEW_CLUSTER_MS, NOTICE_SECRETS_MAX};
+use crate::areas::posture::{ExpirySettings, ExpiryStep, PostureEvent, Stage};
+use crate::decide::guard::notice::printable;
+use crate::decide::{Answer, Context, Decided, alert};
+use crate::event::Event;
+use crate::guard::{AlertKind, Severity, with_manual};
+use crate::ids::{EnvironmentName, SecretId, Stamp};
+use crate::limits;
+use crate::operation::Operation;
+use crate::policy::ROOT;
+use crate::policy::vault_settings::is_setting;
+use crate::quoting::without_tokens;
+use crate::rejection::Rejection;
+use crate::rotation::{RotationEvent, When};
+use crate::secret::Secret;
+use crate::state::State;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A notice names this many secrets, as far as they fit into `NAMES_BYTES_MAX`.
+const NAMED_MAX: usize = 10;
+const NAMES_BYTES_MAX: usize = 512;
+const OWNER_BYTES_MAX: usize = 100;
+
+impl State {
+    /// What the leader has to do about a secret at `now`, if anything.
+    #[must_use]
+    pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
+        let (known, home) = (&self.areas.posture, self.rotation.of(environment));
+        let (stage, _) = known.expiry().stage_of(secret, now)?;
+        let is_handled = home.runs.contains_key(&secret.id)
+            || home.wishes.contains_key(&secret.id)
+            || home.schedule(secret).is_some_and(|schedule| schedule.when != When::Never);
+        if is_handled || is_setting(environment, &secret.path) || self.check_open_at(environment, secret.path.as_str()).is_err() {
+            return None;
+        }
+        if known.expiry().is_automatic() && self.can_rotate_unattended(environment, secret) {
+            return Some(ExpiryStep::Rotate);
+        }
+        (!known.was_notified(secret.id, secret.newest, stage)).then_some(ExpiryStep::Notify(stage))
+    }
+
+    /// Whether Holdfast knows how to replace a value, and no person has chosen to keep it with a `--never` schedule or by cancelling.
+    #[must_use]
+    pub fn can_rotate_unattended(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
+        let home = self.rotation.of(environment);
+        let has_method = match home.schedule(secret) {
+            Some(schedule) => schedule.when != When::Never,
+            None => self.is_generated(environment, secret) && home.administered_by(&secret.path).next().is_none(),
+        };
+        has_method && home.kept.get(&secret.id).is_none_or(|(version, _)| *version != secret.newest)
+    }
+
+    /// Whether the current value was generated, by `put --generate` or by a rotation of such a value.
+    #[must_use]
+    pub fn is_generated(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
+        self.rotation.of(environment).generated.get(&secret.id).is_some_and(|(version, _)| *version == secret.newest)
+    }
+
+    /// Whether a notice has to wait, because it would only count up an earlier alert and reach no sink.
+    #[must_use]
+    pub fn is_notice_too_soon(&self, environment: &EnvironmentName, (owner, stage): (&str, Stage), now: Stamp) -> bool {
+        self.guard.outbox.repeated(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
+    }
+}
+
+/// Switches automatic rotation off when an existing cluster reaches the feature level of expiry. A new cluster gets there from level 0,
+/// right after its initialization.
+pub(in crate::decide) fn on_level_raised(state: &State, context: &Context, level: u32) -> Option<Event> {
+    let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
+    let initialized = state.policies.get(ROOT)?.updated;
+    let is_existing = before > 0 || context.stamp > initialized.plus_ms(NEW_CLUSTER_MS);
+    let settings = || Arc::new(ExpirySettings { automatic: Some(false), ..ExpirySettings::default() });
+    (before < needed && level >= needed && is_existing).then(|| recorded(PostureEvent::ExpirySet(settings())))
+}
+
+pub(super) fn rotate(state: &State, context: &Context, environment: &EnvironmentName, secrets: &BTreeSet<SecretId>) -> Decided {
+    let wanted = |secret: &Secret| {
+        Event::Rotation(RotationEvent::Wanted {
+            environment: environment.clone(),
+            path: secret.path.clone(),
+            secret: secret.id,
+            reason: format!("v{} is due by its type {}", secret.newest, secret.about.kind.word()),
+            is_emergency: false,
+        })
+    };
+    let due = still_due(state, context, environment, secrets, ExpiryStep::Rotate)?;
+    let environment = Some(environment.clone());
+    let first = Event::Observed { operation: Operation::ExpiryRotate, environment, subject: String::new() };
+    Ok((std::iter::once(first).chain(due.into_iter().take(EXPIRY_ROTATIONS_MAX).map(wanted)).collect(), Answer::Done))
+}
+
+pub(super) fn notify(
+    state: &State,
+    context: &Context,
+    environment: &EnvironmentName,
+    (owner, stage): (&str, Stage),
+    secrets: &BTreeSet<SecretId>,
+) -> Decided {
+    let mut due = still_due(state, context, environment, secrets, ExpiryStep::Notify(stage))?;
+    due.retain(|secret| secret.about.owner == owner);
+    due.truncate(NOTICE_SECRETS_MAX);
+    if due.is_empty() || state.is_notice_too_soon(environment, (owner, stage), context.stamp) {
+        return Err(Rejection::not_found("due expiry notice in", environment));
+    }
+    let versions = due.iter().map(|secret| (secret.id, secret.newest)).collect();
+    let notified = recorded(PostureEvent::Notified { environment: environment.clone(), stage, versions });
+    let text = notice_text(state, environment, (owner, stage), &due);
+    let raised = alert(state, AlertKind::Expiry, Severity::Warning, &notice_subject(environment, owner, stage), text);
+    Ok((std::iter::once(notified).chain(raised).collect(), Answer::Done))
+}
+
+/// The leader has planned on an older state.
+fn still_due<'a>(
+    state: &'a State,
+    context: &Context,
+    environment: &EnvironmentName,
+    secrets: &BTreeSet<SecretId>,
+    step: ExpiryStep,
+) -> Result<Vec<&'a Secret>, Rejection> {
+    let home = state.environment(environment)?;
+    let known = secrets.iter().filter_map(|id| home.secret_by_id(*id)).map(|secret| &**secret);
+    let due: Vec<_> = known.filter(|secret| state.expiry_step(environment, secret, context.stamp) == Some(step)).collect();
+    if due.is_empty() { Err(Rejection::not_found("expiring secret in", environment)) } else { Ok(due) }
+}
+
+fn notice_subject(environment: &EnvironmentName, owner: &str, stage: Stage) -> String {
+    format!("{} in {environment}: {}", stage.word(), owner_label(owner))
+}
+
+/// Cleaned as an alert would clean it, so that the subject finds the earlier alert.
+fn owner_label(owner: &str) -> String {
+    if owner.is_empty() {
+        return "no owner".to_owned();
+    }
+    let label = printable(&without_tokens(owner.to_owned()));
+    format!("owner {}", limits::cut(label, OWNER_BYTES_MAX))
+}
+
+fn notice_text(state: &State, environment: &EnvironmentName, (owner, stage): (&str, Stage), due: &[&Secret]) -> String {
+    let names: Vec<&str> = due.iter().take(NAMED_MAX).map(|secret| secret.path.as_str()).collect();
+    let names = limits::cut(names.join(", "), NAMES_BYTES_MAX);
+    let more = if due.len() > NAMED_MAX { format!(" and {} more", due.len() - NAMED_MAX) } else { String::new() };
+    let what = if stage == Stage::Overdue { "overdue for rotation" } else { "soon due for rotation" };
+    let is_opt_in = due.iter().any(|secret| state.can_rotate_unattended(environment, secret));
+    let opt_in = if is_opt_in { "; `holdfast expiry set --automatic on` lets Holdfast rotate the generated ones" } else { "" };
+    let text = format!(
+        "{what} in {environment} ({}): {names}{more}. `holdfast posture -e {environment} --kind {}` shows the dates and \
+         fixes{opt_in}",
+        owner_label(owner),
+        stage.word()
+    );
+    with_manual(&text, "use/expiry.md#notices")
+}

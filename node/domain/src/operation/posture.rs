@@ -1,0 +1,46 @@
+//! Operations of the posture report, expiry, the PDCA cycle and maintenance announcements.
+//!
+//! Policies refer to them by the system paths `expiry`, `pdca/settings`, `pdca/cycles/ID` and `maintenance/ID`.
+
+macro_rules! posture {
+    ($($before:tt)*) => {
+        table! { $($before)*
+            /// Create a posture report. It shows only what the caller may see.
+            PostureReport = 600 "posture.report" nothing,
+            /// Check the values that the caller may read against value rules that changed after they were written.
+            PostureInspect = 601 "posture.inspect" Read Below,
+            /// Review which permissions were not used. Also requires `audit`.
+            PolicyReview = 602 "policy.review" Policies,
+            /// Count expiring secrets and pending rotations. It counts only what the caller may list.
+            ExpiryStatus = 603 "expiry.status" nothing,
+            /// Change the periods of a type, or switch automatic rotation on or off.
+            ExpirySet = 604 "expiry.set" Governance,
+            /// Request the rotation of generated values that are expiring. The leader does this by itself.
+            ExpiryRotate = 605 "expiry.rotate" nothing,
+            /// Notify an owner of secrets that are expiring or overdue. The leader does this by itself.
+            ExpiryNotice = 606 "expiry.notice" nothing,
+            /// Open a PDCA cycle. Allowing an action also requires the permission for it.
+            PdcaPlan = 607 "pdca.plan" Governance,
+            /// Start the allowed tasks of a cycle.
+            PdcaDo = 608 "pdca.do" Governance,
+            /// Measure the results of a cycle.
+            PdcaCheck = 609 "pdca.check" Governance,
+            /// Close a cycle: keep, undo and escalate.
+            PdcaAct = 610 "pdca.act" Governance,
+            /// Read a cycle.
+            PdcaRead = 611 "pdca.show" Governance,
+            /// List cycles.
+            PdcaList = 612 "pdca.list" Governance,
+            /// Read the schedule, the allowed actions and the standing rules.
+            PdcaSettings = 613 "pdca.settings" Governance,
+            /// Change them. Allowing an action also requires the permission for it.
+            PdcaSet = 614 "pdca.set" Governance,
+            /// Announce planned maintenance.
+            MaintenanceAnnounce = 615 "maintenance.announce" Cluster,
+            /// List planned maintenance.
+            MaintenanceList = 616 "maintenance.list" nothing,
+            /// Cancel planned maintenance.
+            MaintenanceCancel = 617 "maintenance.cancel" Cluster,
+        }
+    };
+}

@@ -1,0 +1,174 @@
+//! The access review: which permissions each principal did not use, and the smaller policies that would have been enough.
+//!
+//! A request counts as a use of every rule of its principal that allows it. Where a record does not say all that its request needed, the
+//! review assumes more, so that a proposal errs towards keeping a permission.
+
+mod needs;
+mod rule_use;
+
+use crate::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
+use crate::decide::FOUNDER;
+use crate::identity::{LoginSource, machine_principal, user_principal};
+use crate::ids::{PolicyName, PrincipalName, RoleName};
+use crate::limits;
+use crate::operation::Operation;
+use crate::policy::{Capabilities, Policy, ROOT, Rule};
+use crate::state::State;
+use rule_use::RuleUse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Equal requests that were allowed, as the audit log's index counts them.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub struct Requests<'a> {
+    pub actor: &'a str,
+    pub operation: Operation,
+    pub environment: &'a str,
+    pub subject: &'a str,
+    pub version: u64,
+    pub count: u64,
+}
+
+/// What principals hold today, and what they have used of it.
+#[derive(Debug)]
+pub struct AccessReview<'a> {
+    state: &'a State,
+    holders: BTreeMap<PrincipalName, Holder>,
+    /// For each policy that was used, one entry per rule.
+    uses: BTreeMap<PolicyName, Vec<RuleUse>>,
+    unattributed: u64,
+}
+
+/// One principal.
+#[derive(Debug, Default)]
+pub struct Holder {
+    /// The policies of its tokens and its login, each with the capabilities that it used of each rule.
+    policies: BTreeMap<PolicyName, (Arc<Policy>, Vec<Capabilities>)>,
+    /// Its allowed requests.
+    pub requests: u64,
+}
+
+impl<'a> AccessReview<'a> {
+    /// A review of everyone who has a token, and of all users and machines.
+    #[must_use]
+    pub fn new(state: &'a State) -> AccessReview<'a> {
+        let mut holders = BTreeMap::<PrincipalName, Holder>::new();
+        let users = state.identity.users().map(|user| user_principal(&user.name));
+        for principal in users.chain(state.identity.machines().map(|machine| machine_principal(&machine.name))) {
+            holders.extend(Holder::of_login(state, &principal).map(|holder| (principal, holder)));
+        }
+        for token in state.tokens() {
+            let principal = &token.principal;
+            let holder =
+                holders.entry(principal.clone()).or_insert_with(|| Holder::of_login(state, principal).unwrap_or_default());
+            holder.add(state, &token.policies, &token.roles);
+            holder.add(state, &state.policies_by_entity(token), &[]);
+        }
+        AccessReview { state, holders, uses: BTreeMap::new(), unattributed: 0 }
+    }
+
+    /// Counts requests as uses of the rules that allow them.
+    pub fn record(&mut self, requests: &Requests<'_>) {
+        if !self.holders.contains_key(requests.actor) {
+            let Ok(principal) = PrincipalName::parse(requests.actor) else { return };
+            self.holders.extend(Holder::of_login(self.state, &principal).map(|holder| (principal, holder)));
+        }
+        let needs = needs::of(self.state, requests);
+        let Some(holder) = self.holders.get_mut(requests.actor) else {
+            if !needs.is_empty() && ![FOUNDER, ROOT].contains(&requests.actor) {
+                self.unattributed += requests.count;
+            }
+            return;
+        };
+        holder.requests += requests.count;
+        for (name, (policy, used)) in &mut holder.policies {
+            for (at, rule) in policy.rules.iter().enumerate() {
+                for need in needs.iter().filter(|need| need.is_met_by(rule)) {
+                    used[at] = used[at].with(need.capability.into());
+                    let uses = self.uses.entry(name.clone()).or_insert_with(|| vec![RuleUse::default(); policy.rules.len()]);
+                    uses[at].add(rule, need);
+                }
+            }
+        }
+    }
+
+    /// All principals, by name.
+    pub fn holders(&self) -> impl Iterator<Item = (&PrincipalName, &Holder)> {
+        self.holders.iter()
+    }
+
+    /// Requests of principals whose policies are unknown, because they have neither a token nor a login now.
+    #[must_use]
+    pub fn unattributed(&self) -> u64 {
+        self.unattributed
+    }
+
+    /// Rules that allow what any holder of the policy has used and never more than it does today; `None` if it cannot be smaller.
+    #[must_use]
+    pub fn proposal(&self, policy: &Policy) -> Option<Vec<Rule>> {
+        let uses = self.uses.get(&policy.name);
+        let narrowed = |(at, rule): (usize, &Rule)| match uses {
+            _ if rule.deny => vec![rule.clone()],
+            Some(uses) => uses[at].narrowed(rule),
+            None => Vec::new(),
+        };
+        let rules: Vec<Rule> = policy.rules.iter().enumerate().flat_map(narrowed).collect();
+        (self.state.is_reviewable(&policy.name) && rules != policy.rules && rules.len() <= limits::POLICY_RULES_MAX)
+            .then_some(rules)
+    }
+}
+
+impl Holder {
+    /// Its policies, by name.
+    pub fn policies(&self) -> impl Iterator<Item = &PolicyName> {
+        self.policies.keys()
+    }
+
+    /// Its allow rules, each reduced to the capabilities that it did not use.
+    pub fn unused(&self) -> impl Iterator<Item = (&PolicyName, Rule)> {
+        self.policies.iter().flat_map(|(name, (policy, used))| {
+            let allowing = policy.rules.iter().zip(used).filter(|(rule, _)| !rule.deny);
+            let unused = allowing.map(|(rule, used)| Rule { capabilities: rule.capabilities.without(*used), ..rule.clone() });
+            unused.filter(|rule| rule.capabilities != Capabilities::default()).map(move |rule| (name, rule))
+        })
+    }
+
+    /// What the principal gets when it logs in, if it can.
+    fn of_login(state: &State, principal: &PrincipalName) -> Option<Holder> {
+        let mut holder = Holder::default();
+        if let Some(name) = principal.as_str().strip_prefix(PRINCIPAL_PREFIX) {
+            let pipeline = state.areas.pipelines.all().find(|pipeline| pipeline.name.as_str() == name)?;
+            holder.add(state, &[pipeline.policies.as_slice(), &[pipeline.policy_name()]].concat(), &[]);
+            return Some(holder);
+        }
+        let grants = match state.identity.login_source(principal)? {
+            LoginSource::User(user) => &user.grants,
+            LoginSource::Machine(machine) => &machine.grants,
+            LoginSource::CertRole(role) => &role.grants,
+            LoginSource::Issuer(issuer) => &issuer.grants,
+        };
+        holder.add(state, &grants.policies, &grants.roles);
+        holder.add(state, &Vec::from_iter(state.areas.entities.given_by_logins_of(principal)), &[]);
+        Some(holder)
+    }
+
+    fn add(&mut self, state: &State, policies: &[PolicyName], roles: &[RoleName]) {
+        for policy in state.policies_of(policies, roles) {
+            let unused = || (policy.clone(), vec![Capabilities::default(); policy.rules.len()]);
+            self.policies.entry(policy.name.clone()).or_insert_with(unused);
+        }
+    }
+}
+
+impl State {
+    /// Whether a policy should be as small as its use. Root is fixed, a pipeline's policy is generated, and those of break-glass profiles
+    /// are meant to go unused.
+    #[must_use]
+    pub fn is_reviewable(&self, policy: &PolicyName) -> bool {
+        let generated = Pipeline::name_of_policy(policy);
+        policy.as_str() != ROOT
+            && generated.is_none_or(|name| self.areas.pipelines.get(&name).is_none())
+            && !self.areas.break_glass.profiles().any(|profile| profile.policies.contains(policy))
+    }
+}

@@ -1,0 +1,113 @@
+//! The permissions that recorded requests may have needed.
+
+use super::Requests;
+use crate::event::Event;
+use crate::ids::EnvironmentName;
+use crate::operation::Operation;
+use crate::policy::vault_settings::besides;
+use crate::policy::{Capability, Rule};
+use crate::replay::{Asked, Right};
+use crate::state::State;
+
+/// One capability at one place.
+#[derive(Clone, Debug)]
+pub(super) struct Need {
+    pub(super) capability: Capability,
+    /// `None` is the system; with `Reach::Unknown` it is any environment too.
+    pub(super) environment: Option<EnvironmentName>,
+    pub(super) reach: Reach,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Reach {
+    Path(String),
+    Below(String),
+    /// The record does not name the path.
+    Unknown,
+}
+
+impl Need {
+    pub(super) fn is_met_by(&self, rule: &Rule) -> bool {
+        let is_there = rule.environment.is_none() || rule.environment == self.environment;
+        let fits = match &self.reach {
+            Reach::Path(path) => is_there && rule.path.matches(path),
+            Reach::Below(prefix) => is_there && rule.path.matches_some_under(prefix),
+            Reach::Unknown => is_there || self.environment.is_none(),
+        };
+        fits && !rule.deny && rule.capabilities.effective().has(self.capability)
+    }
+}
+
+pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
+    let Requests { operation, subject, .. } = *requests;
+    let environment = EnvironmentName::parse(requests.environment).ok();
+    let at = |capabilities: &[Capability], environment: &Option<EnvironmentName>, reach: &Reach| -> Vec<Need> {
+        let need =
+            |capability: &Capability| Need { capability: *capability, environment: environment.clone(), reach: reach.clone() };
+        capabilities.iter().map(need).collect()
+    };
+    let of_right = |right: &Right| {
+        let subject = right.subject.clone();
+        at(right.any_of, &right.environment, &if right.below { Reach::Below(subject) } else { Reach::Path(subject) })
+    };
+    let mut needs = match of_write(requests) {
+        Some(capabilities) => at(capabilities, &environment, &Reach::Path(subject.to_owned())),
+        None => match Asked::of(&Event::Observed { operation, environment: environment.clone(), subject: subject.to_owned() }) {
+            Asked::Nothing => Vec::new(),
+            Asked::All(rights) => rights.iter().flat_map(of_right).collect(),
+            Asked::Unknown => at(operation.capability().as_slice(), &None, &Reach::Unknown),
+        },
+    };
+    let second = |need: &Need| {
+        let (Some(environment), Reach::Path(path)) = (&need.environment, &need.reach) else { return None };
+        let also = besides(need.capability, environment, path, |setting| state.said_at(environment, setting))?;
+        Some(at(also.any_of, &also.environment, &Reach::Unknown))
+    };
+    let seconds: Vec<Need> = needs.iter().filter_map(second).flatten().collect();
+    needs.extend(seconds);
+    needs.extend(at(unnamed_in_environment(operation), &environment, &Reach::Unknown));
+    needs.extend(at(unnamed_anywhere(operation), &None, &Reach::Unknown));
+    needs
+}
+
+/// The index does not say whether a write changed metadata, or which kind of item of a transaction a record is.
+fn of_write(requests: &Requests<'_>) -> Option<&'static [Capability]> {
+    use Capability::{Create, Delete, List, Metadata, Update};
+    match requests.operation {
+        Operation::SecretPut if requests.version == 0 => Some(&[Create, Update]),
+        Operation::SecretPut if requests.version == 1 => Some(&[Create]),
+        Operation::SecretPut | Operation::SecretPatch | Operation::SecretRollback => Some(&[Update, Metadata]),
+        Operation::SecretCopy => Some(&[Create, Update, Metadata]),
+        Operation::SecretTransact => Some(&[Create, Update, Metadata, Delete, List]),
+        Operation::SecretMove => Some(&[]),
+        _ => None,
+    }
+}
+
+/// What an operation also needs in its environment, at paths that its record does not name.
+fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
+    use Capability::{Create, Delete, Governance, Metadata, Read, Update};
+    use Operation as O;
+    match operation {
+        O::SecretCopy => &[Read],
+        O::SecretMove => &[Read, Create, Delete],
+        O::SchedulePut | O::ConnectionPut | O::CredsRolePut => &[Governance, Read, Update],
+        O::ScheduleDelete | O::ConnectionCheck | O::ConnectionDelete => &[Governance],
+        O::ScanConsent | O::ScanWithdraw => &[Metadata, Read],
+        _ => &[],
+    }
+}
+
+/// What an operation also needs in the system or in other environments.
+fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
+    use Capability::{Audit, Create, Delete, List, Policies, Promote, Read, Update};
+    use Operation as O;
+    match operation {
+        O::PolicySimulate | O::PolicyReview => &[Audit],
+        O::PostureReport => &[Audit, List],
+        O::ExpiryStatus => &[List],
+        O::PromotionPlan | O::PromotionApply => &[Promote, Read],
+        O::PipelinePut | O::SnapshotRestore => &[Policies, Read, List, Create, Update, Delete],
+        _ => &[],
+    }
+}
