@@ -11,6 +11,7 @@ pub(crate) mod connection;
 pub(crate) mod creds;
 pub(crate) mod drill;
 pub(crate) mod environment;
+pub(crate) mod expiry;
 pub(crate) mod export;
 pub(crate) mod grants;
 pub(crate) mod import;
@@ -19,9 +20,12 @@ pub(crate) mod key;
 pub(crate) mod lease;
 pub(crate) mod login;
 pub(crate) mod machine;
+pub(crate) mod maintenance;
 pub(crate) mod operator;
+pub(crate) mod pdca;
 pub(crate) mod pipeline;
 pub(crate) mod policy;
+pub(crate) mod posture;
 pub(crate) mod program;
 pub(crate) mod promote;
 pub(crate) mod role;
@@ -153,6 +157,17 @@ pub(crate) enum Command {
     /// Rotate secrets: schedules, status and emergency rotation.
     #[command(subcommand)]
     Rotate(rotate::Command),
+    /// Count expiring secrets, and set when each type is due for rotation.
+    #[command(subcommand)]
+    Expiry(expiry::Command),
+    /// Report what weakens security, each finding with the command that fixes it.
+    Posture(posture::Posture),
+    /// Run and schedule the plan-do-check-act cycle, which fixes posture findings.
+    #[command(subcommand)]
+    Pdca(pdca::Command),
+    /// Announce planned maintenance to watchers and alert sinks.
+    #[command(subcommand)]
+    Maintenance(maintenance::Command),
     /// Create dynamic database credentials.
     #[command(subcommand)]
     Creds(creds::Command),
@@ -219,6 +234,10 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Rule(command) => command.run(session).await,
         Command::Connection(command) => command.run(session).await,
         Command::Rotate(command) => command.run(session).await,
+        Command::Expiry(command) => command.run(session).await,
+        Command::Posture(command) => command.run(session).await,
+        Command::Pdca(command) => command.run(session).await,
+        Command::Maintenance(command) => command.run(session).await,
         Command::Creds(command) => command.run(session).await,
         Command::Lease(command) => command.run(session).await,
         Command::Transit(command) => command.run(session).await,

@@ -21,6 +21,8 @@ pub(crate) enum Exit {
     OverLimit = 10,
     /// `scan` alone.
     SecretsFound = 11,
+    /// `posture` alone.
+    PostureFindings = 12,
     /// `run` alone: as shells say it.
     CannotStart = 126,
     /// `run` alone: as shells say it.
@@ -43,6 +45,7 @@ What the exit code of every command means:
   9  partial: some items were done and some failed
   10  over a limit: too many requests, or too much data or too many items
   11  `holdfast scan` found secrets
+  12  `holdfast posture` has findings of the severity of --fail-on
 
 `holdfast run` exits with the code of the program that it started, or with
 
@@ -89,6 +92,7 @@ impl Exit {
             Exit::Usage => "`holdfast --help` lists the commands",
             Exit::Integrity => "keep this file and the node as they are, and compare with another node or an older bundle",
             Exit::OverLimit => "after a rate limit, wait and try again; otherwise reduce the request or delete unused items",
+            Exit::PostureFindings => "run the command that each finding names",
             Exit::SecretsFound => "rotate each secret, then remove it",
             Exit::Ok | Exit::Unexpected | Exit::CannotStart | Exit::NoProgram => {
                 "look for the request id in the journal: `holdfast audit query --request ID`"

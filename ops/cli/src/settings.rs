@@ -301,6 +301,11 @@ impl Session {
         self.has_used_environment.load(Ordering::Relaxed)
     }
 
+    /// For commands about the whole cluster: the environment of -e or HOLDFAST_ENV, or an empty name. That of a profile does not narrow them.
+    pub(crate) fn narrowing_environment(&self) -> Result<String, Failure> {
+        self.given_environment().map_or(Ok(String::new()), |_| self.environment())
+    }
+
     /// The environment that the command is about.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
         self.has_used_environment.store(true, Ordering::Relaxed);

@@ -1,5 +1,6 @@
 //! `holdfast policy`.
 
+mod review;
 mod rule;
 mod simulate;
 mod test;
@@ -72,6 +73,8 @@ pub(crate) enum Command {
     /// Replay past requests against a proposed policy, and show what would change.
     #[command(after_help = simulate::EXAMPLES)]
     Simulate(simulate::Simulate),
+    /// List the permissions that were not used, and propose smaller policies (access review).
+    Review(review::Review),
     /// Delete a policy. Tokens that have it lose its permissions.
     #[command(after_help = "Examples:\n  holdfast policy delete deploy-2")]
     Delete {
@@ -93,6 +96,7 @@ impl Command {
             Command::Delete { name } => delete(session, name).await,
             Command::Test(question) => question.test(session).await,
             Command::Explain(question) => question.explain(session).await,
+            Command::Review(review) => review.run(session).await,
             Command::Simulate(simulate) => simulate.run(session).await,
         }
     }

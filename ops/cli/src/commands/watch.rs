@@ -5,7 +5,7 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    commands::{folder, located},
+    commands::{folder, located, maintenance},
     exit::{Doing, Failure},
     following::{opened_again, until_broken},
     output::{mask::harmless, time},
@@ -50,6 +50,10 @@ impl Watch {
 }
 
 fn show(session: &Session, event: &v1::WatchEvent) -> Result<(), Failure> {
+    // It goes to standard error, because programs take each line of the output for a change.
+    if let Some(window) = &event.maintenance {
+        session.out.warn(&maintenance::sentence(window));
+    }
     if event.progress {
         return Ok(());
     }

@@ -48,6 +48,12 @@ pub(crate) fn span(ms: u64) -> String {
     format!("{:#}", SignedDuration::from_secs(i64::try_from(ms / 1000).unwrap_or(i64::MAX)))
 }
 
+/// As `span`, but whole days are written as days.
+pub(crate) fn days(ms: u64) -> String {
+    const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+    if ms > 0 && ms.is_multiple_of(DAY_MS) { format!("{}d", ms / DAY_MS) } else { span(ms) }
+}
+
 /// `in 5m 3s` or `2h ago`, by this machine's clock; `-` where there is none. From ten minutes on, it is rounded to minutes.
 pub(crate) fn relative(stamp_ms: u64) -> String {
     let distance_ms = stamp_ms.abs_diff(now_ms());
@@ -92,6 +98,16 @@ pub(crate) fn parse_bound_ms(text: &str) -> Result<u64, String> {
         0 => Err(format!("`{text}` is zero: give a longer duration, or omit the option for its default")),
         ms => Ok(ms),
     }
+}
+
+/// A duration in milliseconds, or 0 for `never`.
+pub(crate) fn parse_bound_or_never_ms(text: &str) -> Result<u64, String> {
+    if text.trim().eq_ignore_ascii_case("never") {
+        return Ok(0);
+    }
+    Some(parse_duration_ms(text)?)
+        .filter(|ms| *ms > 0)
+        .ok_or_else(|| format!("`{text}` is zero: give a longer duration, or never"))
 }
 
 /// A moment in milliseconds since 1970: RFC 3339, a local date or time, or a duration before now (`2h`).

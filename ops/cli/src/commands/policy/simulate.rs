@@ -48,7 +48,7 @@ impl Simulate {
     }
 }
 
-fn summary(answer: &v1::SimulatePolicyResponse) -> String {
+pub(super) fn summary(answer: &v1::SimulatePolicyResponse) -> String {
     let v1::SimulatePolicyResponse { from_seq, to_seq, same, denied, allowed, .. } = answer;
     format!("records {from_seq} to {to_seq}: {denied} would be denied, {allowed} would be allowed, {same} stay as they are")
 }
@@ -82,7 +82,7 @@ fn verdict(change: &v1::SimulatedChange) -> &'static str {
     if change.allowed { "allowed" } else { "denied" }
 }
 
-fn document(answer: &v1::SimulatePolicyResponse) -> Value {
+pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
     let change = |change: &v1::SimulatedChange| {
         json!({
             "would_be": verdict(change),

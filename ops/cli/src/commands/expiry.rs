@@ -1,0 +1,101 @@
+//! `holdfast expiry`.
+
+use std::io::{self, Write};
+
+use clap::{Subcommand, ValueEnum};
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use crate::{
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  holdfast expiry set --type password --period 60d --lead 14d
+  holdfast expiry set --type token --period never
+  holdfast expiry set --automatic on
+
+A change applies to existing secrets too. A generated value that is then within its lead time is rotated within minutes.";
+
+/// Expiry by type.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Count secrets and pending rotations, and show the periods of each type.
+    #[command(after_help = "Examples:\n  holdfast expiry status\n  holdfast expiry status -e production -o json")]
+    Status,
+    /// Set the periods of a type, or switch the automatic rotation of generated values on or off.
+    #[command(after_help = SET_EXAMPLES)]
+    Set {
+        /// Whether generated values are rotated before their type's date. If not, their owners get notices.
+        #[arg(long, value_enum)]
+        automatic: Option<Switch>,
+        /// The type: generic, password, api-key, token, ssh-key, tls or database.
+        #[arg(long = "type", value_name = "TYPE")]
+        kind: Option<String>,
+        /// The age at which a value of the type is due, or never.
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_or_never_ms, requires = "kind")]
+        period: Option<u64>,
+        /// How long before that it is rotated or its owner is notified. At most half of the period takes effect.
+        #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms, requires = "kind")]
+        lead: Option<u64>,
+    },
+}
+
+/// On or off.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Switch {
+    On,
+    Off,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let Command::Set { automatic, kind, period, lead } = self else { return status(session).await };
+        let automatic = automatic.map(|switch| switch == Switch::On);
+        let request = v1::SetExpiryRequest { automatic, r#type: kind.unwrap_or_default(), period_ms: period, lead_ms: lead };
+        let settings = session.client().await?.expiry().set(request).await.doing(|| "change the expiry settings".to_owned())?;
+        session.out.show(&document(&settings), |out| write_settings(out, &settings))
+    }
+}
+
+async fn status(session: &Session) -> Result<(), Failure> {
+    let environment = session.narrowing_environment()?;
+    let request = v1::ExpiryStatusRequest { environment: environment.clone() };
+    let status = session.client().await?.expiry().status(request).await.doing(|| "get the expiry status".to_owned())?;
+    let settings = status.settings.unwrap_or_default();
+    let counts = [
+        ("secrets", "secrets", status.secrets),
+        ("scheduled", "on a schedule", status.scheduled),
+        ("expiring", "expiring", status.expiring),
+        ("overdue", "overdue", status.overdue),
+        ("pending_rotations", "pending rotations", status.pending_rotations),
+        ("failing_rotations", "failing rotations", status.failing_rotations),
+    ];
+    let mut answer = document(&settings);
+    answer["environment"] = json!(Some(&environment).filter(|name| !name.is_empty()));
+    counts.iter().for_each(|(key, _, count)| answer[*key] = json!(count));
+    session.out.show(&answer, |out| {
+        let facts = counts.iter().map(|(_, label, count)| (*label, count.to_string()));
+        table::facts(out, [("environment", environment.clone())].into_iter().chain(facts))?;
+        writeln!(out)?;
+        write_settings(out, &settings)
+    })
+}
+
+fn write_settings(out: &mut dyn Write, settings: &v1::ExpirySettings) -> io::Result<()> {
+    let row = |periods: &v1::ExpiryPeriods| match periods.period_ms {
+        0 => [periods.r#type.clone(), "never".to_owned(), "-".to_owned()],
+        ms => [periods.r#type.clone(), time::days(ms), time::days(periods.lead_ms.min(ms / 2))],
+    };
+    table::rows(out, &["TYPE", "DUE AFTER", "LEAD TIME"], settings.types.iter().map(row))?;
+    let automatic = if settings.automatic { "on" } else { "off; `holdfast expiry set --automatic on` switches it on" };
+    writeln!(out, "\nautomatic rotation of generated values: {automatic}")
+}
+
+fn document(settings: &v1::ExpirySettings) -> Value {
+    let periods = |periods: &v1::ExpiryPeriods| json!({ "type": periods.r#type, "period_ms": Some(periods.period_ms).filter(|ms| *ms > 0), "lead_ms": periods.lead_ms });
+    json!({ "automatic": settings.automatic, "types": settings.types.iter().map(periods).collect::<Vec<_>>() })
+}

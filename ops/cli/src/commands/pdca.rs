@@ -1,0 +1,106 @@
+//! `holdfast pdca`: the plan-do-check-act cycle.
+
+mod settings;
+mod show;
+
+use std::time::{Duration, Instant};
+
+use clap::{Args, Subcommand};
+use proto_client::v1;
+
+use crate::{
+    exit::{Doing, Exit, Failure},
+    numbers,
+    output::time,
+    settings::Session,
+};
+
+const RUN_EXAMPLES: &str = "\
+Examples:
+  holdfast pdca run
+  holdfast pdca run --apply
+  holdfast pdca run --apply --allow rotate-overdue,save-snapshot
+
+Actions: rotate-overdue, rotate-exposed, retry-rotation, revoke-unused-token, save-snapshot.
+An action that helps becomes a standing rule, which later cycles apply too. `holdfast pdca set --disallow ACTION` removes it.
+The exit code is 9 if a task has failed or has no result yet.";
+
+/// The plan-do-check-act cycle.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Run one cycle. Without --apply it is a dry run.
+    Run(Run),
+    /// Show a cycle with its phases and tasks.
+    #[command(after_help = "Examples:\n  holdfast pdca show\n  holdfast pdca show 57 -o json")]
+    Show {
+        /// The id of the cycle (default: the newest).
+        #[arg(value_parser = numbers::id)]
+        id: Option<u64>,
+    },
+    /// List recent cycles, the newest first.
+    #[command(visible_alias = "ls", after_help = "Examples:\n  holdfast pdca list")]
+    List,
+    /// Show the schedule, the allowed actions and the standing rules.
+    #[command(after_help = "Examples:\n  holdfast pdca settings")]
+    Settings,
+    /// Set the schedule, and allow or disallow actions.
+    Set(settings::Set),
+}
+
+/// What the cycle may do.
+#[derive(Args)]
+#[command(after_help = RUN_EXAMPLES)]
+pub(crate) struct Run {
+    /// Take the actions that are allowed.
+    #[arg(long)]
+    apply: bool,
+    /// Allow these actions in this cycle, besides those of `pdca settings`.
+    #[arg(long, value_name = "ACTION", value_delimiter = ',')]
+    allow: Vec<String>,
+    /// How long to wait for the results of the actions.
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = time::parse_duration)]
+    wait: Duration,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::Run(command) => command.run(session).await,
+            Command::Show { id } => {
+                let cycle = session.client().await?.pdca().get(v1::PdcaCycleRequest { id: id.unwrap_or(0) }).await;
+                show::cycle(session, &cycle.doing(|| "get the PDCA cycle".to_owned())?)
+            }
+            Command::List => show::list(session).await,
+            Command::Settings => settings::show(session).await,
+            Command::Set(command) => command.run(session).await,
+        }
+    }
+}
+
+impl Run {
+    async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let (pdca, request) = (client.pdca(), v1::PlanPdcaRequest { apply: self.apply, allow: self.allow });
+        let id = pdca.plan_phase(request).await.doing(|| "plan the PDCA cycle".to_owned())?.id;
+        let (request, doing) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
+        pdca.do_phase(request).await.doing(doing("do"))?;
+        let started = Instant::now();
+        // The node waits a few seconds in each check phase.
+        while count(&pdca.check_phase(request).await.doing(doing("check"))?, "pending") > 0 && started.elapsed() < self.wait {}
+        let cycle = pdca.act_phase(request).await.doing(doing("act"))?;
+        show::cycle(session, &cycle)?;
+        let forbidden = cycle.tasks.iter().filter(|task| task.state == "not-allowed").map(|task| task.action.as_str());
+        let forbidden = Vec::from_iter(std::collections::BTreeSet::from_iter(forbidden)).join(",");
+        if !forbidden.is_empty() {
+            session.out.note(&format!("to take the actions that are not allowed: holdfast pdca run --apply --allow {forbidden}"));
+        } else if count(&cycle, "dry-run") > 0 {
+            session.out.note("this was a dry run: add --apply to take the actions");
+        }
+        let is_complete = ["pending", "failed", "undone"].iter().all(|state| count(&cycle, state) == 0);
+        if is_complete { Ok(()) } else { Err(Failure::told(Exit::Partial)) }
+    }
+}
+
+fn count(cycle: &v1::PdcaCycle, state: &str) -> u64 {
+    cycle.task_counts.get(state).copied().unwrap_or(0)
+}

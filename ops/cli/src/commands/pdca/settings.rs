@@ -1,0 +1,93 @@
+//! `holdfast pdca settings` and `set`.
+
+use clap::{Args, ValueEnum};
+use proto_client::v1;
+use serde_json::json;
+
+use crate::{
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast pdca set --every 1d
+  holdfast pdca set --mode apply --allow retry-rotation,save-snapshot
+  holdfast pdca set --disallow revoke-unused-token
+  holdfast pdca set --every never
+
+The first scheduled cycle starts at once. Actions: rotate-overdue, rotate-exposed, retry-rotation, revoke-unused-token, save-snapshot.";
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// What to change.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Set {
+    /// The time between scheduled cycles, or never.
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_or_never_ms)]
+    every: Option<u64>,
+    /// Whether scheduled cycles take actions. At first they are dry runs.
+    #[arg(long, value_enum)]
+    mode: Option<Mode>,
+    /// Allow these actions in every cycle that is no dry run.
+    #[arg(long, value_name = "ACTION", value_delimiter = ',')]
+    allow: Vec<String>,
+    /// Remove these actions from the allowed ones and from the standing rules.
+    #[arg(long, value_name = "ACTION", value_delimiter = ',')]
+    disallow: Vec<String>,
+    /// How long a secret or token may go unused, for cycles and for `holdfast posture`.
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    unused_after: Option<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Mode {
+    DryRun,
+    Apply,
+}
+
+impl Set {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let Set { every, mode, allow, disallow, unused_after } = self;
+        let apply = mode.map(|mode| mode == Mode::Apply);
+        let request = v1::SetPdcaSettingsRequest { every_ms: every, apply, allow, disallow, unused_after_ms: unused_after };
+        let settings =
+            session.client().await?.pdca().set_settings(request).await.doing(|| "change the PDCA settings".to_owned())?;
+        if let Some(ms) = unused_after.filter(|ms| *ms < DAY_MS) {
+            session.out.warn(&format!("revoke-unused-token now applies to tokens that were idle for only {}", time::span(ms)));
+        }
+        write(session, &settings)
+    }
+}
+
+pub(super) async fn show(session: &Session) -> Result<(), Failure> {
+    let settings = session.client().await?.pdca().get_settings(v1::GetPdcaSettingsRequest {}).await;
+    write(session, &settings.doing(|| "get the PDCA settings".to_owned())?)
+}
+
+fn write(session: &Session, settings: &v1::PdcaSettings) -> Result<(), Failure> {
+    let (mode, rules) = (if settings.apply { "apply" } else { "dry-run" }, &settings.standing_rules);
+    let answer = json!({
+        "every_ms": Some(settings.every_ms).filter(|ms| *ms > 0),
+        "next_at": time::utc(settings.next_at_ms),
+        "mode": mode,
+        "allowed": settings.allowed,
+        "standing_rules": rules.iter().map(|rule| json!({ "action": rule.action, "cycle": rule.cycle })).collect::<Vec<_>>(),
+        "unused_after_ms": settings.unused_after_ms,
+    });
+    let or_none = |words: Vec<String>| if words.is_empty() { "none".to_owned() } else { words.join(", ") };
+    let schedule = match settings.every_ms {
+        0 => "none".to_owned(),
+        ms => format!("every {}, next at {}", time::days(ms), time::local(settings.next_at_ms)),
+    };
+    let facts = [
+        ("schedule", schedule),
+        ("mode", mode.to_owned()),
+        ("allowed", or_none(settings.allowed.clone())),
+        ("standing rules", or_none(rules.iter().map(|rule| format!("{} (cycle {})", rule.action, rule.cycle)).collect())),
+        ("unused after", time::days(settings.unused_after_ms)),
+    ];
+    session.out.show(&answer, |out| table::facts(out, facts))
+}

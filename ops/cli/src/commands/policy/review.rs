@@ -1,0 +1,166 @@
+//! `holdfast policy review`: the permissions that were not used, and smaller policies.
+
+use std::io::{self, Write};
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use super::{rule, simulate};
+use crate::{
+    commands::confirm,
+    exit::{Doing, Exit, Failure},
+    output::{self, table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast policy review
+  holdfast policy review --principal ci/build --within 30d
+  holdfast policy review deploy --apply
+
+A proposal keeps what any holder of the policy has used. It drops other capabilities, and narrows `*` to the environments and top-level
+folders that were used. Each is checked as by `policy simulate`. It requires `policies` and `audit`.";
+
+/// What to review.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Review {
+    /// Only this policy and its holders.
+    name: Option<String>,
+    /// Only this principal and its policies.
+    #[arg(long)]
+    principal: Option<String>,
+    /// The period to review, up to now.
+    #[arg(long, value_name = "DURATION", default_value = "90d", value_parser = time::parse_bound_ms)]
+    within: u64,
+    /// How many of the newest records are replayed against each proposal.
+    #[arg(long, value_name = "COUNT", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    last: u32,
+    /// Replace the policy with its proposal, unless the replay finds a request that it would deny.
+    #[arg(long, requires = "name")]
+    apply: bool,
+}
+
+type Checked<'a> = (&'a v1::PolicyProposal, v1::SimulatePolicyResponse);
+
+impl Review {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (client, policy) = (session.client().await?, self.name.unwrap_or_default());
+        let request = v1::ReviewAccessRequest {
+            policy: policy.clone(),
+            principal: self.principal.unwrap_or_default(),
+            within_ms: self.within,
+        };
+        let review = client.posture().review_access(request).await.doing(|| "review the access".to_owned())?;
+        let mut checked = Vec::new();
+        for proposal in &review.proposals {
+            let request = v1::SimulatePolicyRequest { policy: Some(proposed(proposal)), last: self.last };
+            let simulated =
+                client.policies().simulate(request).await.doing(|| format!("simulate the policy {}", proposal.policy))?;
+            checked.push((proposal, simulated));
+        }
+        match checked.first() {
+            _ if !self.apply => session.out.show(&document(&review, &checked), |out| write(out, &review, &checked)),
+            Some(checked) => apply(session, &client, checked).await,
+            None => session.out.done(
+                &json!({ "name": policy, "changed": false }),
+                &format!("there is no smaller policy to propose for {policy}"),
+            ),
+        }
+    }
+}
+
+async fn apply(session: &Session, client: &Client, checked: &Checked<'_>) -> Result<(), Failure> {
+    let (proposal, simulated) = checked;
+    let (name, mut shown) = (&proposal.policy, Vec::new());
+    write_proposal(&mut shown, checked)?;
+    output::to_stderr(String::from_utf8_lossy(&shown).trim_end());
+    if simulated.denied > 0 {
+        let why = format!("the proposal would deny {} recent requests", simulated.denied);
+        let next = format!("review a longer period with --within; `holdfast policy review {name} -o json` lists those requests");
+        return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).next(next));
+    }
+    confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
+    // The question may have been open for long.
+    let current =
+        client.policies().get(v1::GetPolicyRequest { name: name.clone() }).await.doing(|| format!("get the policy {name}"))?;
+    if current.version != proposal.version {
+        let failure =
+            Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), "it was written during the review");
+        return Err(failure.next("review it again"));
+    }
+    let stored = client.policies().put(v1::PutPolicyRequest { policy: Some(proposed(proposal)) }).await;
+    let version = stored.doing(|| format!("put the policy {name}"))?.version;
+    let answer = json!({ "name": name, "changed": true, "version": version, "proposal": proposal_document(checked) });
+    session.out.done(&answer, &format!("the policy {name} is at v{version}"))
+}
+
+fn proposed(proposal: &v1::PolicyProposal) -> v1::Policy {
+    v1::Policy { name: proposal.policy.clone(), rules: proposal.proposed_rules.clone(), ..Default::default() }
+}
+
+fn write(out: &mut dyn Write, review: &v1::AccessReview, checked: &[Checked<'_>]) -> io::Result<()> {
+    let rows = review.principals.iter().flat_map(|access| {
+        access.unused.iter().map(move |unused| {
+            let [_, environment, path, capabilities, _] = rule::cells(&unused.rule.clone().unwrap_or_default());
+            [access.principal.clone(), access.requests.to_string(), unused.policy.clone(), environment, path, capabilities]
+        })
+    });
+    writeln!(out, "permissions that were not used since {}:", time::local(review.counted_from_ms))?;
+    table::rows(out, &["PRINCIPAL", "REQUESTS", "POLICY", "ENVIRONMENT", "PATH", "UNUSED"], rows)?;
+    for one in checked {
+        writeln!(out)?;
+        write_proposal(out, one)?;
+        if one.1.denied == 0 {
+            writeln!(out, "to store it: holdfast policy review {} --apply", one.0.policy)?;
+        }
+    }
+    if review.omitted > 0 {
+        writeln!(out, "\n{} more principals and proposals: name a policy or a principal", review.omitted)?;
+    }
+    Ok(())
+}
+
+fn write_proposal(out: &mut dyn Write, (proposal, simulated): &Checked<'_>) -> io::Result<()> {
+    writeln!(out, "proposal for {} v{} (holders: {}):", proposal.policy, proposal.version, proposal.holders)?;
+    let marked = |mark: &str, one: &v1::Rule| std::iter::once(mark.to_owned()).chain(rule::cells(one));
+    let current = proposal
+        .current_rules
+        .iter()
+        .map(|one| marked(if proposal.proposed_rules.contains(one) { "keep" } else { "remove" }, one));
+    let added = proposal.proposed_rules.iter().filter(|one| !proposal.current_rules.contains(one)).map(|one| marked("add", one));
+    table::rows(out, &["CHANGE", "EFFECT", "ENVIRONMENT", "PATH", "CAPABILITIES", "WHEN"], current.chain(added))?;
+    writeln!(out, "simulated on {}", simulate::summary(simulated))?;
+    proposal.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
+}
+
+fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
+    let unused =
+        |unused: &v1::UnusedPermission| json!({ "policy": unused.policy, "rule": unused.rule.as_ref().map(rule::document) });
+    let principal = |access: &v1::PrincipalAccess| {
+        let unused: Vec<_> = access.unused.iter().map(unused).collect();
+        json!({ "principal": access.principal, "policies": access.policies, "requests": access.requests, "unused": unused })
+    };
+    json!({
+        "counted_from": time::utc(review.counted_from_ms),
+        "principals": review.principals.iter().map(principal).collect::<Vec<_>>(),
+        "proposals": checked.iter().map(proposal_document).collect::<Vec<_>>(),
+        "omitted": review.omitted,
+        "unattributed": review.unattributed,
+        "index": review.index,
+    })
+}
+
+fn proposal_document((proposal, simulated): &Checked<'_>) -> Value {
+    json!({
+        "policy": proposal.policy,
+        "version": proposal.version,
+        "holders": proposal.holders,
+        "current_rules": proposal.current_rules.iter().map(rule::document).collect::<Vec<_>>(),
+        "rules": proposal.proposed_rules.iter().map(rule::document).collect::<Vec<_>>(),
+        "warnings": proposal.warnings,
+        "simulation": simulate::document(simulated),
+    })
+}

@@ -1,0 +1,126 @@
+//! `holdfast posture`.
+
+mod content;
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use proto_client::v1;
+use serde_json::json;
+
+use crate::{
+    exit::{Doing, Exit, Failure},
+    output::{
+        document, page,
+        report_file::{self, ReportFormat},
+        time,
+    },
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast posture
+  holdfast posture -e production --owner payments
+  holdfast posture --out posture.html
+  holdfast posture --fail-on warning --skip no-drill,unused -o json
+
+Kinds for secrets: exposed, rotation-stuck, overdue, expiring, rule-violation, reused, no-rotation, unused.
+Kinds for the cluster: root-token, no-backup, no-drill, wide-policy, no-second-factor, long-lived-token, unused-token.
+With -e, HOLDFAST_ENV or --owner, the report covers only secrets. It shows only what your token may see, and says what it left out.
+The exit code is 12 if a finding is at least as severe as --fail-on.";
+
+/// What to report, and how.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Posture {
+    /// Only secrets with this owner.
+    #[arg(long)]
+    owner: Option<String>,
+    /// Only these kinds of findings.
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    kind: Vec<String>,
+    /// Leave out these kinds of findings.
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    skip: Vec<String>,
+    /// Report secrets and tokens that were not used for this long (default: that of `pdca settings`, 90d).
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    unused_after: Option<u64>,
+    /// Exit with 12 if there is a finding of this severity or a higher one.
+    #[arg(long, value_enum, value_name = "SEVERITY", default_value = "critical")]
+    fail_on: Threshold,
+    /// How many findings to list, the most severe first. The counts and the exit code cover all.
+    #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: u32,
+    /// Write a document in this format instead of a table [default: by the extension of --out].
+    #[arg(long, value_enum)]
+    format: Option<ReportFormat>,
+    /// Write the report to this file, replacing it.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Threshold {
+    Note,
+    Warning,
+    Critical,
+    Never,
+}
+
+impl Posture {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let format = match (self.format, &self.out) {
+            (None, Some(path)) => Some(report_file::format_of(path)?),
+            (format, _) => format,
+        };
+        let request = v1::PostureReportRequest {
+            environment: session.narrowing_environment()?,
+            owner: self.owner.unwrap_or_default(),
+            kinds: self.kind,
+            skipped_kinds: self.skip,
+            unused_after_ms: self.unused_after.unwrap_or(0),
+            limit: self.limit,
+        };
+        let report = session.client().await?.posture().report(request).await.doing(|| "create the posture report".to_owned())?;
+        // A job whose token sees nothing must not pass.
+        if report.checked.is_empty() && report.findings.is_empty() {
+            let why = format!("nothing could be checked: {}", report.not_checked.join("; "));
+            return Err(Failure::new(Exit::Denied, "cannot create the posture report", why));
+        }
+        write(session, &report, format, self.out)?;
+        report.not_checked.iter().for_each(|what| session.out.warn(&format!("not checked: {what}")));
+        let v1::PostureCounts { critical, warning, note, .. } = report.counts.unwrap_or_default();
+        let failing = match self.fail_on {
+            Threshold::Note => critical + warning + note,
+            Threshold::Warning => critical + warning,
+            Threshold::Critical => critical,
+            Threshold::Never => 0,
+        };
+        if failing == 0 { Ok(()) } else { Err(Failure::told(Exit::PostureFindings)) }
+    }
+}
+
+fn write(
+    session: &Session,
+    report: &v1::PostureReport,
+    format: Option<ReportFormat>,
+    out: Option<PathBuf>,
+) -> Result<(), Failure> {
+    let text = match format {
+        None => return session.out.show(&content::document(report), |out| content::table(out, report)),
+        Some(ReportFormat::Markdown) => page::markdown(&content::blocks(report)),
+        Some(ReportFormat::Html) => page::html(&content::blocks(report)),
+        Some(ReportFormat::Json) => document::json(&content::document(report)) + "\n",
+    };
+    let Some(path) = out else { return session.out.text(&text) };
+    report_file::write(&path, &text)?;
+    let file = path.display().to_string();
+    session.out.done(&json!({ "file": file }), &format!("wrote {file}: {}", content::summary(report)))
+}
+
+/// Counts of findings, as `pdca` shows them too.
+pub(super) fn counts_document(counts: &v1::PostureCounts) -> serde_json::Value {
+    let by_kind: std::collections::BTreeMap<_, _> = counts.by_kind.iter().collect();
+    json!({ "critical": counts.critical, "warning": counts.warning, "note": counts.note, "by_kind": by_kind })
+}

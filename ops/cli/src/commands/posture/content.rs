@@ -1,0 +1,81 @@
+//! A posture report as a table, a JSON document and a page.
+
+use std::io::{self, Write};
+
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use super::counts_document;
+use crate::output::{mask::harmless, page::Block, table, time};
+
+/// Each finding with its fix below it, because both are too long for one line.
+pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport) -> io::Result<()> {
+    let rows = report.findings.iter().flat_map(|found| {
+        let fix = [String::new(), String::new(), String::new(), format!("fix: {}", found.fix)];
+        [[found.severity.clone(), found.kind.clone(), place(found), detail(found)], fix]
+    });
+    if !report.findings.is_empty() {
+        table::rows(out, &["SEVERITY", "KIND", "SUBJECT", "DETAIL"], rows)?;
+        writeln!(out)?;
+    }
+    writeln!(out, "{}\nchecked: {}", summary(report), harmless(&report.checked.join(", ")))
+}
+
+pub(super) fn summary(report: &v1::PostureReport) -> String {
+    let (critical, warning, note) =
+        report.counts.as_ref().map_or((0, 0, 0), |counts| (counts.critical, counts.warning, counts.note));
+    let omitted = if report.omitted > 0 { format!("; {} are not listed (raise --limit)", report.omitted) } else { String::new() };
+    format!("findings: {critical} critical, {warning} warning, {note} note; secrets checked: {}{omitted}", report.secrets_checked)
+}
+
+pub(super) fn document(report: &v1::PostureReport) -> Value {
+    let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+    let finding = |found: &v1::PostureFinding| {
+        json!({
+            "kind": found.kind,
+            "severity": found.severity,
+            "environment": text(&found.environment),
+            "subject": found.subject,
+            "owner": text(&found.owner),
+            "detail": found.detail,
+            "fix": found.fix,
+            "action": text(&found.action),
+        })
+    };
+    json!({
+        "generated_at": time::utc(report.generated_at_ms),
+        "counts": report.counts.as_ref().map(counts_document),
+        "findings": report.findings.iter().map(finding).collect::<Vec<_>>(),
+        "omitted": report.omitted,
+        "secrets_checked": report.secrets_checked,
+        "checked": report.checked,
+        "not_checked": report.not_checked,
+        "index": report.index,
+    })
+}
+
+pub(super) fn blocks(report: &v1::PostureReport) -> Vec<Block> {
+    let facts = [
+        ("Created", time::utc(report.generated_at_ms).unwrap_or_default()),
+        ("Audit record", report.index.to_string()),
+        ("Result", summary(report)),
+        ("Checked", report.checked.join(", ")),
+        ("Not checked", report.not_checked.join("; ")),
+    ];
+    let facts = facts.into_iter().filter(|(_, fact)| !fact.is_empty()).collect();
+    let mut blocks = vec![Block::Title("Security posture".to_owned()), Block::Facts(facts)];
+    for (severity, heading) in [("critical", "Critical"), ("warning", "Warnings"), ("note", "Notes")] {
+        let found = report.findings.iter().filter(|found| found.severity == severity);
+        let rows = found.map(|found| vec![found.kind.clone(), place(found), detail(found), found.fix.clone()]).collect();
+        blocks.extend([Block::Heading(heading), Block::Table(&["Kind", "Subject", "Detail", "Fix"], rows)]);
+    }
+    blocks
+}
+
+fn place(found: &v1::PostureFinding) -> String {
+    if found.environment.is_empty() { found.subject.clone() } else { format!("{}:{}", found.environment, found.subject) }
+}
+
+fn detail(found: &v1::PostureFinding) -> String {
+    if found.owner.is_empty() { found.detail.clone() } else { format!("{} (owner: {})", found.detail, found.owner) }
+}
