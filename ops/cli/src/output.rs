@@ -2,9 +2,9 @@
 
 pub(crate) mod document;
 pub(crate) mod mask;
-pub(crate) mod spreadsheet;
 pub(crate) mod page;
 pub(crate) mod report_file;
+pub(crate) mod spreadsheet;
 pub(crate) mod table;
 pub(crate) mod time;
 

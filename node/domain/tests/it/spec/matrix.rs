@@ -50,7 +50,7 @@ static HOLDERS: [(&str, &[Allowed]); 13] = [
 const WORD_CHARS_MAX: usize = 28;
 
 /// A world in which all is there that a sample names, and everybody holds what he is called after.
-fn full_world() -> World {
+pub(super) fn full_world() -> World {
     let world = given([
         added("live", 1),
         added("live", 2),
@@ -213,6 +213,7 @@ const ROOTS: &[Operation] = &[
     Operation::SchedulePut,
     Operation::PipelinePut,
     Operation::AuditStreamPut,
+    Operation::PolicyReview,
 ];
 
 /// `policy simulate` judges by the record alone what was decided by the request.
@@ -263,7 +264,8 @@ fn whoever_has_lost_his_rights_is_shown_nothing_of_any_area_by_asking_again() {
     world.rule("eve", None, &every, "*", false);
     // Some requests give on what she has to hold herself.
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
-    for operation in Operation::ALL.iter().filter(|operation| !ANSWERED_AGAIN.contains(operation) && !is_by_identity(operation)) {
+    let is_open = |operation: &Operation| ANSWERED_AGAIN.contains(operation) || posture::OPEN.contains(operation);
+    for operation in Operation::ALL.iter().filter(|operation| !is_open(operation) && !is_by_identity(operation)) {
         let Sample::Asked(request) = sample(*operation) else { continue };
         let mut world = world.clone();
         let command = request(&mut world);

@@ -23,6 +23,7 @@ mod moving;
 mod pipelines;
 mod pki;
 mod policies;
+mod posture;
 mod quoting;
 mod reading;
 mod receipts;
@@ -48,5 +49,11 @@ use words::*;
 use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
-const AREAS: &[matrix::OfArea] =
-    &[pki::of_operation, scan::of_operation, break_glass::of_operation, pipelines::of_operation, audit_streams::of_operation];
+const AREAS: &[matrix::OfArea] = &[
+    pki::of_operation,
+    scan::of_operation,
+    break_glass::of_operation,
+    pipelines::of_operation,
+    audit_streams::of_operation,
+    posture::of_operation,
+];

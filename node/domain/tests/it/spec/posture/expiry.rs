@@ -1,0 +1,107 @@
+//! What happens before a type's date.
+
+use super::*;
+use node_domain::areas::posture::ExpiryStep::{self, Notify, Rotate};
+use node_domain::rotation::When;
+use node_domain::secret::AboutChange;
+
+fn step(world: &World, at: &str) -> Option<ExpiryStep> {
+    world.state.expiry_step(&environment(HOME), &world.secret(at), world.now)
+}
+
+#[test]
+fn thirty_days_before_its_date_a_generated_value_is_rotated_and_any_other_gets_a_notice() {
+    let world = given([generated("ours"), written("theirs"), days(59)]);
+    assert_eq!((step(&world, "ours"), step(&world, "theirs")), (None, None));
+    let world = world.when("root", rotate_expiring("ours")).then_fails_with("expiring secret in production does not exist");
+    let world = world.and(days(2));
+    assert_eq!((step(&world, "ours"), step(&world, "theirs")), (Some(Rotate), Some(Notify(Stage::Expiring))));
+    let world = world.when("root", rotate_expiring("theirs")).then_fails_with("does not exist");
+    let asked = world.when("root", rotate_expiring("ours")).by("holdfast");
+    let asked = asked.recording(["expiry.rotate production - done", "rotation.now production ours done"]);
+    assert_eq!(step(&asked.world, "ours"), None, "it is requested once");
+}
+
+#[test]
+fn an_owner_is_notified_once_for_each_version_and_stage() {
+    let owned = AboutChange { owner: Some("payments".into()), ..AboutChange::default() };
+    let world = given([written("key"), done(set_metadata("key", owned)), days(61), done(notify("key", Stage::Expiring))]);
+    assert_eq!(guard::alerts(&world), ["expiry warning expiring in production: owner payments ×1"]);
+    let world = world.and(days(1));
+    assert_eq!(step(&world, "key"), None);
+    let world = world.and(days(30)).and(done(notify("key", Stage::Overdue))).and(days(300));
+    assert_eq!(step(&world, "key"), None);
+    assert_eq!(step(&world.and(done(put("key"))).and(days(61)), "key"), Some(Notify(Stage::Expiring)));
+}
+
+#[test]
+fn a_notice_waits_until_it_would_be_an_alert_of_its_own() {
+    let world = given([written("a"), written("b"), days(61), done(notify("a", Stage::Expiring))]);
+    let world =
+        world.when("root", notify("b", Stage::Expiring)).then_fails_with("due expiry notice in production does not exist");
+    let world = world.and(later_ms(11 * 60_000)).when("root", notify("b", Stage::Expiring)).then_is_done();
+    assert_eq!(guard::alerts(&world).len(), 2);
+}
+
+#[test]
+fn an_upgraded_cluster_only_notifies_until_an_operator_agrees() {
+    let from_a_release = given([members::all_understand(6)]);
+    let from_before_levels = given([days(1)]);
+    for world in [from_a_release, from_before_levels] {
+        let world = world.and(generated("key")).and(days(61));
+        assert_eq!(step(&world, "key"), Some(Notify(Stage::Expiring)));
+        assert_eq!(step(&world.and(done(set_automatic(true))), "key"), Some(Rotate));
+    }
+    assert_eq!(given([current()]).state.areas().posture.expiry().automatic, None, "a new cluster needs no record");
+}
+
+#[test]
+fn a_changed_period_applies_to_existing_secrets_and_never_makes_one_unreadable() {
+    let world = given([written("key"), days(8), done(set_periods(SecretType::Password, Some(10), Some(1)))]);
+    assert_eq!(step(&world, "key"), None);
+    let world = world.and(done(set_periods(SecretType::Password, None, Some(3))));
+    assert_eq!(step(&world, "key"), Some(Notify(Stage::Expiring)));
+    let world = world.and(days(3));
+    assert_eq!(step(&world, "key"), Some(Notify(Stage::Overdue)));
+    let world = world.when("root", read("key")).then_reads(["new value"]).world;
+    assert_eq!(step(&world.and(done(set_periods(SecretType::Password, Some(0), None))).and(days(999)), "key"), None);
+}
+
+#[test]
+fn a_lead_time_as_long_as_the_period_starts_halfway() {
+    let world = given([generated("key"), done(set_periods(SecretType::Password, Some(30), None)), days(14)]);
+    assert_eq!(step(&world, "key"), None);
+    assert_eq!(step(&world.and(days(2)), "key"), Some(Rotate));
+}
+
+#[test]
+fn a_schedule_or_a_ttl_takes_precedence_and_never_means_notices() {
+    let never = done(rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("manual"), When::Never))));
+    let short = done(put_about("short", AboutChange { kind: Some(SecretType::Password), ..valid_for_ms(70 * DAY_MS) }));
+    let world = given([generated("daily"), rotation::daily("daily"), generated("manual"), never, short, days(61)]);
+    assert_eq!(["daily", "manual", "short"].map(|at| step(&world, at)), [None, Some(Notify(Stage::Expiring)), None]);
+}
+
+#[test]
+fn changing_the_type_of_a_generated_value_needs_update() {
+    let world = given([generated("ours"), written("theirs"), granted("ana", "metadata", "*")]);
+    let world = world.when("ana", set_metadata("theirs", of_type(SecretType::Token))).then_is_done();
+    world
+        .when("ana", set_metadata("ours", of_type(SecretType::Token)))
+        .then_fails_with("the type decides when this generated value");
+}
+
+#[test]
+fn a_setting_without_effect_or_out_of_range_is_refused() {
+    let change = |kind, period_ms| {
+        ask(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind, periods: TypePeriods { period_ms, lead_ms: None } }))
+    };
+    for (request, words) in [
+        (change(None, None), "name at least one setting"),
+        (change(None, Some(DAY_MS)), "needs the type"),
+        (change(Some(SecretType::Tls), None), "give the period or the lead time"),
+        (change(Some(SecretType::Tls), Some(u64::MAX)), "between one second and ten years"),
+    ] {
+        given([]).when("root", request).then_fails_with(words);
+    }
+}

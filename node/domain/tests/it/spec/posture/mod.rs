@@ -1,0 +1,169 @@
+//! Expiry, the PDCA cycle, maintenance announcements and the access review.
+
+mod cycles;
+mod expiry;
+mod golden;
+mod maintenance;
+mod review;
+
+use super::world::HOME;
+use super::*;
+use matrix::samples::Sample;
+use matrix::ways::{Takes, Way};
+use node_domain::Command;
+use node_domain::areas::posture::limits::DAY_MS;
+use node_domain::areas::posture::{
+    Action, Cycle, CycleStep, ExpiryChange, Measurement, PdcaChange, PostureCommand, PostureUpkeep, Stage, Target, TypePeriods,
+};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::operation::Operation;
+use node_domain::rotation::{Generator, GeneratorKind, RotationCommand};
+use node_domain::secret::SecretType;
+
+/// Any token may ask for these. They change nothing, so each answer is computed anew from what the caller may see then.
+pub(super) const OPEN: &[Operation] = &[Operation::PostureReport, Operation::ExpiryStatus, Operation::MaintenanceList];
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let dry_run = || done(plan(false, &[], |_| Vec::new()));
+    let sample = match operation {
+        O::PostureInspect => {
+            let way = Way { reaches: "whether its values keep the value rules", takes: Takes::Right(Some(HOME), "read") };
+            return Some((Sample::Asked(ask(PostureCommand::Inspect { environment: environment(HOME) })), vec![way]));
+        }
+        O::PostureReport => Sample::Asked(ask(PostureCommand::Report { environment: None })),
+        O::PolicyReview => Sample::Asked(ask(PostureCommand::ReviewAccess { policy: None })),
+        O::ExpiryStatus => Sample::Asked(ask(PostureCommand::ExpiryStatus { environment: None })),
+        O::ExpirySet => Sample::Asked(set_automatic(true)),
+        O::ExpiryRotate => Sample::Itself(after([generated("key"), done(set_automatic(true)), days(61)], rotate_expiring("key"))),
+        O::ExpiryNotice => Sample::Itself(after([written("key"), days(61)], notify("key", Stage::Expiring))),
+        O::PdcaPlan => Sample::Asked(plan(false, &[], |_| Vec::new())),
+        O::PdcaDo => Sample::Asked(after([dry_run()], carry_out(&[]))),
+        O::PdcaCheck => Sample::Asked(after([dry_run(), done(carry_out(&[]))], check())),
+        O::PdcaAct => Sample::Asked(after([dry_run(), done(carry_out(&[])), done(check())], act())),
+        O::PdcaRead => Sample::Asked(ask(PostureCommand::ReadCycle { id: 0 })),
+        O::PdcaList => Sample::Asked(ask(PostureCommand::ListCycles)),
+        O::PdcaSettings => Sample::Asked(ask(PostureCommand::ReadPdcaSettings)),
+        O::PdcaSet => Sample::Asked(set_pdca(PdcaChange { every_ms: Some(DAY_MS), ..PdcaChange::default() })),
+        O::MaintenanceAnnounce => Sample::Asked(announce("an upgrade", DAY_MS)),
+        O::MaintenanceList => Sample::Asked(ask(PostureCommand::ListMaintenance)),
+        O::MaintenanceCancel => Sample::Asked(after([done(announce("an upgrade", DAY_MS))], cancel_maintenance())),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+/// These facts hold, and then this is asked.
+fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
+    Box::new(|world| {
+        facts.into_iter().for_each(|fact| fact(world));
+        request(world)
+    })
+}
+
+fn current() -> Fact {
+    members::all_understand(Operation::PostureReport.level())
+}
+
+fn days(count: u64) -> Fact {
+    later_ms(count * DAY_MS)
+}
+
+fn ask(command: PostureCommand) -> Request {
+    after([current()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
+}
+
+fn leader(upkeep: PostureUpkeep) -> Command {
+    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Posture(upkeep))))
+}
+
+/// A person has written a password.
+fn written(at: &'static str) -> Fact {
+    done(after([current()], put_about(at, of_type(SecretType::Password))))
+}
+
+/// A password was written by `put --generate`.
+fn generated(at: &'static str) -> Fact {
+    let generator = Box::new(Generator { kind: Some(GeneratorKind::Password), ..Generator::default() });
+    let set = RotationCommand::SetGenerator { environment: environment(HOME), path: path(at), version: 1, generator };
+    done(after([written(at)], rotation::ask(set)))
+}
+
+fn set_automatic(automatic: bool) -> Request {
+    ask(PostureCommand::SetExpiry(ExpiryChange { automatic: Some(automatic), ..ExpiryChange::default() }))
+}
+
+fn set_periods(kind: SecretType, period_days: Option<u64>, lead_days: Option<u64>) -> Request {
+    let periods = TypePeriods { period_ms: period_days.map(|days| days * DAY_MS), lead_ms: lead_days.map(|days| days * DAY_MS) };
+    ask(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind: Some(kind), periods }))
+}
+
+fn rotate_expiring(at: &'static str) -> Request {
+    Box::new(move |world| {
+        leader(PostureUpkeep::RotateExpiring { environment: environment(HOME), secrets: [world.secret(at).id].into() })
+    })
+}
+
+fn notify(at: &'static str, stage: Stage) -> Request {
+    Box::new(move |world| {
+        let secret = world.secret(at);
+        leader(PostureUpkeep::Notify {
+            environment: environment(HOME),
+            owner: secret.about.owner,
+            stage,
+            secrets: [secret.id].into(),
+        })
+    })
+}
+
+fn set_pdca(change: PdcaChange) -> Request {
+    ask(PostureCommand::SetPdca(change))
+}
+
+fn plan(apply: bool, allow: &'static [Action], tasks: impl FnOnce(&World) -> Vec<(Action, Target)> + 'static) -> Request {
+    Box::new(move |world| {
+        let (allow, tasks) = (allow.iter().copied().collect(), tasks(world));
+        ask(PostureCommand::Cycle(CycleStep::Plan { apply, allow, before: Measurement::default(), tasks, omitted_tasks: 0 }))(
+            world,
+        )
+    })
+}
+
+fn newest(world: &World) -> &Cycle {
+    world.state.areas().posture.cycles().next_back().expect("there is a cycle")
+}
+
+/// The tokens of these holders are still unused.
+fn carry_out(unused: &'static [&'static str]) -> Request {
+    Box::new(move |world| {
+        let unused = unused.iter().map(|who| world.accessor(who)).collect();
+        ask(PostureCommand::Cycle(CycleStep::Do { id: newest(world).id, unused }))(world)
+    })
+}
+
+fn check() -> Request {
+    Box::new(|world| ask(PostureCommand::Cycle(CycleStep::Check { id: newest(world).id, after: Measurement::default() }))(world))
+}
+
+fn act() -> Request {
+    Box::new(|world| ask(PostureCommand::Cycle(CycleStep::Act { id: newest(world).id }))(world))
+}
+
+fn announce(text: &'static str, duration_ms: u64) -> Request {
+    Box::new(move |world| {
+        ask(PostureCommand::Announce {
+            text: text.into(),
+            starts: world.now.plus_ms(DAY_MS),
+            duration_ms,
+            when: "tomorrow".into(),
+        })(world)
+    })
+}
+
+fn cancel_maintenance() -> Request {
+    Box::new(|world| {
+        let id = world.state.areas().posture.windows().last().expect("there is a window").id;
+        ask(PostureCommand::CancelMaintenance { id })(world)
+    })
+}

@@ -1,0 +1,113 @@
+//! The access review. Its proposals are judged by the real rules: what was used still works, and nothing new does.
+
+use super::*;
+use crate::spec::world::{Asked, ELSEWHERE};
+use node_domain::policy::{Asking, Capability, Rule};
+use node_domain::review::{AccessReview, Requests};
+
+/// A world, and the allowed requests in it.
+struct History(World, Vec<(String, node_domain::Event)>);
+
+impl History {
+    fn when(mut self, who: &str, request: Request) -> History {
+        let Asked { world, decision, answer } = self.0.when(who, request);
+        answer.expect("it is allowed");
+        self.1.extend(decision.events.into_iter().map(|event| (who.to_owned(), event)));
+        History(world, self.1)
+    }
+
+    fn review(&self) -> AccessReview<'_> {
+        let mut review = AccessReview::new(&self.0.state);
+        for (actor, event) in &self.1 {
+            let what = event.about_what();
+            let (environment, subject, version) = (what.environment, what.subject, what.version);
+            review.record(&Requests { actor, operation: event.operation(), environment, subject, version, count: 1 });
+        }
+        review
+    }
+
+    fn proposal(&self, name: &str) -> Option<Vec<Rule>> {
+        self.review().proposal(self.0.state.policy(&policy(name)).unwrap())
+    }
+}
+
+fn text(rule: &Rule) -> String {
+    let environment = rule.environment.as_ref().map_or("*", |name| name.as_str());
+    format!("{} {environment}:{}:{}", rule.effect(), rule.path, Vec::from_iter(rule.capabilities.words()).join(","))
+}
+
+fn wide() -> History {
+    let rules = vec![rule("read list create update delete audit", "*"), Rule { deny: true, ..rule("read", "app/root") }];
+    let holders = [holds_token("ana", &["wide"], 0), holds_token("bob", &["wide"], 0)];
+    let world = given([added("app/a", 1), added("db/a", 1), added_in(ELSEWHERE, "top", 1), done(put_policy("wide", rules))]);
+    History(holders.into_iter().fold(world, World::and), Vec::new())
+}
+
+#[test]
+fn a_proposal_keeps_what_any_holder_used_and_all_denials() {
+    let history = wide()
+        .when("ana", read("app/a"))
+        .when("ana", list("app/"))
+        .when("bob", read_in(ELSEWHERE, "top"))
+        .when("bob", query_audit(""));
+    let proposal: Vec<_> = history.proposal("wide").unwrap().iter().map(text).collect();
+    assert_eq!(
+        proposal,
+        ["allow *:*:audit", "allow production:app/*:read,list", "allow staging:top:read", "deny *:app/root:read"]
+    );
+    let review = history.review();
+    let (_, ana) = review.holders().find(|(name, _)| name.as_str() == "ana").unwrap();
+    assert_eq!(Vec::from_iter(ana.unused().map(|(_, rule)| text(&rule))), ["allow *:*:create,update,delete,audit"]);
+}
+
+#[test]
+fn a_policy_that_is_as_small_as_its_use_has_no_proposal_and_neither_has_root() {
+    let history = History(given([added("app/a", 1), granted_in(HOME, "ana", "read", "app/*")]), Vec::new());
+    assert_eq!(history.proposal("of-ana"), Some(Vec::new()));
+    let history = history.when("ana", read("app/a"));
+    assert_eq!((history.proposal("of-ana"), history.proposal("root")), (None, None));
+}
+
+#[test]
+fn requests_of_principals_without_a_token_or_login_are_counted_apart() {
+    let History(world, requests) = wide().when("ana", read("app/a"));
+    assert_eq!(History(world.and(done(revoke("ana"))), requests).review().unattributed(), 1);
+}
+
+#[test]
+fn a_rule_that_is_used_in_many_folders_stays_small() {
+    let history = (0..100)
+        .fold(History(wide().0.uncompared(), Vec::new()), |history, at| history.when("ana", put(format!("f{at}/a").leak())));
+    assert_eq!(
+        Vec::from_iter(history.proposal("wide").unwrap().iter().map(text)),
+        ["allow production:*:create", "deny *:app/root:read"]
+    );
+}
+
+/// A new operation that needs a permission which its record does not name fails here until `review/needs.rs` lists it.
+#[test]
+fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed() {
+    let every = Capability::ALL.map(|(_, word)| word).join(" ");
+    let mut world = matrix::full_world().uncompared();
+    world.rule("eve", None, &every, "*", false);
+    world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
+    let mut broken = Vec::new();
+    for operation in Operation::ALL {
+        let Sample::Asked(request) = matrix::samples::sample(*operation) else { continue };
+        let mut world = world.clone();
+        let command = request(&mut world);
+        let (same, asked) = (command.clone(), world.clone().when("eve", Box::new(|_| command)));
+        if asked.answer.is_err() {
+            continue;
+        }
+        let requests = asked.decision.events.into_iter().map(|event| ("eve".to_owned(), event)).collect();
+        let rules = History(world.clone(), requests).proposal("of-eve").unwrap();
+        let world = world.and(done(put_policy("of-eve", rules)));
+        let token = world.state.token(&world.credential("eve")).unwrap();
+        let asking = Asking { token, address: None, now: world.now };
+        let held = |(capability, _): &&(Capability, &str)| world.state.judge(&asking, *capability, None, "").is_allowed();
+        assert!(Capability::ALL.iter().filter(held).count() < Capability::ALL.len() / 2, "{}", operation.word());
+        broken.extend(world.when("eve", Box::new(|_| same)).answer.err().map(|why| format!("{}: {why}", operation.word())));
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
+}

@@ -1,0 +1,292 @@
+"""Posture, access review, expiry, PDCA and maintenance. They act on the whole cluster, so each class has its own."""
+
+import base64
+import functools
+import hmac
+import json
+import os
+import re
+import ssl
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from datetime import datetime
+from unittest import mock
+
+from harness import Case, Cluster, until
+
+DAY_S = 86_400
+
+
+def totp_code(uri, now):
+    secret = urllib.parse.parse_qs(urllib.parse.urlparse(uri).query)["secret"][0]
+    digest = hmac.digest(base64.b32decode(secret + "=" * (-len(secret) % 8)), (int(now) // 30).to_bytes(8, "big"), "sha1")
+    return f"{(int.from_bytes(digest[digest[-1] & 15 :][:4], 'big') & 0x7FFFFFFF) % 10**6:06}"
+
+
+class PostureCase(Case):
+    def setUp(self):
+        super().setUp()
+        del self.variables["HOLDFAST_ENV"]
+
+    def report(self, flags="", **variables):
+        return json.loads(self.sh(f"holdfast posture --fail-on never -o json {flags}", **variables))
+
+    def findings(self, flags="", **variables):
+        return {(found["kind"], found["subject"]): found for found in self.report(flags, **variables)["findings"]}
+
+    def version(self, path):
+        return self.json(f"holdfast secret history {path} -e production")["secret"]["newest_version"]
+
+    def alerts(self, kind):
+        return [alert for alert in self.json("holdfast alert list")["alerts"] if alert["kind"] == kind]
+
+
+class PlantedCluster(PostureCase):
+    """One example of each finding, a hundred days later."""
+
+    def start_cluster(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.kill, 1)
+        return cluster
+
+    def plant(self):
+        self.sh("""set -e
+            export HOLDFAST_ENV=production
+            holdfast expiry set --automatic off --type tls --period 110d
+            printf 'no schedule' | holdfast put plain -
+            holdfast put overdue/generated --generate 32 --type password
+            printf 'issued elsewhere' | holdfast put overdue/issued - --type api-key --owner payments
+            printf 'a certificate' | holdfast put expiring - --type tls
+            holdfast put leaked --generate 40 --type ssh-key
+            printf 'nobody reads it' | holdfast put idle - --ttl 0s
+            printf 'in both places' | holdfast put shared - --ttl 0s
+            printf 'in both places' | holdfast put shared-copy - --ttl 0s -e staging
+            printf short | holdfast put weak - --ttl 0s
+            printf xxxx | holdfast put stuck -
+            holdfast rotate schedule stuck --every 300d
+            unset HOLDFAST_ENV
+            holdfast rule put long --in production --path weak --min-length 12
+            holdfast rule put only-x --in production --path stuck --regex 'x+'
+            holdfast policy put wide --allow '*:*:read,update'
+            holdfast policy put narrow --allow 'production:plain:read'
+            holdfast token create forever --policy wide --out forever
+            holdfast token create forgotten --policy narrow --ttl 120d
+            printf 'a long enough password' | holdfast user create ana --policy narrow --password-file -
+        """)
+
+    def age(self):
+        """A file is in the way of the snapshots, so the node's own attempt fails."""
+        self.write("backups", "")
+        self.cluster.kill(1)
+        later = {"HOLDFAST_CLOCK_OFFSET_MS": str(100 * DAY_S * 1000), "HOLDFAST_BACKUP_TO": str(self.home / "backups/set")}
+        with mock.patch.dict(os.environ, later):
+            self.cluster.start()
+        now = datetime.fromisoformat(self.report()["generated_at"]).timestamp()
+        self.require(now > time.time() + DAY_S, "only the clock of a debug build can be set")
+        self.sh("""set -e
+            export HOLDFAST_ENV=production
+            holdfast get overdue/generated overdue/issued expiring shared weak stuck -o json
+            holdfast get shared-copy -e staging
+            holdfast --token-file forever get plain
+            mkdir repository
+            holdfast get leaked > repository/notes.txt
+            holdfast scan repository --own || test $? = 11
+            holdfast rotate now stuck
+        """)
+        # Each failure doubles the wait, so that the leader's own retry comes long after the cycle's.
+        for failures in range(1, 6):
+            words = f"failed {failures} times"
+            until("the rotation has failed again", lambda words=words: words in str(self.report("--kind rotation-stuck")))
+            if failures < 5:
+                self.sh("holdfast rotate resume stuck -e production")
+
+    def test_every_finding_is_reported_one_cycle_fixes_the_allowed_ones_and_each_other_command_fixes_its_own(self):
+        self.plant()
+        self.age()
+        by_cycle = {
+            ("exposed", "leaked"): "rotate-exposed",
+            ("overdue", "overdue/generated"): "rotate-overdue",
+            ("rotation-stuck", "stuck"): "retry-rotation",
+            ("unused-token", "forgotten"): "revoke-unused-token",
+            ("no-backup", "cluster"): "save-snapshot",
+        }
+        by_hand = [
+            ("overdue", "overdue/issued"),
+            ("expiring", "expiring"),
+            ("unused", "idle"),
+            ("rule-violation", "weak"),
+            ("reused", "shared"),
+            ("wide-policy", "wide"),
+            ("no-second-factor", "ana"),
+            ("long-lived-token", "forever"),
+            ("no-drill", "cluster"),
+            ("no-rotation", "plain"),
+            ("root-token", "root"),
+        ]
+        found = self.findings()
+        self.assertEqual(set(found), {*by_cycle, *by_hand, ("reused", "shared-copy")})
+        self.assertEqual({key: one["action"] for key, one in found.items() if one["action"]}, by_cycle)
+        self.assertEqual(self.attempt("holdfast posture").returncode, 12)
+        self.check_expiry()
+        self.check_cycles(by_cycle)
+        self.assertEqual(set(self.findings()), {*by_hand, ("reused", "shared-copy")})
+        for key in by_hand[:-1]:
+            self.fix(found[key])
+            self.assertNotIn(key, self.findings(f"--kind {key[0]}"), found[key]["fix"])
+        self.sh(found[by_hand[-1]]["fix"])
+        self.fails(5, "revoked", "holdfast posture")
+
+    def check_expiry(self):
+        status = self.json("holdfast expiry status")
+        counts = [status[name] for name in ["secrets", "expiring", "overdue", "pending_rotations", "failing_rotations"]]
+        self.assertEqual(counts, [10, 1, 2, 1, 1])
+        until("the owners are notified", lambda: len(self.alerts("expiry")) == 3)
+        texts = {alert["subject"]: alert["text"] for alert in self.alerts("expiry")}
+        self.assertIn("overdue/issued", texts["overdue in production: owner payments"])
+        self.assertIn("--automatic on", texts["overdue in production: no owner"])
+        words = "1 secrets are expiring, 2 are overdue"
+        until("health has counted", lambda: words in self.attempt("holdfast cluster health -o json").stdout)
+
+    def check_cycles(self, by_cycle):
+        actions = ",".join(by_cycle.values())
+        dry = self.json(f"holdfast pdca run --allow {actions}")
+        self.assertEqual((dry["task_counts"], dry["before"]["health"]["expiry"]), ({"dry-run": 5}, "warn"))
+        self.assertEqual(self.json("holdfast pdca run --apply")["task_counts"], {"not-allowed": 5})
+        self.assertLessEqual(set(by_cycle), set(self.findings()))
+
+        self.sh("rm backups; holdfast rule delete only-x")
+        cycle = self.json(f"holdfast pdca run --apply --allow {actions}")
+        # The leader's own retry of the snapshot may come first.
+        fixed = {task["action"] for task in cycle["tasks"] if task["state"] == "fixed"} | {"save-snapshot"}
+        self.assertEqual((fixed, list(cycle["task_counts"])), (set(by_cycle.values()), ["fixed"]), cycle)
+        rules = self.json("holdfast pdca settings")["standing_rules"]
+        self.assertEqual({rule["action"] for rule in rules}, {task["action"] for task in cycle["tasks"]})
+        records = self.records(f"--subject pdca/cycles/{cycle['id']}")
+        self.assertLessEqual({"pdca.plan", "pdca.do", "pdca.check", "pdca.act"}, {one["operation"] for one in records})
+        self.assertEqual(self.json("holdfast pdca run --apply")["tasks"], [])
+        self.assertIn("nothing to do", self.sh("holdfast pdca show"))
+
+    def fix(self, finding):
+        """Runs the command as it is printed. A value that it would prompt for comes from standard input."""
+        command = finding["fix"]
+        if command.startswith("holdfast put "):
+            self.sh(f"{command} -", f"a new value for {finding['subject']}")
+        elif finding["kind"] == "no-second-factor":
+            code = totp_code(self.json(command)["uri"], time.time() + 100 * DAY_S)
+            self.sh(f"holdfast user totp confirm ana {code}")
+        else:
+            self.sh(command, HOLDFAST_YES="true")
+
+
+@functools.cache
+def own_cluster():
+    return Cluster(1)
+
+
+class Features(PostureCase):
+    def start_cluster(self):
+        return own_cluster()
+
+    def rest(self, method, path, body=None):
+        kit = self.cluster.home / "kit"
+        address = re.search(r'https://[^"]+', (kit / "client.toml").read_text())[0]
+        headers = {"Authorization": f"Bearer {(kit / 'root-token').read_text().strip()}"}
+        request = urllib.request.Request(f"{address}/api/v1{path}", body and json.dumps(body).encode(), headers, method=method)
+        trust = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=kit / "ca.pem"))
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({}), trust).open(request, timeout=60) as response:
+                return json.load(response)
+        except urllib.error.HTTPError as error:
+            with error:
+                return json.load(error)
+
+    def test_a_report_shows_only_what_its_caller_may_see_and_says_so(self):
+        for path, environment in [("mine", "development"), ("guess", "development"), ("theirs", "production")]:
+            self.put(path, f"value of {self.app}" if path != "mine" else "short", environment)
+        self.sh("holdfast rule put $APP --in development --path $APP/mine --min-length 12")
+        mine, guess = f"{self.app}/mine", f"{self.app}/guess"
+        lister = self.token("development:$APP/*:list")
+        self.assertEqual(
+            set(self.findings("--unused-after 1s", HOLDFAST_TOKEN=lister)), {("no-rotation", mine), ("no-rotation", guess)}
+        )
+        self.assertIn("tokens without `tokens`", self.report(HOLDFAST_TOKEN=lister)["not_checked"])
+        self.assertEqual(json.loads(self.sh("holdfast expiry status -o json", HOLDFAST_TOKEN=lister))["secrets"], 2)
+        self.assertEqual(self.records("--actor $APP --operation posture.inspect"), [])
+
+        reader = self.token("development:$APP/*:list,read")
+        self.assertEqual(set(self.findings("--skip no-rotation", HOLDFAST_TOKEN=reader)), {("rule-violation", mine)})
+        self.assertEqual(len(self.records("--actor $APP --operation posture.inspect")), 1)
+        self.assertIn(("reused", guess), self.findings("-e development"))
+        self.fails(4, "nothing could be checked", "holdfast posture", HOLDFAST_TOKEN=self.token("development:$APP/*:create"))
+
+    def test_the_exit_code_follows_the_threshold_and_an_owners_text_stays_text_in_html(self):
+        self.sh('for name in a b; do printf x | holdfast put $APP/$name - -e staging --owner "<b>$APP"; done')
+        owned = 'holdfast posture --owner "<b>$APP" --limit 1'
+        codes = [self.attempt(f"{owned} --fail-on {level}").returncode for level in ["note", "warning", "critical", "never"]]
+        self.assertEqual(codes, [12, 0, 0, 0])
+        self.assertIn("2 note; secrets checked: 2; 1 are not listed", self.sh(owned))
+        self.sh(f"{owned} --out report.html")
+        self.assertEqual((f"&lt;b&gt;{self.app}" in self.read("report.html"), "<b>" in self.read("report.html")), (True, False))
+        self.fails(2, "must be one of exposed", "holdfast posture --kind old")
+        self.fails(2, "no kind of finding is left", "holdfast posture -e staging --kind root-token")
+        self.fails(3, "does not exist", "holdfast posture -e nowhere")
+
+    def test_a_review_proposes_what_was_used_and_refuses_to_store_what_the_simulation_denies(self):
+        self.put("a", "x", "production")
+        token = self.token("*:*:read,update,delete")
+        self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
+        review = self.json("holdfast policy review --principal $APP")
+        self.assertEqual([one["rule"]["capabilities"] for one in review["principals"][0]["unused"]], [["update", "delete"]])
+        (proposal,) = review["proposals"]
+        smaller = [{"environment": "production", "path": f"{self.app}/*", "capabilities": ["read"], "deny": False}]
+        self.assertEqual((proposal["rules"], proposal["simulation"]["denied"]), (smaller, 0))
+        self.fails(6, "would deny 1 recent requests", "holdfast policy review $APP --within 1ms --apply --yes")
+        self.sh("holdfast policy review $APP --apply --yes")
+        self.assertEqual(self.json("holdfast policy get $APP")["rules"], smaller)
+        self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
+        self.fails(4, "may not", "holdfast policy review", HOLDFAST_TOKEN=token)
+
+    def test_a_new_cluster_rotates_generated_values_by_the_periods_that_are_set(self):
+        self.sh("""set -e
+            export HOLDFAST_ENV=production
+            holdfast put $APP/generated --generate 32 --type database
+            printf x | holdfast put $APP/issued - --type database --owner $APP
+            printf x | holdfast put $APP/scheduled - --type database
+            holdfast rotate schedule $APP/scheduled --before-expiry 1d
+        """)
+        self.assertEqual(self.version("$APP/generated"), 1)
+        self.sh("holdfast expiry set --type database --period 2s")
+        until("both are rotated", lambda: [self.version(f"$APP/{name}") for name in ["generated", "scheduled"]] == [2, 2])
+        until("the owner is notified", lambda: any(self.app in alert["subject"] for alert in self.alerts("expiry")))
+        self.assertEqual(self.sh("holdfast get $APP/issued -e production"), "x")
+        secret = self.json("holdfast secret history $APP/issued -e production")["secret"]
+        due, created = (datetime.fromisoformat(secret[name]) for name in ["rotation_due", "created"])
+        self.assertEqual((due - created).total_seconds(), 2)
+
+    def test_other_systems_drive_the_phases_and_the_leader_runs_the_schedule(self):
+        cycle = self.rest("POST", "/pdca/cycles", {"apply": False})
+        self.assertEqual(self.rest("POST", f"/pdca/cycles/{cycle['id']}/act")["reason"], "conflict")
+        phases = [self.rest("POST", f"/pdca/cycles/{cycle['id']}/{phase}")["phase"] for phase in ["do", "check", "act"]]
+        self.assertEqual(phases, ["do", "check", "act"])
+        self.assertEqual(self.alerts("pdca"), [])
+
+        self.sh("holdfast pdca set --every 1d")
+        until("the scheduled cycle has escalated", lambda: self.alerts("pdca"))
+        cycle = self.json("holdfast pdca show")
+        self.assertEqual((cycle["scheduled"], cycle["dry_run"], cycle["phase"]), (True, True, "act"))
+        self.assertIn("critical findings", cycle["escalation"])
+        token = self.token("*:pdca/*:governance")
+        self.fails(4, "tokens", "holdfast pdca run --apply --allow revoke-unused-token", HOLDFAST_TOKEN=token)
+
+    def test_maintenance_reaches_sinks_and_watchers_that_connect_before_or_after(self):
+        first = self.json("holdfast maintenance announce 'new disks' --in 2h --for 30m")
+        self.spawn("holdfast watch $APP -e development", HOLDFAST_TOKEN=self.token("development:$APP/*:list"))
+        self.expect("log", "is planned: new disks")
+        self.sh(f"holdfast maintenance announce 'an upgrade'; holdfast maintenance cancel {first['id']}")
+        self.expect("log", "is planned: an upgrade")
+        self.expect("log", "is cancelled: new disks")
+        self.assertEqual([window["text"] for window in self.json("holdfast maintenance list")["windows"]], ["an upgrade"])
+        self.assertEqual(len(self.alerts("maintenance")), 3)
+        self.fails(2, "write --in 2h", "holdfast maintenance announce x --at 2h")
