@@ -135,7 +135,9 @@ impl Response {
             401 => self.error(ErrorKind::Unauthenticated, "refused the login. Check the store's credential"),
             403 => self.error(ErrorKind::Denied, "denied the request. Run `holdfast store check`"),
             413 => self.error(ErrorKind::Invalid, "refused the value as too large"),
-            _ if is_api => self.error(ErrorKind::Invalid, "refused the request"),
+            _ if is_api && (self.status != 404 || self.body["__type"].is_string()) => {
+                self.error(ErrorKind::Invalid, "refused the request")
+            }
             _ => self.error(ErrorKind::Misconfigured, "does not answer like this kind of store. Check the endpoint"),
         })
     }

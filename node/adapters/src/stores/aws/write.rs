@@ -4,7 +4,7 @@ use data_encoding::BASE64;
 use serde_json::{Value, json};
 
 use super::session::{code, into_body, is_gone};
-use super::{CURRENT, Description, SecretsManager};
+use super::{CURRENT, Description, SecretsManager, current_in};
 use crate::stores::http::{Effect, items};
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{ErrorKind, SecretStore as _, StoreError, Version, Write, Written, version_id};
@@ -24,7 +24,7 @@ impl SecretsManager {
             }
             secret = Some(self.description(write.name).await?.ok_or_else(|| lagging(write.name))?);
         }
-        let mut secret = secret.ok_or_else(conflict)?;
+        let secret = secret.ok_or_else(conflict)?;
         if secret.has_label(&id, CURRENT) || secret.has_label(&id, "AWSPREVIOUS") {
             return Ok(written(true));
         }
@@ -36,9 +36,8 @@ impl SecretsManager {
         }
         if secret.is_deleted() {
             into_body(self.session.send("RestoreSecret", &json!({ "SecretId": secret.0["ARN"] }), Effect::Changes).await?)?;
-            secret =
-                self.description(write.name).await?.filter(|secret| !secret.is_deleted()).ok_or_else(|| lagging(write.name))?;
         }
+        // The label is moved from the version seen above, so a foreign write since then is a conflict, also after a restore.
         self.replace(write, &id, &secret).await?;
         if let (Some(owner), None) = (write.owner, write.expected) {
             self.set_owner(write.name, owner).await.map_err(StoreError::after_change)?;
@@ -70,14 +69,15 @@ impl SecretsManager {
         let request = with_value(json!({ "SecretId": arn, "ClientRequestToken": id, "VersionStages": [PENDING] }), write);
         let response = self.session.send("PutSecretValue", &request, Effect::Changes).await?;
         if is_gone(&response) {
-            return Err(conflict());
+            return Err(if secret.is_deleted() { lagging(write.name) } else { conflict() });
         }
         // The first version of a secret is always current.
         if items(&into_body(response)?["VersionStages"]).iter().any(|stage| stage == CURRENT) {
             return Ok(());
         }
         let mut request = json!({ "SecretId": arn, "VersionStage": CURRENT, "MoveToVersionId": id });
-        if let Some(from) = secret.current() {
+        let from = current_in(&secret.0["VersionIdsToStages"]);
+        if let Some(from) = from {
             request["RemoveFromVersionId"] = from.into();
         }
         let response = self.session.send("UpdateSecretVersionStage", &request, Effect::Changes).await?;
@@ -86,7 +86,7 @@ impl SecretsManager {
         }
         match self.description(write.name).await?.as_ref().and_then(Description::current) {
             Some(current) if current == id => Ok(()),
-            current if current == secret.current() => Err(lagging(write.name)),
+            current if current == from => Err(lagging(write.name)),
             _ => Err(conflict()),
         }
     }

@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::versions::{Item, WRITE_TAG};
-use super::{BINARY, KeyVault, has_code, into_body};
+use super::{BINARY, KeyVault, has_code, into_body, is_missing};
 use crate::stores::http::Response;
 use crate::stores::store::OWNER_TAG;
 use crate::stores::{ErrorKind, StoreError, Version, Write, Written, version_id};
@@ -107,9 +107,16 @@ impl KeyVault {
     /// Recovers a soft-deleted secret, and writes as soon as that has finished. Also returns the recovered versions.
     async fn recover_and_put(&self, write: &Write<'_>, token: &str) -> Result<(Vec<Item>, Response), StoreError> {
         let url = self.url(&format!("deletedsecrets/{}/recover", write.name));
-        into_body(self.session.send(Method::POST, &url, None).await?)?;
+        let response = self.session.send(Method::POST, &url, None).await?;
+        if is_missing(&response) {
+            return Err(StoreError::new(ErrorKind::Throttled, format!("{} was recovered or purged just now", write.name)));
+        }
+        let deleted = Item::parse(&into_body(response)?)?.version;
         for _ in 0..RECOVERY_POLLS_MAX {
             let recovered = self.items(write.name).await?;
+            if self.current_of(write.name, &recovered).await?.is_some_and(|current| current.version.id != deleted.id) {
+                return Err(StoreError::conflict(write.name, None));
+            }
             if !recovered.is_empty() {
                 let response = self.put(write, token, &recovered, None).await?;
                 if response.status != 409 {

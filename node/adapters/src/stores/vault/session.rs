@@ -64,7 +64,8 @@ impl Session {
     /// The `data` at a path. `None`: there is nothing, or the version is deleted.
     pub(super) async fn fetch(&self, path: &str) -> Result<Option<Value>, StoreError> {
         let response = self.send(Method::GET, path, None, Effect::Reads).await?;
-        if response.status == 404 && response.body.is_object() {
+        // A gateway's own 404 must not make every secret look deleted.
+        if response.status == 404 && (response.body["errors"].is_array() || response.body["data"]["metadata"].is_object()) {
             return Ok(None);
         }
         let data = response.into_body()?.get_mut("data").map(Value::take).filter(Value::is_object);
