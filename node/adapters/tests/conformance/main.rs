@@ -19,6 +19,7 @@ mod page;
 mod postgres;
 mod redis;
 mod servers;
+mod stores;
 mod twin;
 mod unreachable;
 mod webhook;

@@ -93,6 +93,11 @@ impl Postgres {
     }
 }
 
+/// A server for other tests. Its database `trusting` needs no password, and `open` needs one. It has the user `app`.
+pub(crate) fn server() -> Option<Server> {
+    Postgres::start().map(|postgres| postgres.server)
+}
+
 fn make(initdb: &Path, folder: &Path) {
     let making = as_nobody(initdb);
     let options = ["-U", "postgres", "--auth=trust", "--no-sync", "--no-instructions", "--locale=C", "-E", "UTF8", "-D"];

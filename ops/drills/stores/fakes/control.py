@@ -7,6 +7,7 @@ GET    /requests      the newest requests: operation, access, name, status, faul
 DELETE /counts        resets both
 POST   /put           {"name": …, "value": TEXT} or {"name": …, "base64": …}: a foreign edit
 POST   /remove        {"name": …}: a foreign deletion
+POST   /rotation      {"name": …}: enables rotation for a secret of AWS
 GET    /secrets       {NAME: {"current": BASE64 or null, "versions": [BASE64…], "metadata": {…}}}
 POST   /clock         {"advance": SECONDS}: ages tokens, versions and deleted secrets
 POST   /revoke        invalidates every token that a login has issued
@@ -17,6 +18,7 @@ import base64
 from dataclasses import asdict
 from typing import Protocol
 
+from .aws import SecretsManager
 from .faults import Fault
 from .service import Json, Request, Response, Service, reply
 from .traffic import Traffic
@@ -57,6 +59,8 @@ def carry_out(server: Controlled, route: str, body: Json) -> object:
             service.put(body["name"], body["value"].encode() if "value" in body else base64.b64decode(body["base64"]))
         case "POST /remove":
             service.remove(body["name"])
+        case "POST /rotation" if isinstance(service, SecretsManager):
+            service.secrets[body["name"]].settings.update(RotationEnabled=True, RotationLambdaARN="function")
         case "GET /secrets":
             return {name: describe(service, name) for name in service.names()}
         case "POST /clock":

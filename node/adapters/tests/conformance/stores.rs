@@ -1,0 +1,11 @@
+//! One suite for every secret store: against the real OpenBao, moto, and the strict fakes in `ops/drills/stores`.
+
+mod aws;
+mod azure;
+mod cases;
+mod faults;
+mod gcp;
+mod moto;
+mod rules;
+mod server;
+mod vault;
