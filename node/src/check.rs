@@ -179,7 +179,9 @@ fn seal(config: &Config, disk: &dyn Disk) -> Finding {
                 Finding::wrong("seal", says, mend)
             }
             (SealKind::KeyFile, Ok(_)) => seal_with_key(config, disk, &file),
-            (SealKind::AwsKms, _) => Finding::good("seal", format!("kind {}: unseals automatically", file.kind())),
+            (SealKind::AwsKms | SealKind::VaultTransit, _) => {
+                Finding::good("seal", format!("kind {}: unseals automatically", file.kind()))
+            }
             _ => Finding::good("seal", format!("kind {}: must be unsealed manually after each start", file.kind())),
         },
     }

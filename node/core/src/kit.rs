@@ -345,7 +345,7 @@ fn settings(node: &NodePlan) -> Config {
             client_ca: None,
             client_crl: None,
         },
-        seal: SealConfig { file: "seal.json".into(), key_file: "seal.key".into(), kms_region: None, kms_endpoint: None },
+        seal: SealConfig { file: "seal.json".into(), key_file: "seal.key".into(), ..SealConfig::default() },
         log: LogConfig::default(),
         replication: ReplicationConfig::default(),
         storage: StorageConfig::default(),

@@ -13,6 +13,9 @@ pub enum KmsError {
         "no usable credentials for the key management service ({0}): check the role of this machine, AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
     )]
     Credentials(String),
+    /// Vault does not accept the node's token or login.
+    #[error("this node cannot log in to the key management service: {0}")]
+    Login(String),
     /// The service knows who asks, and does not allow it.
     #[error("{key} may not be used for {action} by this node's identity ({said}): allow it in the key's policy or the role's")]
     NotAllowed {
@@ -77,7 +80,7 @@ impl KmsError {
     pub fn briefly(&self) -> &'static str {
         match self {
             KmsError::Settings(_) => "the key management service is not configured",
-            KmsError::Credentials(_) => "this node has no usable credentials for the key management service",
+            KmsError::Credentials(_) | KmsError::Login(_) => "this node has no usable credentials for the key management service",
             KmsError::NotAllowed { .. } => "this node may not use its key of the key management service",
             KmsError::UnknownKey { .. } => "the key management service does not know the key",
             KmsError::UnusableKey { .. } => "the key management service has disabled the key",

@@ -16,6 +16,7 @@ pub mod aws;
 mod error;
 pub mod memory;
 mod settings;
+pub mod transit;
 
 use std::future::Future;
 use std::pin::Pin;

@@ -116,6 +116,7 @@ impl SealFile {
             (SealKind::Passphrase, Some(kdf), None, None) => SealedWith::Passphrase(kdf),
             (SealKind::Shamir, None, Some(set), None) => SealedWith::Shamir(set),
             (SealKind::AwsKms, None, None, Some(reference)) => SealedWith::AwsKms(reference),
+            (SealKind::VaultTransit, None, None, Some(reference)) => SealedWith::VaultTransit(reference),
             _ => return Err(SealFileError::Parse(format!("\"kdf\", \"shamir\" and \"kms\" do not fit the kind {kind}"))),
         };
         with.check()?;
@@ -186,7 +187,7 @@ impl SealFile {
     /// Which service decrypts the seal key, where one does.
     #[must_use]
     pub fn kms(&self) -> Option<&KmsReference> {
-        if let SealedWith::AwsKms(reference) = &self.with { Some(reference) } else { None }
+        self.with.kms()
     }
 
     /// The ring.

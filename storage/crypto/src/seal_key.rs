@@ -105,6 +105,16 @@ impl SealKey {
         Ok(SealKey { key, with: SealedWith::AwsKms(reference) })
     }
 
+    /// The same for any key management service.
+    ///
+    /// # Errors
+    /// When `with` names no service, or its reference is invalid.
+    pub fn from_service(key: Key, with: SealedWith) -> Result<SealKey, SealFileError> {
+        let no_service = || SealFileError::Parse(format!("a seal of kind {} has no key management service", with.kind()));
+        with.kms().ok_or_else(no_service)?.check()?;
+        Ok(SealKey { key, with })
+    }
+
     /// The key in a form for another member: sealed by the identity key and a version of the root key together, for each version that
     /// `ring` holds, and bound to the generation of the seal file that it opens. Whoever held the ring once does not open it any more
     /// when the versions that he has are dropped.

@@ -14,6 +14,8 @@ pub enum SealKind {
     Shamir,
     /// A seal key that AWS KMS encrypted.
     AwsKms,
+    /// A seal key that the transit engine of Vault or OpenBao encrypted.
+    VaultTransit,
 }
 
 impl SealKind {
@@ -25,13 +27,14 @@ impl SealKind {
             SealKind::Passphrase => "passphrase",
             SealKind::Shamir => "shamir",
             SealKind::AwsKms => "aws-kms",
+            SealKind::VaultTransit => "vault-transit",
         }
     }
 
     /// The kind of this name.
     #[must_use]
     pub fn parse(name: &str) -> Option<SealKind> {
-        let all = [SealKind::KeyFile, SealKind::Passphrase, SealKind::Shamir, SealKind::AwsKms];
+        let all = [SealKind::KeyFile, SealKind::Passphrase, SealKind::Shamir, SealKind::AwsKms, SealKind::VaultTransit];
         all.into_iter().find(|kind| kind.name() == name)
     }
 }

@@ -20,6 +20,8 @@ pub enum SealedWith {
     Shamir(ShareSet),
     /// The service's key, and the seal key encrypted by it.
     AwsKms(KmsReference),
+    /// The transit key as `MOUNT/KEY`, and the seal key encrypted by it.
+    VaultTransit(KmsReference),
 }
 
 impl SealedWith {
@@ -31,6 +33,16 @@ impl SealedWith {
             SealedWith::Passphrase(_) => SealKind::Passphrase,
             SealedWith::Shamir(_) => SealKind::Shamir,
             SealedWith::AwsKms(_) => SealKind::AwsKms,
+            SealedWith::VaultTransit(_) => SealKind::VaultTransit,
+        }
+    }
+
+    /// The key of the key management service, if one keeps the seal key.
+    #[must_use]
+    pub fn kms(&self) -> Option<&KmsReference> {
+        match self {
+            SealedWith::AwsKms(reference) | SealedWith::VaultTransit(reference) => Some(reference),
+            SealedWith::KeyFile | SealedWith::Passphrase(_) | SealedWith::Shamir(_) => None,
         }
     }
 
@@ -39,7 +51,7 @@ impl SealedWith {
             SealedWith::KeyFile => Ok(()),
             SealedWith::Passphrase(kdf) => kdf.check(),
             SealedWith::Shamir(set) => Ok(set.check()?),
-            SealedWith::AwsKms(reference) => reference.check(),
+            SealedWith::AwsKms(reference) | SealedWith::VaultTransit(reference) => reference.check(),
         }
     }
 
@@ -57,7 +69,7 @@ impl SealedWith {
             SealedWith::KeyFile => binding,
             SealedWith::Passphrase(kdf) => kdf.bind(binding),
             SealedWith::Shamir(set) => set.bind(binding),
-            SealedWith::AwsKms(reference) => reference.bind(binding),
+            SealedWith::AwsKms(reference) | SealedWith::VaultTransit(reference) => reference.bind(binding),
         }
     }
 }

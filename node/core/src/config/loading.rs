@@ -77,6 +77,10 @@ impl Config {
             &mut advertise.peer,
             &mut seal.kms_region,
             &mut seal.kms_endpoint,
+            &mut seal.vault_address,
+            &mut seal.vault_namespace,
+            &mut seal.vault_role,
+            &mut seal.vault_auth_mount,
             &mut outgoing.proxy,
             &mut outgoing.no_proxy,
             &mut backup.to,
@@ -85,7 +89,10 @@ impl Config {
         for text in texts {
             *text = text.take().filter(|text| !text.trim().is_empty());
         }
-        for path in [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory] {
+        let vault = [&mut seal.vault_ca, &mut seal.vault_credential_file];
+        for path in
+            [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory].into_iter().chain(vault)
+        {
             *path = path.take().filter(|path| !path.as_os_str().is_empty());
         }
     }
@@ -108,8 +115,14 @@ impl Config {
         if let Some(to) = self.backup.to.as_mut().filter(|to| !to.contains("://")) {
             *to = found_from(settings, Path::new(&*to)).to_string_lossy().into_owned();
         }
-        let optional =
-            [&mut self.tls.client_ca, &mut self.tls.client_crl, &mut self.outgoing.ca, &mut self.journal.stream_directory];
+        let optional = [
+            &mut self.tls.client_ca,
+            &mut self.tls.client_crl,
+            &mut self.outgoing.ca,
+            &mut self.journal.stream_directory,
+            &mut self.seal.vault_ca,
+            &mut self.seal.vault_credential_file,
+        ];
         for path in optional.into_iter().flatten() {
             *path = found_from(settings, path);
         }

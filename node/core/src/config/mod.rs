@@ -151,7 +151,7 @@ pub struct TlsConfig {
 }
 
 /// What unseals the root key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SealConfig {
     /// File with the root key, encrypted by the seal key.
@@ -164,6 +164,24 @@ pub struct SealConfig {
     /// Endpoint of the key management service, if it is not the region's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kms_endpoint: Option<String>,
+    /// URL of the Vault or OpenBao server for auto-unseal by its transit engine. Overrides `VAULT_ADDR`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_address: Option<String>,
+    /// Namespace of the transit engine. Overrides `VAULT_NAMESPACE`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_namespace: Option<String>,
+    /// File of CA certificates (PEM) for that server, in addition to the system's. Overrides `VAULT_CACERT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_ca: Option<PathBuf>,
+    /// File with a Vault token, or with JSON that has an AppRole's `role_id` and `secret_id`. Overrides `VAULT_TOKEN`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_credential_file: Option<PathBuf>,
+    /// Role for logging in to Vault with the pod's Kubernetes service account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_role: Option<String>,
+    /// Mount of the AppRole or Kubernetes auth method, if it is not `approle` or `kubernetes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vault_auth_mount: Option<String>,
 }
 
 /// Logging.

@@ -21,13 +21,13 @@ pub(super) fn alike(own: Config, other: Config) -> Config {
     let is_replacement = own.member().client_address == other.member().client_address;
     let health = other.listen.health.clone().filter(|_| is_replacement || host(&own) != host(&other));
     let (client_ca, client_crl) = (other.tls.client_ca.clone(), other.tls.client_crl.clone());
-    let (kms_region, kms_endpoint) = (other.seal.kms_region.clone(), other.seal.kms_endpoint.clone());
+    let seal = SealConfig { file: own.seal.file.clone(), key_file: own.seal.key_file.clone(), ..other.seal.clone() };
     Config {
         node: own.node,
         listen: ListenConfig { health, ..own.listen },
         advertise: own.advertise,
         tls: TlsConfig { client_ca, client_crl, ..own.tls },
-        seal: SealConfig { kms_region, kms_endpoint, ..own.seal },
+        seal,
         ..other
     }
 }

@@ -10,17 +10,20 @@ use crate::ambient::Ambient;
 use crate::config::SealConfig;
 use crate::key_services::KeyServices;
 use crate::status::Refused;
-use node_kms::{AwsSettings, Context, KmsError, Patience};
+use node_kms::transit::{self, TransitKms, VaultAccess};
+use node_kms::{AwsSettings, Context, Kms, KmsError, Patience};
 use std::sync::Arc;
 use std::time::Duration;
 use storage_crypto::hex;
 use storage_crypto::key::Key;
-use storage_crypto::seal_file::{KmsReference, SealFile};
+use storage_crypto::seal_file::{KmsReference, SealFile, SealedWith};
 use storage_crypto::seal_key::SealKey;
 use zeroize::Zeroizing;
 
 /// What names a key of AWS KMS in a request: the id, ARN or alias of the key follows.
 const AWS: &str = "aws:";
+/// The same for a key of Vault's transit engine: `MOUNT/KEY` follows.
+pub(super) const VAULT: &str = "vault:";
 /// How long a service may take while somebody waits for a new seal: shorter than a caller waits for the node.
 const MAKING: Patience =
     Patience { connect: Duration::from_secs(2), attempt: Duration::from_secs(3), operation: Duration::from_secs(4) };
@@ -56,31 +59,43 @@ pub struct Keeper {
     services: Arc<dyn KeyServices>,
     region: Option<String>,
     endpoint: Option<String>,
+    vault: VaultAccess,
 }
 
 impl Keeper {
     pub fn new(ambient: &Ambient, config: &SealConfig) -> Keeper {
         let SealConfig { kms_region, kms_endpoint, .. } = config;
-        Keeper { services: ambient.kms.clone(), region: kms_region.clone(), endpoint: kms_endpoint.clone() }
+        let vault = VaultAccess {
+            address: config.vault_address.clone(),
+            namespace: config.vault_namespace.clone(),
+            ca: config.vault_ca.clone(),
+            credential_file: config.vault_credential_file.clone(),
+            role: config.vault_role.clone(),
+            auth_mount: config.vault_auth_mount.clone(),
+        };
+        Keeper { services: ambient.kms.clone(), region: kms_region.clone(), endpoint: kms_endpoint.clone(), vault }
     }
 
     #[cfg(test)]
     pub fn of_test(ambient: &Ambient) -> Keeper {
-        Keeper { services: ambient.kms.clone(), region: None, endpoint: None }
+        Keeper { services: ambient.kms.clone(), region: None, endpoint: None, vault: VaultAccess::default() }
     }
 
     /// Has `key`, which is fresh, encrypted by the service's key that `named` says, and makes sure that it is decrypted again: a seal
     /// that this node cannot open is not made.
     pub async fn make(&self, named: &str, cluster: [u8; 16], key: Key) -> Result<SealKey, Refused> {
-        let key_id = named.strip_prefix(AWS).filter(|id| !id.is_empty());
-        let key_id =
-            key_id.ok_or_else(|| Refused::invalid_argument("specify the key management service and its key as aws:KEY_ID"))?;
-        let (region, endpoint) = (self.region.clone(), self.endpoint.clone());
+        let transit_key = named.strip_prefix(VAULT).filter(|id| transit::split_key_id(id).is_some());
+        let key_id = transit_key.or(named.strip_prefix(AWS).filter(|id| !id.is_empty())).ok_or_else(|| {
+            Refused::invalid_argument("specify the key management service and its key as aws:KEY_ID or vault:MOUNT/KEY")
+        })?;
+        let (with, region, endpoint): (fn(KmsReference) -> SealedWith, _, _) = match transit_key {
+            Some(_) => (SealedWith::VaultTransit, None, None),
+            None => (SealedWith::AwsKms, self.region.clone(), self.endpoint.clone()),
+        };
         let mut reference = KmsReference { key_id: key_id.to_owned(), region, endpoint, encrypted_seal_key: vec![0] };
         reference.check().map_err(|error| Refused::invalid_argument(error.to_string()))?;
         let context = Context::of_cluster(cluster);
-        let kms = self.services.connect(&AwsSettings { patience: MAKING, ..self.settings(&reference) }).await;
-        let kms = kms.map_err(refused)?;
+        let kms = self.connect(&with(reference.clone()), &reference, MAKING).await.map_err(refused)?;
         reference.encrypted_seal_key = kms.encrypt(&key, &context).await.map_err(refused)?;
         let back = kms.decrypt(&reference.encrypted_seal_key, &context).await.map_err(refused)?;
         if back != key {
@@ -88,27 +103,35 @@ impl Keeper {
                 "the key management service decrypted a different key than the one it encrypted",
             ));
         }
-        SealKey::from_kms(key, reference).map_err(|error| Refused::failed_precondition(error.to_string()))
+        SealKey::from_service(key, with(reference)).map_err(|error| Refused::failed_precondition(error.to_string()))
     }
 
     /// Opens a seal that a service keeps.
     pub async fn open(&self, file: &SealFile) -> Result<Unsealed, Unopened> {
-        let (key, reference) = self.decrypted(file).await?;
-        let key = SealKey::from_kms(key, reference.clone()).map_err(|error| Unopened::Seal(error.to_string()))?;
+        let key = self.decrypted(file).await?;
+        let key = SealKey::from_service(key, file.sealed_with().clone()).map_err(|error| Unopened::Seal(error.to_string()))?;
         phases::open(file, key).map_err(Unopened::Seal)
     }
 
     /// The seal key as `holdfast operator root` takes it, from whoever may use the service's key.
     pub async fn shown(&self, file: &SealFile) -> Result<Zeroizing<String>, Unopened> {
-        let (key, _) = self.decrypted(file).await?;
+        let key = self.decrypted(file).await?;
         Ok(Zeroizing::new(hex::encode(key.expose())))
     }
 
-    async fn decrypted<'a>(&self, file: &'a SealFile) -> Result<(Key, &'a KmsReference), Unopened> {
+    async fn decrypted(&self, file: &SealFile) -> Result<Key, Unopened> {
         let people = || Unopened::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()));
         let reference = file.kms().ok_or_else(people)?;
-        let kms = self.services.connect(&self.settings(reference)).await?;
-        Ok((kms.decrypt(&reference.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?, reference))
+        let kms = self.connect(file.sealed_with(), reference, Patience::default()).await?;
+        Ok(kms.decrypt(&reference.encrypted_seal_key, &Context::of_cluster(file.cluster())).await?)
+    }
+
+    /// Credentials are read again each time, so a node that waits for its service picks up new ones.
+    async fn connect(&self, with: &SealedWith, reference: &KmsReference, patience: Patience) -> Result<Arc<dyn Kms>, KmsError> {
+        match with {
+            SealedWith::VaultTransit(_) => Ok(Arc::new(TransitKms::connect(&reference.key_id, &self.vault, patience.operation)?)),
+            _ => self.services.connect(&AwsSettings { patience, ..self.settings(reference) }).await,
+        }
     }
 
     /// Opens the seal of the node as soon as it has one that a service keeps, and the service answers.

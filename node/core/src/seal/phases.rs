@@ -7,7 +7,7 @@ use std::time::Duration;
 use storage_crypto::hex;
 use storage_crypto::kdf::Kdf;
 use storage_crypto::key::Key;
-use storage_crypto::seal_file::{KmsReference, SealFile, SealedWith};
+use storage_crypto::seal_file::{SealFile, SealedWith};
 use storage_crypto::seal_key::SealKey;
 use storage_crypto::secret_bytes::SecretBytes;
 use storage_crypto::shamir::Shares;
@@ -82,17 +82,17 @@ pub(crate) fn key_from(with: &SealedWith, texts: &[Zeroizing<String>]) -> Result
         }
         SealedWith::Passphrase(kdf) => stretched(one()?, kdf),
         SealedWith::KeyFile => SealKey::from_key_file(one()?).map_err(wrong),
-        SealedWith::AwsKms(reference) => decrypted(texts, reference),
+        SealedWith::AwsKms(_) | SealedWith::VaultTransit(_) => decrypted(texts, with),
     }
 }
 
 /// The seal key as a node that may use the service has shown it.
-fn decrypted(texts: &[Zeroizing<String>], reference: &KmsReference) -> Result<SealKey, KeyRefused> {
+fn decrypted(texts: &[Zeroizing<String>], with: &SealedWith) -> Result<SealKey, KeyRefused> {
     let none = "a key management service keeps this seal's key: `holdfastd seal-key` prints it where a node may use the service";
     let [text] = texts else { return Err(wrong(none)) };
     let bytes = hex::decode(text.trim()).map(Zeroizing::new).ok();
     let key = bytes.and_then(|bytes| Key::from_slice(&bytes)).ok_or_else(|| wrong("this is not a valid seal key"))?;
-    SealKey::from_kms(key, reference.clone()).map_err(wrong)
+    SealKey::from_service(key, with.clone()).map_err(wrong)
 }
 
 /// Opens a seal file.

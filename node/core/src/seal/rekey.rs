@@ -1,6 +1,7 @@
 //! Another seal around the same ring: new shares, another passphrase, another kind. The old one counts until somebody has shown that
 //! he has the new one, and every member has answered.
 
+use super::kms::VAULT;
 use super::phases::key_from;
 use super::rotation::Rotation;
 use super::wish::{Made, Wish};
@@ -9,11 +10,13 @@ use crate::status::Refused;
 use proto::v1;
 use std::time::Duration;
 use storage_crypto::key::Key;
-use storage_crypto::seal_file::{SealFile, SealKind};
+use storage_crypto::seal_file::SealFile;
 use storage_crypto::seal_key::SealKey;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
+/// The feature level from which every member can open a seal of the kind `vault-transit`.
+const TRANSIT_SEAL_LEVEL: u32 = 7;
 /// How long a new seal waits to be proven.
 const STAGED_TIME: Duration = Duration::from_secs(15 * 60);
 
@@ -50,6 +53,12 @@ impl Rotation {
         let sealing = self.holdings.sealing.clone();
         let kept = match request.kms.as_str() {
             "" => None,
+            // An older member could not read such a seal file.
+            named if named.starts_with(VAULT) && self.engine.view().state.members().level() < TRANSIT_SEAL_LEVEL => {
+                return Err(Refused::failed_precondition(
+                    "some nodes run a release that cannot open a Vault transit seal. Upgrade every node first",
+                ));
+            }
             named => {
                 let (cluster, key) = (self.holdings.custody.file().cluster(), Key::generate(sealing.entropy()));
                 Some(self.keeper.make(named, cluster, key).await?)
@@ -73,7 +82,7 @@ impl Rotation {
         })?;
         let key = staged.key.duplicate();
         // What a service keeps it has shown already that it gives back.
-        if !request.without_proof && key.sealed_with().kind() != SealKind::AwsKms {
+        if !request.without_proof && key.sealed_with().kms().is_none() {
             let (custody, proof) = (self.holdings.custody.clone(), texts(&request.proof));
             let checked = tokio::task::spawn_blocking(move || {
                 let proof = key_from(key.sealed_with(), &proof).map_err(|error| error.answer(Refused::invalid_argument))?;

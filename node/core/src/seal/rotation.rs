@@ -29,7 +29,7 @@ pub struct Rotation {
     pub holdings: Holdings,
     pub peers: Peers,
     replica: Replica,
-    engine: Arc<Engine>,
+    pub(super) engine: Arc<Engine>,
     pub(super) keeper: Keeper,
     /// One change of the seal file at a time, and the new seal that waits to be proven.
     pub(super) turn: tokio::sync::Mutex<Option<Staged>>,

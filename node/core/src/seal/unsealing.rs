@@ -62,7 +62,9 @@ pub async fn by_itself(config: &Config, keeper: &Keeper, file: &SealFile) -> Opt
             let opened = raft::offload(move || open_by_key_file(&path, &file)).await;
             Some(opened.unwrap_or_else(|error| Err(Hindrance::Wrong(error.to_string()))))
         }
-        SealKind::AwsKms => Some(keeper.open(file).await.map_err(|why| Hindrance::Missing(why.to_string()))),
+        SealKind::AwsKms | SealKind::VaultTransit => {
+            Some(keeper.open(file).await.map_err(|why| Hindrance::Missing(why.to_string())))
+        }
     }
 }
 

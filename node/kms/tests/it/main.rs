@@ -9,3 +9,4 @@ mod conformance;
 mod memory;
 #[cfg(feature = "aws")]
 mod moto;
+mod transit;

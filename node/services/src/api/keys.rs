@@ -150,7 +150,7 @@ impl KeysService {
         let current = self.rotation.holdings.custody.file();
         match current.kind() {
             // Nobody can be asked to show its key, and who holds the new seal can have a root token made.
-            SealKind::AwsKms => self.permit_root(&caller, &message, "seal").await?,
+            SealKind::AwsKms | SealKind::VaultTransit => self.permit_root(&caller, &message, "seal").await?,
             _ => {
                 self.permit(&caller, &message, "seal").await?;
                 self.prove(&caller, &message).await?;
@@ -172,7 +172,7 @@ impl KeysService {
         let file = self.rotation.holdings.custody.file();
         match file.kind() {
             // Passphrases can be guessed elsewhere, as fast as machines go; and others than this node may use the service's key.
-            SealKind::Passphrase | SealKind::AwsKms => {
+            SealKind::Passphrase | SealKind::AwsKms | SealKind::VaultTransit => {
                 self.permit_root(&caller, &message, "seal-file").await?;
             }
             SealKind::Shamir | SealKind::KeyFile => self.permit(&caller, &message, "seal-file").await?,

@@ -32,6 +32,7 @@ pub(crate) enum Command {
   holdfast operator init --shares 5 --threshold 3
   holdfast operator init --passphrase
   holdfast operator init --kms aws:alias/holdfast
+  holdfast operator init --kms vault:transit/holdfast
   holdfast operator init --key-file ./seal.key")]
     Init(init::Init),
     /// Unseal every node with a share, a passphrase or a key; prompts without echoing it.
@@ -75,7 +76,7 @@ pub(crate) enum Command {
     Rekey(rekey::Rekey),
     /// Generate a new root token with the unseal keys. This raises an alert and is recorded in the journal.
     #[command(after_help = "Examples:\n  holdfast operator root --out ./root-token\n  holdfast operator root --ttl 10m
-  holdfastd seal-key --config node1/holdfast.toml | holdfast operator root --out ./root-token    where AWS KMS keeps the seal")]
+  holdfastd seal-key --config node1/holdfast.toml | holdfast operator root --out ./root-token    where a KMS keeps the seal")]
     Root(root::Root),
     /// Recover from permanent quorum loss: find the most up-to-date surviving node, and continue with it alone.
     #[command(after_help = "Examples:
@@ -110,8 +111,9 @@ pub(crate) struct Seal {
     /// Create a key file here, for every node's setting seal.key_file.
     #[arg(long, value_name = "PATH", conflicts_with = "kms")]
     pub(crate) key_file: Option<std::path::PathBuf>,
-    /// Auto-unseal with this AWS KMS key (id, ARN or alias). Every node must be allowed to decrypt with it.
-    #[arg(long, value_name = "aws:KEY_ID")]
+    /// Auto-unseal with an AWS KMS key (aws:ID, ARN or alias) or a Vault transit key (vault:MOUNT/KEY). Every node must be allowed
+    /// to decrypt with it.
+    #[arg(long, value_name = "SERVICE:KEY")]
     pub(crate) kms: Option<String>,
 }
 

@@ -17,7 +17,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
     ("node-domain", Some(&["proto-record"])),
     ("node-domain-tests", Some(&["node-domain", "proto-record"])),
-    ("node-kms", Some(&["storage-crypto"])),
+    ("node-kms", Some(&["storage-crypto", "node-adapters"])),
     ("node-adapters", Some(&["storage-crypto"])),
     (
         "node-core",

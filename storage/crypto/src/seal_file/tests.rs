@@ -53,7 +53,7 @@ fn every_kind_of_seal_opens_the_ring_that_it_sealed_and_survives_the_json() {
             SealKind::KeyFile => (false, false, false),
             SealKind::Passphrase => (true, false, false),
             SealKind::Shamir => (false, true, false),
-            SealKind::AwsKms => (false, false, true),
+            SealKind::AwsKms | SealKind::VaultTransit => (false, false, true),
         };
         assert_eq!(parts, expected);
         assert_eq!(SealKind::parse(read.kind().name()), Some(read.kind()));

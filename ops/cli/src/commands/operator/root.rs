@@ -31,7 +31,9 @@ impl Root {
         let client = session.client().await?;
         let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
         let current = match status.kind.as_str() {
-            "aws-kms" => vec![secrets::ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?],
+            "aws-kms" | "vault-transit" => {
+                vec![secrets::ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
+            }
             kind => secrets::ask_current(kind, status.threshold)?,
         };
         let current = current.iter().map(|text| String::clone(text)).collect();

@@ -78,7 +78,7 @@ impl Unseal {
             "passphrase" => Ok(v1::UnsealRequest { passphrase: plain(secrets::ask("passphrase")?), ..empty }),
             "key-file" => Ok(v1::UnsealRequest { key_file: plain(secrets::ask("contents of the key file")?), ..empty }),
             // Nothing can be given: the service that keeps the seal key is asked, now.
-            "aws-kms" => Ok(v1::UnsealRequest { service: true, ..empty }),
+            "aws-kms" | "vault-transit" => Ok(v1::UnsealRequest { service: true, ..empty }),
             other => Err(Failure::usage(
                 "cannot unseal",
                 format!("the seal is of kind {other}, which this command does not know"),

@@ -1,0 +1,163 @@
+//! The transit engine of Vault or OpenBao.
+//!
+//! The token needs `update` on `MOUNT/encrypt/KEY`, where a seal is created, and on `MOUNT/decrypt/KEY`. The cluster's id is
+//! encrypted together with the seal key, which binds the two for every type of key and every version of Vault.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use node_adapters::stores::{ErrorKind, StoreContext, StoreError, StoreKind, StoreLogin, StoreSettings, TransitClient};
+use storage_crypto::{Key, SecretBytes};
+
+use crate::{Answer, Context, Kms, KmsError};
+
+/// The options of a Vault store, and the settings that stand for them here.
+const SETTING_NAMES: [(&str, &str); 8] = [
+    ("Use https, or add --allow-http", "Use https"),
+    ("Update the store's credential", "Update the file in seal.vault_credential_file"),
+    ("--endpoint", "seal.vault_address"),
+    ("--namespace", "seal.vault_namespace"),
+    ("--ca-cert", "seal.vault_ca"),
+    ("--role", "seal.vault_role"),
+    ("--auth-mount", "seal.vault_auth_mount"),
+    ("--mount", "the mount in vault:MOUNT/KEY"),
+];
+/// Well-formed, and encrypted by no key.
+const PROBE: &str = "vault:v1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
+/// How a node reaches Vault. It comes from the node's own settings, never from the seal file, which decides nothing about where
+/// the token is sent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VaultAccess {
+    /// Vault's URL. Default: `VAULT_ADDR`.
+    pub address: Option<String>,
+    /// Default: `VAULT_NAMESPACE`.
+    pub namespace: Option<String>,
+    /// CA certificates in PEM. Default: `VAULT_CACERT`.
+    pub ca: Option<PathBuf>,
+    /// A token, or JSON with `role_id` and `secret_id`. Default: the token in `VAULT_TOKEN`.
+    pub credential_file: Option<PathBuf>,
+    /// The role for a login with the pod's service account token.
+    pub role: Option<String>,
+    /// The mount of the AppRole or Kubernetes login, if it is not the default.
+    pub auth_mount: Option<String>,
+}
+
+/// One key of a transit engine.
+pub struct TransitKms {
+    client: TransitClient,
+    key_id: String,
+    address: String,
+    timeout: Duration,
+}
+
+impl TransitKms {
+    /// Reads the credential. `key_id` is `MOUNT/KEY`, and `timeout` bounds each operation.
+    ///
+    /// # Errors
+    /// `Settings` if the address or the credential is missing or invalid.
+    pub fn connect(key_id: &str, access: &VaultAccess, timeout: Duration) -> Result<TransitKms, KmsError> {
+        let (mount, key_name) = split_key_id(key_id).ok_or_else(|| {
+            KmsError::Settings("name the transit key as vault:MOUNT/KEY, such as vault:transit/holdfast".to_owned())
+        })?;
+        let ca = access.ca.clone().or_else(|| variable("VAULT_CACERT").map(PathBuf::from));
+        let options = [
+            ("endpoint", access.address.clone().or_else(|| variable("VAULT_ADDR"))),
+            ("namespace", access.namespace.clone().or_else(|| variable("VAULT_NAMESPACE"))),
+            ("ca-cert", ca.map(|path| read("seal.vault_ca", &path)).transpose()?.map(|pem| String::from_utf8_lossy(&pem).into())),
+            ("mount", Some(mount.to_owned())),
+            ("role", access.role.clone()),
+            ("auth-mount", access.auth_mount.clone()),
+        ];
+        let options: BTreeMap<_, _> = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        let misconfigured = |error: StoreError| KmsError::Settings(in_seal_terms(&error));
+        let settings = StoreSettings::parse(StoreKind::Vault, &options).map_err(misconfigured)?;
+        // The transit engine never needs the time.
+        let context = StoreContext::new(reqwest::Client::builder(), Arc::new(|| 0));
+        let client = TransitClient::new(&settings, key_name, login(access)?, context).map_err(misconfigured)?;
+        Ok(TransitKms { client, key_id: key_id.to_owned(), address: settings.address(), timeout })
+    }
+
+    async fn in_time<T>(&self, action: &'static str, call: impl Future<Output = Result<T, StoreError>>) -> Result<T, KmsError> {
+        let timed_out = |_| KmsError::TimedOut { endpoint: self.address.clone(), after: self.timeout };
+        tokio::time::timeout(self.timeout, call).await.map_err(timed_out)?.map_err(|error| self.classify(action, &error))
+    }
+
+    fn classify(&self, action: &'static str, error: &StoreError) -> KmsError {
+        let key = self.key_id.clone();
+        let said: String = in_seal_terms(error).chars().filter(|letter| !letter.is_control()).take(400).collect();
+        let mentions = |words: &[&str]| words.iter().any(|word| error.message.contains(word));
+        match error.kind {
+            _ if mentions(&["soft-deleted", "too old"]) => KmsError::UnusableKey { key, said },
+            ErrorKind::Throttled => KmsError::Busy(said),
+            ErrorKind::Unavailable | ErrorKind::UnknownOutcome if mentions(&["(HTTP "]) => KmsError::Busy(said),
+            ErrorKind::Unavailable | ErrorKind::UnknownOutcome => KmsError::Unreachable { endpoint: self.address.clone(), said },
+            ErrorKind::Unauthenticated => KmsError::Login(said),
+            ErrorKind::Denied => KmsError::NotAllowed { key, action, said: "permission denied".to_owned() },
+            ErrorKind::Misconfigured => KmsError::Settings(said),
+            _ if mentions(&["key not found"]) => KmsError::UnknownKey { key, said },
+            _ if action == "decrypt" && !mentions(&["not supported"]) => KmsError::Mismatch { key },
+            _ => KmsError::Other(said),
+        }
+    }
+}
+
+/// The mount and the key's name.
+#[must_use]
+pub fn split_key_id(key_id: &str) -> Option<(&str, &str)> {
+    key_id.rsplit_once('/').filter(|_| StoreKind::Vault.check_name(key_id).is_ok())
+}
+
+fn login(access: &VaultAccess) -> Result<StoreLogin, KmsError> {
+    let credential = match (&access.credential_file, &access.role) {
+        (Some(path), _) => read("seal.vault_credential_file", path)?,
+        (None, Some(_)) => return Ok(StoreLogin { credential: None, node_identity: true }),
+        (None, None) => variable("VAULT_TOKEN").map(String::into_bytes).ok_or_else(|| {
+            KmsError::Settings("set seal.vault_credential_file or seal.vault_role, or the variable VAULT_TOKEN".to_owned())
+        })?,
+    };
+    Ok(StoreLogin { credential: Some(credential.into()), node_identity: false })
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn read(setting: &str, path: &Path) -> Result<Vec<u8>, KmsError> {
+    std::fs::read(path).map_err(|error| KmsError::Settings(format!("{setting}: cannot read {}: {error}", path.display())))
+}
+
+fn in_seal_terms(error: &StoreError) -> String {
+    SETTING_NAMES.iter().fold(error.message.clone(), |message, (option, setting)| message.replace(option, setting))
+}
+
+/// What precedes the seal key in the plaintext.
+fn header(context: &Context) -> Vec<u8> {
+    context.pairs().iter().flat_map(|(name, value)| format!("{name}={value}\n").into_bytes()).collect()
+}
+
+impl Kms for TransitKms {
+    fn encrypt<'a>(&'a self, seal_key: &'a Key, context: &'a Context) -> Answer<'a, Vec<u8>> {
+        Box::pin(async move {
+            let header = header(context);
+            // Encrypting with a misspelled name would create that key, if the token may.
+            match self.in_time("decrypt", self.client.decrypt(PROBE, &header)).await {
+                Ok(_) | Err(KmsError::Mismatch { .. } | KmsError::UnusableKey { .. }) => {}
+                Err(error) => return Err(error),
+            }
+            let plaintext = SecretBytes::from([header.as_slice(), seal_key.expose().as_slice()].concat());
+            Ok(self.in_time("encrypt", self.client.encrypt(&plaintext, &header)).await?.into_bytes())
+        })
+    }
+
+    fn decrypt<'a>(&'a self, encrypted_seal_key: &'a [u8], context: &'a Context) -> Answer<'a, Key> {
+        Box::pin(async move {
+            let (header, ciphertext) = (header(context), String::from_utf8_lossy(encrypted_seal_key));
+            let plaintext = self.in_time("decrypt", self.client.decrypt(&ciphertext, &header)).await?;
+            let key = plaintext.expose().strip_prefix(header.as_slice()).and_then(Key::from_slice);
+            key.ok_or_else(|| KmsError::Mismatch { key: self.key_id.clone() })
+        })
+    }
+}
