@@ -2,7 +2,7 @@
 
 use crate::batch::Decision;
 use crate::command::Command;
-use crate::decide::areas::break_glass;
+use crate::decide::areas::{break_glass, protection};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{Answer, Context, FOUNDER, authenticate, decide_as, guard, identity, is_a_use, refusal};
 use crate::event::Event;
@@ -86,6 +86,7 @@ impl Head {
         events.iter_mut().for_each(Event::make_quotable);
         if let Some(token) = &token {
             events.extend(break_glass::accompanying_records(&self.state, token, &events));
+            events.extend(protection::accompanying_records(&self.state, &context, token, &events));
         }
         let counted = token.as_deref().filter(|_| is_a_use(&quoted, answer.as_ref().err()));
         events.extend(counted.and_then(identity::login::used));

@@ -10,6 +10,7 @@ pub mod areas;
 pub mod batch;
 pub mod command;
 pub mod decide;
+pub mod detection;
 pub mod event;
 pub mod folder;
 pub mod glob;

@@ -15,6 +15,7 @@ pub mod pipelines;
 mod plumbing;
 pub mod pki;
 pub mod posture;
+pub mod protection;
 pub mod scan;
 pub mod ssh;
 pub mod transit;
@@ -41,6 +42,7 @@ macro_rules! each_area {
             Pipelines pipelines: pipelines::Pipelines;
             AuditStreams audit_streams: audit_streams::AuditStreams;
             Posture posture: posture::Posture;
+            Protection protection: protection::Protection;
         }
     };
 }

@@ -137,6 +137,7 @@ pub(crate) fn decide_as(
     };
     let token = token.ok_or(Rejection::NotAuthenticated)?;
     let desk = Desk { state, context, token };
+    areas::protection::check_not_suspended(&desk, &command)?;
     if let Some(receipt) = state.receipts.find(&context.request) {
         return desk.answer_again(receipt, &command);
     }
@@ -144,6 +145,7 @@ pub(crate) fn decide_as(
     let (events, answer) = decide_first(&desk, command)?;
     areas::break_glass::check_effects(&desk, &events)?;
     areas::pipelines::check_effects(&desk, &events)?;
+    areas::protection::check_effects(&desk, &events)?;
     new_names::check(state, &events)?;
     Ok((events, answer))
 }
@@ -301,6 +303,7 @@ impl Desk<'_> {
         let permit = permit.map_err(|rejection| self.sharpened(environment, path.as_str(), rejection))?;
         // After the rules, so that whoever may do nothing there is not told that it is sealed; root is no exception.
         self.state.check_open_at(environment, path.as_str())?;
+        self.state.check_not_sealed_by_measure(&self.asking(), environment)?;
         self.check_vault_setting(capability, environment, path.as_str())?;
         Ok(permit)
     }

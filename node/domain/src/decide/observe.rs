@@ -18,6 +18,7 @@ impl Desk<'_> {
         let permit = permit.map_err(|rejection| self.sharpened(&environment, &prefix, rejection))?;
         self.state.environment(&environment)?;
         self.state.check_open_at(&environment, &prefix)?;
+        self.state.check_not_sealed_by_measure(&self.asking(), &environment)?;
         Ok((vec![Event::Observed { operation, environment: Some(environment), subject: permit.subject }], Answer::Done))
     }
 

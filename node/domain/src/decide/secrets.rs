@@ -1,5 +1,6 @@
 //! Secrets: reading, writing, hiding, destroying.
 
+use super::areas::protection::ReadBudget;
 use super::guard::Incoming;
 use super::guard::looking::Look;
 use super::{Answer, Decided, Desk, Readable};
@@ -129,9 +130,11 @@ impl Desk<'_> {
         }
         let mut events = Vec::with_capacity(items.len());
         let mut answers = Vec::with_capacity(items.len());
+        let mut budget = ReadBudget::of(self.state, self.token, self.context.stamp);
         for (path, version) in items {
             let subject = path.to_string();
-            match self.read_one(environment.clone(), path, version, events.len()) {
+            let read = self.read_one(environment.clone(), path, version, events.len());
+            match read.and_then(|read| budget.take(&read.0).map(|()| read)) {
                 Ok((event, readable)) => {
                     events.push(event);
                     answers.push(Ok(readable));

@@ -61,6 +61,14 @@ words! {
         Pdca "pdca",
         /// Maintenance was announced or cancelled.
         Maintenance "maintenance",
+        /// A detection rule has matched.
+        Anomaly "anomaly",
+        /// A canary secret was read.
+        Canary "canary",
+        /// Nobody has acknowledged the alert of a detection rule in time.
+        Escalation "escalation",
+        /// A protective measure has ended or was lifted.
+        Protection "protection",
     }
 }
 

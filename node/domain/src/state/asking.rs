@@ -232,6 +232,8 @@ impl State {
         subject: T,
     ) -> Result<Permit<T>, Rejection> {
         if verdict.is_allowed() {
+            // Checked here too, so that a suspension ends open streams and stops the work that a node does before a decision.
+            self.check_not_suspended(asking)?;
             return Ok(Permit { principal: asking.token.principal.clone(), subject });
         }
         let besides = environment.and_then(|environment| self.besides(capability, environment, subject.as_ref()));

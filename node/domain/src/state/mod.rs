@@ -7,6 +7,7 @@ mod entities;
 mod keys;
 mod members;
 mod pieces;
+mod protection;
 mod receipts;
 mod recovery;
 mod tokens;

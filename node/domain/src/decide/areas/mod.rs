@@ -8,6 +8,7 @@ mod leases;
 pub(super) mod pipelines;
 mod pki;
 pub(super) mod posture;
+pub(crate) mod protection;
 mod scan;
 mod ssh;
 mod transit;

@@ -24,6 +24,7 @@ mod pipelines;
 mod pki;
 mod policies;
 mod posture;
+mod protection;
 mod quoting;
 mod reading;
 mod receipts;
@@ -56,4 +57,5 @@ const AREAS: &[matrix::OfArea] = &[
     pipelines::of_operation,
     audit_streams::of_operation,
     posture::of_operation,
+    protection::of_operation,
 ];

@@ -136,6 +136,7 @@ fn of_operation(operation: Operation) -> Needs {
         | O::PkiRead | O::PkiList | O::PkiCrl | O::SshAuthorityRead | O::SshRoleRead | O::SshRoleList | O::SshPasswordList
         | O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList | O::BreakGlassReport
         | O::ApprovalList | O::PipelineList | O::PipelineRunList | O::PipelineRunRead => Needs::Nothing,
+        O::DetectionList | O::DetectionReplay | O::CanaryList | O::ProtectionList => Needs::Nothing,
 
         _ => Needs::PermissionChanges,
     }

@@ -5,6 +5,7 @@ mod cleanup;
 mod golden;
 mod grants;
 mod profiles;
+mod protection;
 mod random_walk;
 mod samples;
 

@@ -1,0 +1,97 @@
+//! What operators and the leader ask of detection and protection.
+
+use super::{Finding, RuleChange, RuleKind};
+use crate::areas::Described;
+use crate::ids::{EnvironmentName, SecretId, SecretPath};
+use crate::operation::Operation;
+use serde::{Deserialize, Serialize};
+
+/// Policies refer to a rule by this system path and its name.
+pub const RULES_FOLDER: &str = "detection/rules/";
+/// The system path of all silences.
+pub const SILENCES_PATH: &str = "detection/silences";
+/// The system path of the list of canaries.
+pub const CANARIES_PATH: &str = "detection/canaries";
+/// A replay shows the whole audit log, so it needs `audit` on the same empty path as a query.
+pub const REPLAY_PATH: &str = "";
+/// Policies refer to a measure by this system path and its id.
+pub const MEASURES_FOLDER: &str = "protection/";
+
+/// The system path of a rule.
+#[must_use]
+pub fn rule_path(name: &str) -> String {
+    format!("{RULES_FOLDER}{name}")
+}
+
+/// The system path of a measure.
+#[must_use]
+pub fn measure_path(id: u64) -> String {
+    format!("{MEASURES_FOLDER}{id}")
+}
+
+/// What callers with a token ask.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ProtectionCommand {
+    ListRules,
+    SetRule { rule: RuleKind, change: RuleChange },
+    Silence { rule: RuleKind, principal: String, secrets: String, duration_ms: u64, reason: String },
+    Unsilence { id: u64 },
+    AddCanary { environment: EnvironmentName, path: SecretPath },
+    RemoveCanary { environment: EnvironmentName, path: SecretPath },
+    ListCanaries,
+    Replay,
+    ListMeasures,
+    Lift { id: u64, reason: String },
+}
+
+/// What the leader asks by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ProtectionUpkeep {
+    Report(Box<Finding>),
+    /// Escalates the alert, or cancels that if it has been acknowledged.
+    Escalate {
+        alert: u64,
+    },
+    End {
+        id: u64,
+    },
+    /// `secrets` are versions that the principal has read. The last batch says how many others cannot be rotated, and ends the measure.
+    Rotate {
+        id: u64,
+        secrets: Vec<(EnvironmentName, SecretId, u64)>,
+        not_rotated: Option<u32>,
+    },
+}
+
+impl Described for ProtectionCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        use ProtectionCommand as C;
+        let (operation, subject) = match self {
+            C::AddCanary { environment, path } => return (Operation::CanaryAdd, environment.to_string(), path.to_string()),
+            C::RemoveCanary { environment, path } => return (Operation::CanaryRemove, environment.to_string(), path.to_string()),
+            C::ListRules => (Operation::DetectionList, RULES_FOLDER.to_owned()),
+            C::SetRule { rule, .. } => (Operation::DetectionSet, rule_path(rule.word())),
+            C::Silence { .. } => (Operation::DetectionSilence, SILENCES_PATH.to_owned()),
+            C::Unsilence { .. } => (Operation::DetectionUnsilence, SILENCES_PATH.to_owned()),
+            C::ListCanaries => (Operation::CanaryList, CANARIES_PATH.to_owned()),
+            C::Replay => (Operation::DetectionReplay, REPLAY_PATH.to_owned()),
+            C::ListMeasures => (Operation::ProtectionList, MEASURES_FOLDER.to_owned()),
+            C::Lift { id, .. } => (Operation::ProtectionLift, measure_path(*id)),
+        };
+        (operation, String::new(), subject)
+    }
+}
+
+impl Described for ProtectionUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        let (operation, subject) = match self {
+            ProtectionUpkeep::Report(finding) => (Operation::DetectionReport, finding.subject.clone()),
+            ProtectionUpkeep::Escalate { alert } => (Operation::DetectionEscalate, format!("alert-{alert}")),
+            ProtectionUpkeep::End { id } => (Operation::ProtectionEnd, measure_path(*id)),
+            ProtectionUpkeep::Rotate { id, .. } => (Operation::ProtectionRotate, measure_path(*id)),
+        };
+        (operation, String::new(), subject)
+    }
+}

@@ -1,0 +1,51 @@
+//! What a rule has found.
+
+use super::{Rule, RuleKind, duration};
+use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// One match of a rule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// Its rule.
+    pub rule: RuleKind,
+    /// The record at which it matched.
+    pub record: u64,
+    /// The time of that record.
+    pub at: Stamp,
+    /// The principal, or `ENVIRONMENT:PATH`.
+    pub subject: String,
+    /// The explanation, with its numbers.
+    pub text: String,
+    /// The authenticated principal that caused it. `None` if several did, or a break-glass grant: then no measure is imposed.
+    pub principal: Option<PrincipalName>,
+    /// Where that principal had permission to read.
+    pub environment: Option<EnvironmentName>,
+}
+
+/// An alert that is escalated unless it is acknowledged in time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct Escalation {
+    pub alert: u64,
+    pub due: Stamp,
+    pub finding: Arc<Finding>,
+}
+
+impl Finding {
+    /// Findings on the journal are reported in this order.
+    #[must_use]
+    pub fn position(&self) -> (u64, RuleKind) {
+        (self.record, self.rule)
+    }
+
+    pub(crate) fn canary_text(principal: &str, (environment, path): (&str, &str), from: &str) -> String {
+        format!("{principal} read the canary {environment}:{path} from {from}; no legitimate client reads it")
+    }
+
+    pub(crate) fn limit_text(principal: &str, environment: &str, rule: &Rule) -> String {
+        let (limit, window) = (rule.threshold, duration(rule.window_ms));
+        format!("{principal} reached the limit of {limit} distinct secrets in {window}, and asked for one more in {environment}")
+    }
+}

@@ -1,0 +1,81 @@
+//! Protective measures, and how their denials are recognized.
+
+use super::{Action, RuleKind};
+use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+use crate::rejection::Rejection;
+use serde::{Deserialize, Serialize};
+
+/// One action of a rule, applied to one principal or environment. It ends by the time alone, whether or not that is recorded yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measure {
+    /// The number of the record that imposed it.
+    pub id: u64,
+    /// What it does.
+    pub action: Action,
+    /// The rule that imposed it.
+    pub rule: RuleKind,
+    /// Whose requests led to it.
+    pub principal: PrincipalName,
+    /// Invariant: set for [`Action::Seal`] alone.
+    pub environment: Option<EnvironmentName>,
+    /// The explanation of its finding.
+    pub text: String,
+    /// The id of its alert.
+    pub alert: u64,
+    /// When it was imposed.
+    pub begins: Stamp,
+    /// When it ends.
+    pub ends: Stamp,
+    /// The limit of [`Action::RateLimit`]; otherwise 0.
+    pub reads_per_minute: u32,
+    /// When the current minute of that limit began, and the reads since.
+    pub minute: (Stamp, u32),
+    /// Secrets whose rotation it has started.
+    pub rotated: u32,
+    /// Secrets that it could not rotate.
+    pub not_rotated: u32,
+    /// Set once its end is recorded.
+    pub closure: Option<Closure>,
+}
+
+/// The recorded end of a measure.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct Closure {
+    pub at: Stamp,
+    pub lifted_by: Option<PrincipalName>,
+}
+
+impl Measure {
+    /// Whether it applies at `now`.
+    #[must_use]
+    pub fn is_active(&self, now: Stamp) -> bool {
+        self.closure.is_none() && now < self.ends
+    }
+}
+
+/// Why protection denies a request that the policies allow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Restriction {
+    /// The principal is suspended.
+    Suspended,
+    /// It has reached the limit on distinct secrets.
+    LimitReached,
+}
+
+impl Restriction {
+    /// How the `why` of its denial begins. Stored denials are recognized by it, so it never changes.
+    pub(crate) fn opening(self) -> &'static str {
+        match self {
+            Restriction::Suspended => "the principal is suspended",
+            Restriction::LimitReached => "the limit on distinct secrets is reached",
+        }
+    }
+
+    /// The restriction behind a denial, if there is one.
+    #[must_use]
+    pub fn of(rejection: &Rejection) -> Option<Restriction> {
+        let Rejection::Denied { why, .. } = rejection else { return None };
+        [Restriction::Suspended, Restriction::LimitReached].into_iter().find(|known| why.starts_with(known.opening()))
+    }
+}

@@ -1,0 +1,42 @@
+//! Silences, which exempt from a rule, and canaries, which no legitimate client reads.
+
+use super::RuleKind;
+use crate::glob;
+use crate::ids::{EnvironmentName, PrincipalName, SecretId, Stamp};
+use serde::{Deserialize, Serialize};
+
+/// Until it ends, its rule neither alerts nor acts on what it covers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Silence {
+    /// The number of the record that created it.
+    pub id: u64,
+    /// Its rule.
+    pub rule: RuleKind,
+    /// A pattern for principals; empty for all.
+    pub principal: String,
+    /// A pattern for `ENVIRONMENT:PATH`; empty for all.
+    pub secrets: String,
+    /// Why it exists.
+    pub reason: String,
+    /// Its author.
+    pub created_by: PrincipalName,
+    /// When it ends.
+    pub ends: Stamp,
+}
+
+impl Silence {
+    pub(super) fn covers(&self, principal: &str, (environment, path): (&str, &str)) -> bool {
+        (self.principal.is_empty() || glob::fits(&self.principal, principal))
+            && (self.secrets.is_empty() || glob::fits(&self.secrets, &format!("{environment}:{path}")))
+    }
+}
+
+/// Marks a secret by its id. The mark is not in the secret's metadata, where a reader could see it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub struct Canary {
+    pub environment: EnvironmentName,
+    pub secret: SecretId,
+    pub created_by: PrincipalName,
+    pub created: Stamp,
+}

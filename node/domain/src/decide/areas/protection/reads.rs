@@ -1,0 +1,158 @@
+//! What is decided together with each read: rate limits, the limit on distinct secrets, and canaries.
+//!
+//! All of it looks at the records of reads, which every API writes before it reveals a value. The counts are on the log, so concurrent
+//! requests and a new leader cannot exceed a limit.
+
+use super::{recorded, response};
+use crate::areas::protection::{Action, Finding, Measure, ProtectionEvent, Restriction, Rule, RuleKind, duration, measure_path};
+use crate::decide::{Context, Desk};
+use crate::event::Event;
+use crate::ids::{EnvironmentName, SecretId, Stamp};
+use crate::rejection::Rejection;
+use crate::state::State;
+use crate::token::Token;
+
+const MINUTE_MS: u64 = 60 * 1000;
+
+/// What one request may still read.
+pub(in crate::decide) struct ReadBudget<'a> {
+    state: &'a State,
+    token: &'a Token,
+    now: Stamp,
+    /// The limit on distinct secrets, if it applies.
+    limit: Option<&'a Rule>,
+    /// The secrets that this request adds to the count.
+    added: Vec<SecretId>,
+    /// The rate limit, if one applies, with the start of its minute and the reads in it.
+    rate: Option<(&'a Measure, Stamp, u32)>,
+}
+
+impl<'a> ReadBudget<'a> {
+    pub(in crate::decide) fn of(state: &'a State, token: &'a Token, now: Stamp) -> ReadBudget<'a> {
+        let known = Some(&state.areas.protection).filter(|known| !known.is_idle() && !state.is_break_glass(token));
+        let limit = known.map(|known| known.rule(RuleKind::DistinctSecrets)).filter(|rule| rule.enabled);
+        let rate = known.and_then(|known| known.measure_against(&token.principal, Action::RateLimit, now)).map(|measure| {
+            let (begins, reads) = if now < measure.minute.0.plus_ms(MINUTE_MS) { measure.minute } else { (now, 0) };
+            (&**measure, begins, reads)
+        });
+        ReadBudget { state, token, now, limit, added: Vec::new(), rate }
+    }
+
+    /// Accounts for an event if it is a read.
+    pub(in crate::decide) fn take(&mut self, event: &Event) -> Result<(), Rejection> {
+        let Event::SecretRead { environment, path, secret, .. } = event else { return Ok(()) };
+        let (known, who) = (&self.state.areas.protection, self.token.principal.as_str());
+        if let Some((measure, begins, _)) = self.rate.filter(|(measure, _, reads)| *reads >= measure.reads_per_minute) {
+            let what =
+                format!("{who} is limited to {} reads a minute by protective measure {}", measure.reads_per_minute, measure.id);
+            let retry_ms = begins.plus_ms(MINUTE_MS).min(measure.ends).as_ms().saturating_sub(self.now.as_ms()) + 1;
+            return Err(Rejection::Throttled { what, retry_ms });
+        }
+        if let Some(rule) = self.limit
+            && !known.counts().contains(who, *secret, self.now)
+            && !self.added.contains(secret)
+            && !known.is_silenced(rule.kind, who, (environment.as_str(), path.as_str()), self.now)
+        {
+            if known.counts().has_reached(who, (rule.threshold as usize).saturating_sub(self.added.len()), self.now) {
+                let (opening, window) = (Restriction::LimitReached.opening(), duration(rule.window_ms));
+                return Err(Rejection::Denied {
+                    principal: who.to_owned(),
+                    capability: "read".to_owned(),
+                    subject: path.to_string(),
+                    environment: environment.to_string(),
+                    why: format!("{opening} ({} in {window}); an administrator can raise it or exempt {who}", rule.threshold),
+                });
+            }
+            self.added.push(*secret);
+        }
+        if let Some((_, _, reads)) = &mut self.rate {
+            *reads += 1;
+        }
+        Ok(())
+    }
+
+    /// The records of what was taken.
+    fn records(self) -> impl Iterator<Item = Event> {
+        let rate = self.rate.filter(|(measure, begins, reads)| *reads > 0 && measure.minute != (*begins, *reads));
+        let reads = rate.map(|(measure, begins, reads)| ProtectionEvent::ReadsCounted {
+            subject: measure_path(measure.id),
+            id: measure.id,
+            begins,
+            reads,
+        });
+        let secrets = self.limit.filter(|_| !self.added.is_empty()).map(|rule| ProtectionEvent::SecretsCounted {
+            principal: self.token.principal.clone(),
+            secrets: self.added,
+            ends: self.now.plus_ms(rule.window_ms),
+        });
+        reads.into_iter().chain(secrets).map(recorded)
+    }
+}
+
+/// Refuses a request whose reads exceed the caller's budget. That covers copies, promotions and whatever else records a read.
+pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let mut budget = ReadBudget::of(desk.state, desk.token, desk.context.stamp);
+    events.iter().try_for_each(|event| budget.take(event))
+}
+
+/// What protection records in addition to `events`, which the holder of this valid token caused.
+pub(crate) fn accompanying_records(state: &State, context: &Context, token: &Token, events: &[Event]) -> Vec<Event> {
+    if state.areas.protection.is_idle() {
+        return Vec::new();
+    }
+    let mut budget = ReadBudget::of(state, token, context.stamp);
+    for event in events {
+        // Only a refusal by a value rule can record a read beyond the budget, and it reveals no value.
+        let _ = budget.take(event);
+    }
+    let mut records: Vec<_> = budget.records().collect();
+    for finding in
+        [canary_read(state, context, token, events), limit_reached(state, context, token, events)].into_iter().flatten()
+    {
+        let first = state.revision.0 + 1 + (events.len() + records.len()) as u64;
+        records.extend(response::to_finding(state, context.stamp, first, finding));
+    }
+    records
+}
+
+fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
+    let (known, who) = (&state.areas.protection, token.principal.as_str());
+    let mut reads = events.iter().enumerate().filter_map(|(index, event)| {
+        let Event::SecretRead { environment, path, secret, .. } = event else { return None };
+        let place = (environment.as_str(), path.as_str());
+        (known.is_canary(*secret) && !known.is_silenced(RuleKind::Canary, who, place, context.stamp)).then_some((index, place))
+    });
+    let (index, place) = reads.next().filter(|_| known.rule(RuleKind::Canary).enabled)?;
+    let from = context.address.map_or_else(|| "an unknown address".to_owned(), |address| address.to_string());
+    let others = match reads.count() {
+        0 => String::new(),
+        count => format!(". The same request read {count} more canaries"),
+    };
+    let text = format!("{} (token {}){others}", Finding::canary_text(who, place, &from), token.accessor);
+    let subject = format!("{who} read {}:{}", place.0, place.1);
+    Some(Finding { subject, text, ..finding(RuleKind::Canary, state, context, token, (index, place.0)) })
+}
+
+fn limit_reached(state: &State, context: &Context, token: &Token, events: &[Event]) -> Option<Finding> {
+    let rule = state.areas.protection.rule(RuleKind::DistinctSecrets);
+    events.iter().enumerate().find_map(|(index, event)| {
+        let Event::Refused { rejection: rejection @ Rejection::Denied { environment, .. }, .. } = event else { return None };
+        (Restriction::of(rejection) == Some(Restriction::LimitReached)).then(|| Finding {
+            text: Finding::limit_text(token.principal.as_str(), environment, rule),
+            ..finding(rule.kind, state, context, token, (index, environment))
+        })
+    })
+}
+
+/// A finding at one event of this decision, without its text.
+fn finding(rule: RuleKind, state: &State, context: &Context, token: &Token, (index, environment): (usize, &str)) -> Finding {
+    Finding {
+        rule,
+        record: state.revision.0 + 1 + index as u64,
+        at: context.stamp,
+        subject: token.principal.to_string(),
+        text: String::new(),
+        principal: (!state.is_break_glass(token)).then(|| token.principal.clone()),
+        environment: EnvironmentName::parse(environment).ok(),
+    }
+}

@@ -1,0 +1,144 @@
+//! What a finding leads to: its record, the measures of its rule, and one alert that explains them.
+
+use super::recorded;
+use crate::areas::protection::{Action, ESCALATIONS_MAX, Escalation, Finding, Measure, ProtectionEvent, RuleKind};
+use crate::areas::protection::{duration, measure_path};
+use crate::decide::alert;
+use crate::event::Event;
+use crate::guard::{AlertKind, GuardEvent, Severity, with_manual};
+use crate::ids::Stamp;
+use crate::limits;
+use crate::state::State;
+use std::sync::Arc;
+
+const MANUAL: &str = "operate/detection.md#respond-to-an-alert";
+/// The explanation is cut to this, so that the alert has room for its measures.
+const EXPLANATION_BYTES_MAX: usize = 400;
+/// A measure with less time left is not relied on: a finding that recurs at its end imposes the next one.
+const OVERLAP_MS: u64 = 60 * 1000;
+
+/// The records for a finding. `first` is the number that the first of them will have.
+pub(super) fn to_finding(state: &State, now: Stamp, first: u64, finding: Finding) -> Vec<Event> {
+    let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    let plan = Plan::new(state, now, first + 1, &finding, &rule.actions);
+    let kind = if finding.rule == RuleKind::Canary { AlertKind::Canary } else { AlertKind::Anomaly };
+    let is_critical = !plan.measures.is_empty() || finding.rule.is_decided_with_read();
+    let severity = if is_critical { Severity::Critical } else { Severity::Warning };
+    // An alert that repeats a subject is only counted, so each one with measures has its own.
+    let suffix = plan.measures.first().map(|measure| format!(" (measure {})", measure.id)).unwrap_or_default();
+    let about =
+        limits::cut(format!("{}: {}", finding.rule.word(), finding.subject), limits::ALERT_SUBJECT_BYTES_MAX - suffix.len());
+    let raised = alert(state, kind, severity, &format!("{about}{suffix}"), plan.text(&finding.text));
+    let is_new = matches!(&raised, Some(Event::Guard(GuardEvent::AlertRaised { subject, .. }))
+        if state.guard.outbox.repeated(kind, subject, now).is_none());
+    if !is_new && finding.rule.is_decided_with_read() {
+        // A client can repeat these as fast as it likes. Its read or denial has a record already.
+        return raised.into_iter().filter(|_| finding.rule == RuleKind::Canary).collect();
+    }
+    let escalates = is_new && rule.escalate_after_ms > 0 && known.escalations().len() < ESCALATIONS_MAX;
+    let escalation = escalates.then(|| (plan.alert, now.plus_ms(rule.escalate_after_ms)));
+    plan.records(ProtectionEvent::Detected { finding: Arc::new(finding), escalation }, raised)
+}
+
+/// The records for an alert that nobody has acknowledged in time.
+pub(super) fn to_escalation(state: &State, now: Stamp, Escalation { alert: id, finding, .. }: &Escalation) -> Vec<Event> {
+    let rule = state.areas.protection.rule(finding.rule);
+    let plan = Plan::new(state, now, state.revision.0 + 2, finding, &rule.escalate_actions);
+    let text = plan.text(&format!("nobody has acknowledged alert {id}: {}", finding.text));
+    let raised = alert(state, AlertKind::Escalation, Severity::Critical, &format!("alert {id} is unacknowledged"), text);
+    plan.records(ProtectionEvent::Escalated { subject: format!("alert-{id}"), alert: *id }, raised)
+}
+
+/// What a measure does, in a few words.
+pub(super) fn summary(measure: &Measure) -> String {
+    let who = &measure.principal;
+    match (&measure.environment, measure.action) {
+        (Some(environment), _) => format!("seal of {environment}"),
+        (None, Action::RateLimit) => format!("limit of {} reads a minute for {who}", measure.reads_per_minute),
+        (None, Action::Rotate) => format!("rotation of what {who} has read"),
+        (None, _) => format!("suspension of {who}"),
+    }
+}
+
+/// The measures for one finding, and why others are not imposed.
+struct Plan {
+    measures: Vec<Measure>,
+    withheld: Vec<String>,
+    /// The record after the measures.
+    alert: u64,
+}
+
+impl Plan {
+    /// `first` is the number that the record of the first measure will have.
+    fn new(state: &State, now: Stamp, first: u64, finding: &Finding, actions: &[Action]) -> Plan {
+        let (mut measures, mut withheld) = (Vec::new(), Vec::new());
+        for action in actions {
+            match measure(state, now, finding, *action) {
+                Ok(measure) => measures.push(Measure { id: first + measures.len() as u64, ..measure }),
+                Err(why) => withheld.push(format!("No new {} measure: {why}", action.word())),
+            }
+        }
+        let alert = first + measures.len() as u64;
+        measures.iter_mut().for_each(|measure| measure.alert = alert);
+        Plan { measures, withheld, alert }
+    }
+
+    fn text(&self, explanation: &str) -> String {
+        let imposed = self.measures.iter().map(|measure| {
+            let (id, time) = (measure.id, duration(measure.ends.as_ms() - measure.begins.as_ms()));
+            match measure.action {
+                Action::Rotate => format!("Measure {id}: {}", summary(measure)),
+                _ => format!("Measure {id}: {} for {time}; `holdfast protect lift {id}` ends it", summary(measure)),
+            }
+        });
+        let explanation = limits::cut(explanation.to_owned(), EXPLANATION_BYTES_MAX);
+        let sentences: Vec<_> = std::iter::once(explanation).chain(imposed).chain(self.withheld.iter().cloned()).collect();
+        with_manual(&sentences.join(". "), MANUAL)
+    }
+
+    fn records(self, first: ProtectionEvent, raised: Option<Event>) -> Vec<Event> {
+        let imposed =
+            |measure: Measure| ProtectionEvent::Imposed { subject: measure_path(measure.id), measure: Arc::new(measure) };
+        std::iter::once(first).chain(self.measures.into_iter().map(imposed)).map(recorded).chain(raised).collect()
+    }
+}
+
+/// The measure for one action, without its ids; or why there is none.
+fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Result<Measure, String> {
+    let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
+    let principal = finding.principal.as_ref().ok_or("it was caused by several principals, or under break-glass")?;
+    let environment = match action {
+        Action::Seal => Some(finding.environment.clone().ok_or("the principal has read in no environment")?),
+        _ => None,
+    };
+    let existing = match &environment {
+        Some(environment) => known.seal_of(environment, now),
+        None => known.measure_against(principal, action, now),
+    };
+    if let Some(existing) = existing.filter(|existing| existing.ends > now.plus_ms(OVERLAP_MS.min(rule.duration_ms / 2))) {
+        return Err(format!("measure {} is active", existing.id));
+    }
+    if action == Action::Suspend && state.is_last_administrator(principal, now) {
+        return Err(format!("{principal} is the last administrator"));
+    }
+    if !known.has_room_for_measures() {
+        return Err("too many measures are active".to_owned());
+    }
+    Ok(Measure {
+        id: 0,
+        action,
+        rule: finding.rule,
+        principal: principal.clone(),
+        environment,
+        text: finding.text.clone(),
+        alert: 0,
+        begins: now,
+        // A rotation ends as soon as it has been started. It must not run out before that.
+        ends: now.plus_ms(if action == Action::Rotate { limits::LATE_MS } else { rule.duration_ms }),
+        reads_per_minute: if action == Action::RateLimit { rule.reads_per_minute } else { 0 },
+        minute: (Stamp(0), 0),
+        rotated: 0,
+        not_rotated: 0,
+        closure: None,
+    })
+}

@@ -1,0 +1,97 @@
+//! Changes of rules, silences and canaries.
+
+use super::{check_length, recorded};
+use crate::areas::protection::{CANARIES_MAX, SILENCE_MS_MAX, SILENCES_MAX};
+use crate::areas::protection::{ProtectionEvent, Rule, RuleChange, RuleKind, Silence, duration, rule_path};
+use crate::decide::{Desk, alert};
+use crate::event::Event;
+use crate::guard::{AlertKind, Severity};
+use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
+use crate::rejection::Rejection;
+use std::sync::Arc;
+
+type Events = Result<Vec<Event>, Rejection>;
+
+pub(super) fn set_rule(desk: &Desk<'_>, kind: RuleKind, change: &RuleChange) -> Events {
+    if *change == RuleChange::default() {
+        return Err(Rejection::invalid("name at least one setting to change"));
+    }
+    let (old, name) = (desk.state.areas.protection.rule(kind), kind.word());
+    let rule = Rule { updated: desk.context.stamp, ..change.applied_to(old)? };
+    let switched_off = (old.enabled && !rule.enabled).then(|| {
+        let text = format!("{} switched off the detection rule {name}", desk.token.principal);
+        alert(desk.state, AlertKind::Governance, Severity::Warning, &format!("detection rule {name}"), text)
+    });
+    let set = recorded(ProtectionEvent::RuleSet { subject: rule_path(name), rule: Arc::new(rule) });
+    Ok(std::iter::once(set).chain(switched_off.flatten()).collect())
+}
+
+pub(super) fn silence(
+    desk: &Desk<'_>,
+    rule: RuleKind,
+    (principal, secrets): (&str, &str),
+    duration_ms: u64,
+    reason: &str,
+) -> Events {
+    let now = desk.context.stamp;
+    check_length("reason", reason)?;
+    if reason.trim().is_empty() {
+        return Err(Rejection::invalid("a silence needs a reason"));
+    }
+    if !(1000..=SILENCE_MS_MAX).contains(&duration_ms) {
+        return Err(Rejection::invalid(format!("a silence must last between 1s and {}", duration(SILENCE_MS_MAX))));
+    }
+    if !principal.is_empty() && PrincipalName::parse(&principal.replace('*', "a")).is_err() {
+        return Err(Rejection::invalid("no principal can match this pattern: write a name such as machine/backup, or machine/*"));
+    }
+    if !secrets.is_empty() {
+        check_secrets_pattern(desk, rule, secrets)?;
+    }
+    if desk.state.areas.protection.silences(now).count() >= SILENCES_MAX {
+        return Err(Rejection::Limit(format!("the limit of {SILENCES_MAX} silences is reached: end one, or use patterns")));
+    }
+    let silence = Silence {
+        id: desk.seq(0).0,
+        rule,
+        principal: principal.to_owned(),
+        secrets: secrets.to_owned(),
+        reason: reason.to_owned(),
+        created_by: desk.token.principal.clone(),
+        ends: now.plus_ms(duration_ms),
+    };
+    Ok(vec![recorded(ProtectionEvent::Silenced { silence: Arc::new(silence) })])
+}
+
+fn check_secrets_pattern(desk: &Desk<'_>, rule: RuleKind, pattern: &str) -> Result<(), Rejection> {
+    if !rule.is_about_secrets() {
+        return Err(Rejection::invalid(format!("the rule {} can be silenced for principals, but not for secrets", rule.word())));
+    }
+    let parts = pattern.split_once(':').filter(|(_, path)| SecretPath::parse(&path.replace('*', "a")).is_ok());
+    let (environment, _) = parts
+        .ok_or_else(|| Rejection::invalid("write the secrets as ENVIRONMENT:PATH, such as production:app/* or *:shared/ca"))?;
+    let name = EnvironmentName::parse(&environment.replace('*', "a"))?;
+    if environment.contains('*') { Ok(()) } else { desk.state.environment(&name).map(drop) }
+}
+
+pub(super) fn unsilence(desk: &Desk<'_>, id: u64) -> Events {
+    let exists = desk.state.areas.protection.silences(desk.context.stamp).any(|silence| silence.id == id);
+    if exists { Ok(vec![recorded(ProtectionEvent::Unsilenced { id })]) } else { Err(Rejection::not_found("silence", id)) }
+}
+
+pub(super) fn add_canary(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
+    let (known, secret) = (&desk.state.areas.protection, desk.state.environment(environment)?.secret(path)?.id);
+    if known.is_canary(secret) {
+        return Err(Rejection::Exists { what: "canary".into(), name: path.to_string() });
+    }
+    if known.canaries().len() >= CANARIES_MAX {
+        return Err(Rejection::Limit(format!("the limit of {CANARIES_MAX} canaries is reached: remove one")));
+    }
+    Ok(vec![recorded(ProtectionEvent::CanaryAdded { environment: environment.clone(), path: path.clone(), secret })])
+}
+
+pub(super) fn remove_canary(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Events {
+    let secret = desk.state.environment(environment)?.secrets.get(path).map(|secret| secret.id);
+    let secret = secret.filter(|secret| desk.state.areas.protection.is_canary(*secret));
+    let secret = secret.ok_or_else(|| Rejection::not_found("canary", path))?;
+    Ok(vec![recorded(ProtectionEvent::CanaryRemoved { environment: environment.clone(), path: path.clone(), secret })])
+}

@@ -1,0 +1,106 @@
+//! What a journal record means to the detector.
+
+use crate::areas::AreaEvent;
+use crate::areas::protection::{ProtectionEvent, Restriction};
+use crate::decide::FOUNDER;
+use crate::event::Event;
+use crate::ids::{PrincipalName, Stamp};
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+use ipnet::IpNet;
+use proto_record::codec::{self, Kind};
+use proto_record::leaf::{Leaf, Outcome};
+use std::net::IpAddr;
+
+/// Addresses count as one network if they share so many bits. Providers and clouds move clients within such a range.
+const IPV4_PREFIX: u8 = 16;
+const IPV6_PREFIX: u8 = 48;
+
+/// One record of an authenticated principal.
+pub(super) struct Access<'a> {
+    pub(super) leaf: &'a Leaf<'a>,
+    pub(super) kind: AccessKind,
+    pub(super) now: Stamp,
+    /// A grant has its own report, and is unusual by nature.
+    pub(super) is_break_glass: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum AccessKind {
+    Read,
+    Write,
+    Denial,
+    Violation,
+    /// A read of a version that is deleted or has expired.
+    FailedRead,
+    LimitReached,
+    /// A measure against this principal was lifted.
+    Lift(PrincipalName),
+    Other,
+}
+
+impl<'a> Access<'a> {
+    pub(super) fn of(leaf: &'a Leaf<'a>) -> Option<Access<'a>> {
+        if leaf.actor == "-" || leaf.actor == FOUNDER {
+            return None;
+        }
+        let event = || codec::decode::<Event>(Kind::Event, leaf.detail).ok();
+        let kind = match (leaf.outcome, Operation::from_number(leaf.operation)) {
+            (Outcome::Done, Some(Operation::SecretRead)) if leaf.secret > 0 => AccessKind::Read,
+            (Outcome::Done, Some(Operation::SecretPut | Operation::SecretTransact)) if leaf.secret > 0 => AccessKind::Write,
+            (Outcome::Done, Some(Operation::ProtectionLift)) => match event() {
+                Some(Event::Area(AreaEvent::Protection(ProtectionEvent::Lifted { principal, .. }))) => {
+                    AccessKind::Lift(principal)
+                }
+                _ => AccessKind::Other,
+            },
+            (Outcome::Done, _) => AccessKind::Other,
+            (Outcome::Violation, _) => AccessKind::Violation,
+            (Outcome::Denied | Outcome::Refused, operation) => match event()? {
+                Event::Refused { rejection, .. } => of_rejection(&rejection, operation),
+                _ => AccessKind::Other,
+            },
+        };
+        // The name of a grant follows the address.
+        Some(Access { leaf, kind, now: Stamp(leaf.stamp_us), is_break_glass: leaf.source.contains(' ') })
+    }
+
+    /// Whether it is a read of one secret, or a failed access to one.
+    pub(super) fn is_about_secret(&self) -> bool {
+        use Operation as O;
+        match self.kind {
+            AccessKind::Read | AccessKind::FailedRead => true,
+            AccessKind::Denial | AccessKind::Violation => Operation::from_number(self.leaf.operation).is_some_and(|operation| {
+                matches!(operation, O::SecretRead | O::SecretPut | O::SecretPatch | O::SecretSetMetadata | O::SecretRollback)
+                    || matches!(operation, O::SecretDelete | O::SecretUndelete | O::SecretDestroy | O::SecretCopy | O::SecretMove)
+            }),
+            _ => false,
+        }
+    }
+
+    /// Its environment and subject.
+    pub(super) fn place(&self) -> (&'a str, &'a str) {
+        (self.leaf.environment, self.leaf.subject)
+    }
+
+    pub(super) fn address(&self) -> &'a str {
+        let behind_node = self.leaf.source.split_once('/').map_or("", |(_, rest)| rest);
+        behind_node.split(' ').next().unwrap_or_default()
+    }
+
+    pub(super) fn network(&self) -> Option<IpNet> {
+        let address: IpAddr = self.address().parse().ok()?;
+        IpNet::new(address, if address.is_ipv4() { IPV4_PREFIX } else { IPV6_PREFIX }).ok().map(|network| network.trunc())
+    }
+}
+
+fn of_rejection(rejection: &Rejection, operation: Option<Operation>) -> AccessKind {
+    match (Restriction::of(rejection), rejection) {
+        // A suspended service goes on trying. If that counted, its suspension would never end.
+        (Some(Restriction::Suspended), _) => AccessKind::Other,
+        (Some(Restriction::LimitReached), _) => AccessKind::LimitReached,
+        (None, Rejection::Denied { .. }) => AccessKind::Denial,
+        (None, Rejection::NotReadable { .. }) if operation == Some(Operation::SecretRead) => AccessKind::FailedRead,
+        (None, _) => AccessKind::Other,
+    }
+}

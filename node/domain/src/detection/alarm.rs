@@ -1,0 +1,77 @@
+//! Turns a condition that holds for many records into one finding.
+
+use super::access::{Access, AccessKind};
+use crate::areas::protection::{Finding, Protection, Rule, RuleKind};
+use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+
+/// A condition that was absent for this long is a new incident.
+const QUIET_SECONDS: u32 = 60 * 60;
+/// A condition that persists is reported again after this long, or when the measures of its rule have ended.
+const REPEAT_SECONDS: u32 = 24 * 60 * 60;
+
+/// When a rule last matched for one principal or secret, in seconds since 1970.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Alarm {
+    reported: u32,
+    matched: u32,
+    /// Tells whether the rule has been changed since.
+    settings: u32,
+}
+
+/// The rules, applied to one record.
+pub(super) struct Evaluation<'a> {
+    pub(super) settings: &'a Protection,
+    pub(super) rules: &'a [Rule],
+    pub(super) access: &'a Access<'a>,
+    pub(super) findings: &'a mut Vec<Finding>,
+}
+
+impl<'a> Evaluation<'a> {
+    pub(super) fn rule(&self, kind: RuleKind) -> &'a Rule {
+        &self.rules[kind as usize]
+    }
+
+    pub(super) fn is_on(&self, kind: RuleKind) -> bool {
+        self.rule(kind).enabled
+    }
+
+    pub(super) fn is_silenced(&self, kind: RuleKind) -> bool {
+        self.settings.is_silenced(kind, self.access.leaf.actor, self.access.place(), self.access.now)
+    }
+
+    /// The rule matches at this record. Returns the finding about its principal, unless that is silenced or has been reported.
+    pub(super) fn raise(
+        &mut self,
+        kind: RuleKind,
+        alarm: &mut Alarm,
+        text: impl FnOnce(&Rule) -> String,
+    ) -> Option<&mut Finding> {
+        let (rule, access) = (self.rule(kind), self.access);
+        let (now, settings) = (seconds(access.now), if rule.updated < access.now { rule.updated.0 as u32 } else { 0 });
+        let repeat = if rule.actions.is_empty() { REPEAT_SECONDS } else { (rule.duration_ms / 1000) as u32 };
+        let is_same = now < alarm.matched.saturating_add(QUIET_SECONDS) && now < alarm.reported.saturating_add(repeat);
+        if alarm.reported > 0 && alarm.settings == settings && is_same {
+            alarm.matched = now;
+            return None;
+        }
+        if !rule.enabled || self.is_silenced(kind) {
+            return None;
+        }
+        *alarm = Alarm { reported: now, matched: now, settings };
+        let (leaf, has_permission) = (access.leaf, matches!(access.kind, AccessKind::Read | AccessKind::LimitReached));
+        self.findings.push(Finding {
+            rule: kind,
+            record: leaf.seq,
+            at: access.now,
+            subject: leaf.actor.to_owned(),
+            text: text(rule),
+            principal: PrincipalName::parse(leaf.actor).ok().filter(|_| !access.is_break_glass),
+            environment: EnvironmentName::parse(leaf.environment).ok().filter(|_| has_permission),
+        });
+        self.findings.last_mut()
+    }
+}
+
+fn seconds(stamp: Stamp) -> u32 {
+    u32::try_from(stamp.as_ms() / 1000).unwrap_or(u32::MAX)
+}

@@ -1,0 +1,65 @@
+//! When and from where a principal usually works.
+
+use super::counter::{Aging, period};
+use crate::ids::Stamp;
+
+const HOUR_MS: u64 = 60 * 60 * 1000;
+/// Hours this near to a known one are usual too.
+const MARGIN_HOURS: u32 = 2;
+/// An hour becomes known after this time, so that the first read of a night does not excuse the others.
+const SETTLING_MS: u64 = 2 * HOUR_MS;
+const NETWORKS_MAX: usize = 8;
+
+/// The hours of the day (UTC) at which a principal has read, one bit each.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Hours {
+    known: Aging,
+    unsettled: u32,
+    unsettled_since: Stamp,
+}
+
+impl Hours {
+    /// Notes a read, and returns whether its hour is unusual.
+    pub(super) fn observe(&mut self, now: Stamp) -> bool {
+        if self.unsettled_since.plus_ms(SETTLING_MS) <= now {
+            self.known.current |= self.unsettled;
+            self.known.advance(now);
+            (self.unsettled, self.unsettled_since) = (0, now);
+        }
+        let (hour, known) = (hour_of(now), self.mask());
+        self.unsettled |= 1 << hour;
+        known != 0 && (24 - MARGIN_HOURS..=24 + MARGIN_HOURS).all(|shift| known & (1 << ((hour + shift) % 24)) == 0)
+    }
+
+    /// The known hours as ranges: `08-12, 13-18`.
+    pub(super) fn describe(&self) -> String {
+        let has = |hour: u32| hour < 24 && self.mask() & (1 << hour) != 0;
+        let starts = (0..24).filter(|hour| has(*hour) && (*hour == 0 || !has(hour - 1)));
+        let ranges = starts.map(|start| format!("{start:02}-{:02}", (start..=24).find(|hour| !has(*hour)).unwrap_or(24)));
+        ranges.collect::<Vec<_>>().join(", ")
+    }
+
+    fn mask(&self) -> u32 {
+        self.known.current | self.known.previous
+    }
+}
+
+pub(super) fn hour_of(now: Stamp) -> u32 {
+    period(now, HOUR_MS) % 24
+}
+
+/// Hashes of the networks that a principal has used, the most recent first. 0 is an empty place.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Networks([u32; NETWORKS_MAX]);
+
+impl Networks {
+    /// Notes a use. If the network is new, returns how many others are known.
+    pub(super) fn observe(&mut self, key: u64) -> Option<usize> {
+        let hash = key as u32 | 1;
+        let position = self.0.iter().position(|known| *known == hash);
+        let others = position.is_none().then(|| self.0.iter().filter(|known| **known != 0).count());
+        self.0[..=position.unwrap_or(NETWORKS_MAX - 1)].rotate_right(1);
+        self.0[0] = hash;
+        others
+    }
+}

@@ -1,0 +1,156 @@
+//! The detector: evaluates the detection rules on journal records, in order.
+//!
+//! The leader's task, a replay and the simulated month all use it. Its only inputs are the records and the settings, and its memory is
+//! bounded whatever they contain. Records without an authenticated principal are ignored, so an unauthenticated client can neither cause
+//! a measure nor push out a baseline.
+
+mod access;
+mod alarm;
+mod counter;
+mod habits;
+mod principal;
+mod secret;
+mod seen;
+mod table;
+
+use crate::areas::protection::{Finding, Protection, ReadCounts, Rule, RuleKind};
+use crate::ids::{PrincipalName, SecretId, Stamp};
+use access::{Access, AccessKind};
+use alarm::{Alarm, Evaluation};
+use principal::Profile;
+use proto_record::leaf::Leaf;
+use secret::SecretActivity;
+use seen::SeenFilter;
+use table::{Table, key_of};
+
+/// So many principals, secrets and networks are always remembered, and at most twice as many.
+pub const TRACKED_MIN: usize = table::GENERATION_MAX;
+
+/// The baselines and counts that the records so far amount to.
+pub struct Detector {
+    settings: Protection,
+    /// In the order of [`RuleKind::ALL`].
+    rules: Vec<Rule>,
+    principals: Table<Box<Profile>>,
+    secrets: Table<Box<SecretActivity>>,
+    /// How many principals have used each network.
+    networks: Table<u32>,
+    seen: SeenFilter,
+    /// Only a replay has these. A running cluster keeps them in its state.
+    counts: ReadCounts,
+}
+
+impl Detector {
+    /// For a running cluster. It leaves out the rules that are decided with each read.
+    #[must_use]
+    pub fn live(settings: &Protection) -> Detector {
+        Detector::with_rules(settings, live_rules(settings))
+    }
+
+    /// For past records: evaluates every rule, with these settings in the place of the stored ones.
+    #[must_use]
+    pub fn for_replay(settings: &Protection, replacing: &[Rule]) -> Detector {
+        let rule = |kind: &RuleKind| replacing.iter().find(|rule| rule.kind == *kind).unwrap_or(settings.rule(*kind)).clone();
+        Detector::with_rules(settings, RuleKind::ALL.iter().map(rule).collect())
+    }
+
+    /// Whether a running cluster has a rule on that needs a detector.
+    #[must_use]
+    pub fn is_needed(settings: &Protection) -> bool {
+        RuleKind::ALL.iter().any(|kind| !kind.is_decided_with_read() && settings.rule(*kind).enabled)
+    }
+
+    /// Gives a live detector newer settings. Returns `false` if a window has changed: its baselines then have to be learned again.
+    #[must_use]
+    pub fn reconfigure(&mut self, settings: &Protection) -> bool {
+        let rules = live_rules(settings);
+        let fits = rules.iter().zip(&self.rules).all(|(new, old)| !new.enabled || new.window_ms == old.window_ms);
+        if fits {
+            // A rule that is off goes on counting in the window that it had.
+            let kept = rules.into_iter().zip(&self.rules).map(|(new, old)| Rule { window_ms: old.window_ms, ..new });
+            (self.rules, self.settings) = (kept.collect(), settings.clone());
+        }
+        fits
+    }
+
+    /// Takes in the next record, and adds what it leads to, in the order of [`Finding::position`].
+    pub fn observe(&mut self, leaf: &Leaf<'_>, findings: &mut Vec<Finding>) {
+        let Some(access) = Access::of(leaf) else { return };
+        let mut evaluation = Evaluation { settings: &self.settings, rules: &self.rules, access: &access, findings };
+        if let AccessKind::Lift(principal) = &access.kind {
+            self.principals.entry(key_of(principal.as_str())).restart();
+            self.counts.clear(principal);
+            return;
+        }
+        let key = key_of(leaf.actor);
+        let profile = self.principals.entry(key);
+        if !access.is_break_glass {
+            let is_stored = matches!(access.kind, AccessKind::Read | AccessKind::Write);
+            let is_first = is_stored && self.seen.insert(key, leaf.secret, access.now);
+            profile.observe(&mut evaluation, is_first, &mut self.networks);
+            if access.is_about_secret() {
+                self.secrets.entry(key_of((leaf.environment, leaf.subject))).observe(&mut evaluation, key);
+            }
+        }
+        if access.kind == AccessKind::Read && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret))
+        {
+            let text = |_: &Rule| Finding::canary_text(leaf.actor, access.place(), access.address());
+            evaluation.raise(RuleKind::Canary, &mut Alarm::default(), text);
+        }
+        if evaluation.is_on(RuleKind::DistinctSecrets) && !access.is_break_glass && is_over_limit(&mut self.counts, &evaluation) {
+            let text = |rule: &Rule| Finding::limit_text(leaf.actor, leaf.environment, rule);
+            evaluation.raise(RuleKind::DistinctSecrets, profile.alarm(RuleKind::DistinctSecrets), text);
+        }
+    }
+
+    /// As [`observe`](Detector::observe), for a record as the journal stores it. Returns its time; `None` if it does not decode.
+    pub fn observe_bytes(&mut self, record: &[u8], findings: &mut Vec<Finding>) -> Option<Stamp> {
+        let leaf = Leaf::decode(record).ok()?;
+        self.observe(&leaf, findings);
+        Some(Stamp(leaf.stamp_us))
+    }
+
+    /// How many principals it remembers.
+    #[must_use]
+    pub fn principal_count(&self) -> usize {
+        self.principals.count()
+    }
+
+    /// About how much memory a live detector takes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        let profiles = self.principals.count() * size_of::<Profile>() + self.secrets.count() * size_of::<SecretActivity>();
+        profiles + self.principals.slot_bytes() + self.secrets.slot_bytes() + self.networks.slot_bytes() + seen::BYTES
+    }
+
+    fn with_rules(settings: &Protection, rules: Vec<Rule>) -> Detector {
+        Detector {
+            settings: settings.clone(),
+            rules,
+            principals: Table::default(),
+            secrets: Table::default(),
+            networks: Table::default(),
+            seen: SeenFilter::default(),
+            counts: ReadCounts::default(),
+        }
+    }
+}
+
+fn live_rules(settings: &Protection) -> Vec<Rule> {
+    let live = |rule: &Rule| Rule { enabled: rule.enabled && !rule.kind.is_decided_with_read(), ..rule.clone() };
+    RuleKind::ALL.iter().map(|kind| live(settings.rule(*kind))).collect()
+}
+
+/// Whether the limit on distinct secrets has denied this read, or would have. Otherwise the read is counted.
+fn is_over_limit(counts: &mut ReadCounts, evaluation: &Evaluation<'_>) -> bool {
+    let (access, rule) = (evaluation.access, evaluation.rule(RuleKind::DistinctSecrets));
+    let (who, secret, now) = (access.leaf.actor, SecretId(access.leaf.secret), access.now);
+    if access.kind != AccessKind::Read || counts.contains(who, secret, now) || evaluation.is_silenced(rule.kind) {
+        return access.kind == AccessKind::LimitReached;
+    }
+    let is_over = counts.has_reached(who, rule.threshold as usize, now);
+    if !is_over && let Ok(principal) = PrincipalName::parse(who) {
+        counts.add((now.plus_ms(rule.window_ms), principal, secret), now);
+    }
+    is_over
+}

@@ -1,0 +1,59 @@
+//! The rules about one secret.
+
+use super::access::AccessKind;
+use super::alarm::{Alarm, Evaluation};
+use super::counter::Counter;
+use crate::areas::protection::{RuleKind, duration};
+
+/// The recent accesses to one path.
+#[derive(Default)]
+pub(super) struct SecretActivity {
+    failures: Tally,
+    reads: Tally,
+}
+
+/// A count, and which principal dominates it (by Boyer and Moore's majority vote).
+#[derive(Default)]
+struct Tally {
+    counter: Counter,
+    alarm: Alarm,
+    leader: u64,
+    /// By how many accesses `leader` is ahead of all others together. Never more than the count.
+    lead: u32,
+}
+
+impl SecretActivity {
+    /// `principal` is the key of the record's actor.
+    pub(super) fn observe(&mut self, evaluation: &mut Evaluation<'_>, principal: u64) {
+        let access = evaluation.access;
+        let (kind, tally, what) = match access.kind {
+            AccessKind::Read => (RuleKind::SecretReads, &mut self.reads, "reads"),
+            _ => (RuleKind::SecretFailures, &mut self.failures, "failed accesses"),
+        };
+        let rule = evaluation.rule(kind);
+        // What a silenced principal does must not bring another one over the threshold.
+        if evaluation.is_silenced(kind) {
+            return;
+        }
+        let count = tally.counter.add(access.now, rule.window_ms);
+        if tally.lead == 0 {
+            tally.leader = principal;
+        }
+        tally.lead = count.min(if tally.leader == principal { tally.lead + 1 } else { tally.lead - 1 });
+        if count <= rule.threshold {
+            return;
+        }
+        // Whoever happens to come last is not to blame for the others.
+        let is_to_blame = tally.leader == principal && tally.lead > count / 2;
+        let (who, (environment, path)) = (access.leaf.actor, access.place());
+        let raised = evaluation.raise(kind, &mut tally.alarm, |rule| {
+            let by = if is_to_blame { format!("mostly by {who}") } else { format!("by several principals, the last by {who}") };
+            let (window, threshold) = (duration(rule.window_ms), rule.threshold);
+            format!("{count} {what} within {window}, {by}, exceed the threshold of {threshold} for {environment}:{path}")
+        });
+        if let Some(finding) = raised {
+            finding.subject = format!("{environment}:{path}");
+            finding.principal = finding.principal.take().filter(|_| is_to_blame);
+        }
+    }
+}

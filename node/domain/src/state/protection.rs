@@ -1,0 +1,95 @@
+//! Whom protective measures restrict. They never lock out break-glass, or the last administrator.
+
+use super::State;
+use crate::areas::protection::{Action, Measure, Restriction, measure_path};
+use crate::identity::user_principal;
+use crate::ids::{EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
+use crate::policy::{Asking, Capability};
+use crate::rejection::{Rejection, SYSTEM};
+use crate::token::Token;
+
+impl State {
+    /// Whether a token derives from break-glass: from a grant, or from a root token that was generated with the unseal keys.
+    pub(crate) fn is_break_glass(&self, token: &Token) -> bool {
+        self.areas.break_glass.origin_of(&token.accessor).is_some()
+    }
+
+    /// Denies a caller who is suspended.
+    pub(crate) fn check_not_suspended(&self, asking: &Asking<'_>) -> Result<(), Rejection> {
+        let Some(measure) = self.suspension(asking.token, asking.now) else { return Ok(()) };
+        Err(Rejection::Denied {
+            principal: asking.token.principal.to_string(),
+            capability: "make".to_owned(),
+            subject: "requests".to_owned(),
+            environment: SYSTEM.to_owned(),
+            why: format!("{} {}", Restriction::Suspended.opening(), terms(measure, asking.now)),
+        })
+    }
+
+    /// Refuses a request in an environment that a measure has sealed.
+    ///
+    /// The keys of the environment stay in memory, unlike under an operator's seal: break-glass and rotation need them.
+    pub(crate) fn check_not_sealed_by_measure(
+        &self,
+        asking: &Asking<'_>,
+        environment: &EnvironmentName,
+    ) -> Result<(), Rejection> {
+        match self.areas.protection.seal_of(environment, asking.now).filter(|_| !self.is_break_glass(asking.token)) {
+            Some(measure) => Err(Rejection::Sealed {
+                what: format!("environment {environment}"),
+                hint: format!(": it was sealed {}", terms(measure, asking.now)),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether this principal can lift measures, and no other can who is not suspended.
+    pub(crate) fn is_last_administrator(&self, principal: &PrincipalName, now: Stamp) -> bool {
+        !self.has_other_administrator(principal, now) && self.administrators(now).any(|name| name == *principal)
+    }
+
+    /// The other administrators may have gone since the measure was imposed, so this is checked with each request.
+    fn suspension(&self, token: &Token, now: Stamp) -> Option<&Measure> {
+        let measure = self.areas.protection.measure_against(&token.principal, Action::Suspend, now)?;
+        let is_last = || self.token_can_lift(token) && !self.has_other_administrator(&token.principal, now);
+        (!self.is_break_glass(token) && !is_last()).then_some(&**measure)
+    }
+
+    fn has_other_administrator(&self, principal: &PrincipalName, now: Stamp) -> bool {
+        let is_free = |name: &PrincipalName| self.areas.protection.measure_against(name, Action::Suspend, now).is_none();
+        self.administrators(now).any(|name| name != *principal && is_free(&name))
+    }
+
+    /// The users and the holders of valid tokens who can lift measures. This may look at every token, so it is asked only in rare cases.
+    fn administrators(&self, now: Stamp) -> impl Iterator<Item = PrincipalName> + '_ {
+        let users = self.identity.users().filter(|user| {
+            let grants = &user.grants;
+            !user.disabled && grants.environments.is_empty() && self.can_lift(&grants.policies, &grants.roles)
+        });
+        let is_enabled = |name: &PrincipalName| self.areas.entities.of_principal(name).is_none_or(|(_, entity)| !entity.disabled);
+        let tokens = self.tokens().filter(move |token| self.token_can_lift(token) && self.is_good_at(token, now));
+        users.map(|user| user_principal(&user.name)).filter(is_enabled).chain(tokens.map(|token| token.principal.clone()))
+    }
+
+    fn token_can_lift(&self, token: &Token) -> bool {
+        let policies = [token.policies.clone(), self.policies_by_entity(token)].concat();
+        token.terms.environments.is_empty() && self.can_lift(&policies, &token.roles)
+    }
+
+    /// Whether these allow lifting any measure, at some hour and from some place.
+    fn can_lift(&self, policies: &[PolicyName], roles: &[RoleName]) -> bool {
+        let path = measure_path(0);
+        let rules = self.policies_of(policies, roles).flat_map(|policy| &policy.rules);
+        let (allowing, denying): (Vec<_>, Vec<_>) =
+            rules.filter(|rule| rule.is_about(Capability::Governance, None, &path)).partition(|rule| !rule.deny);
+        !allowing.is_empty() && denying.iter().all(|rule| !rule.conditions.is_empty())
+    }
+}
+
+/// Which measure it is, when it ends, and how it is lifted.
+fn terms(measure: &Measure, now: Stamp) -> String {
+    let (id, minutes) = (measure.id, measure.ends.as_ms().saturating_sub(now.as_ms()).div_ceil(60_000));
+    format!(
+        "by protective measure {id}, which ends in {minutes}m; an administrator can lift it with `holdfast protect lift {id}`"
+    )
+}

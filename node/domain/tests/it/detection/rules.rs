@@ -1,0 +1,184 @@
+//! Each rule at its threshold, and the bounds of the detector.
+
+use super::*;
+use node_domain::areas::protection::{Action, RuleKind, Silence};
+use node_domain::detection::TRACKED_MIN;
+
+const ANA: Client<'static> = ("ana", "1/10.1.0.1");
+const BEN: Client<'static> = ("ben", "2/10.1.0.2");
+const NOTHING: [&str; 0] = [];
+
+/// `count` reads, spread over the secrets 1 to 20.
+fn usual(count: u64) -> impl Iterator<Item = u64> {
+    (0..count).map(|index| 1 + index % 20)
+}
+
+/// For ten days, `ana` has read this often at 09:00.
+fn established(reads: u64) -> Journal {
+    let mut journal = Journal::new(&[]);
+    (0..10).for_each(|day| journal.read(day * DAY + 9 * HOUR, ANA, usual(reads)));
+    assert_eq!(journal.news(), NOTHING);
+    journal
+}
+
+#[test]
+fn the_eleventh_denial_is_one_finding_with_its_numbers() {
+    let mut journal = Journal::new(&[]);
+    journal.deny(0, ANA, 1..=10);
+    journal.deny(11 * MINUTE, ANA, 1..=10);
+    assert_eq!(journal.news(), NOTHING);
+    journal.deny(12 * MINUTE, ANA, 11..=200);
+    assert_eq!(journal.findings[0].text, "ana had 11 denied requests within 10m, the last from 10.1.0.1; the threshold is 10");
+    assert_eq!(journal.findings[0].environment, None, "a denial must not lead to a seal");
+    assert_eq!(journal.news(), ["denials ana"]);
+}
+
+#[test]
+fn violations_are_counted_once_their_rule_is_on() {
+    let mut journal = Journal::new(&[Rule { enabled: true, ..RuleKind::Violations.defaults() }]);
+    journal.add_all(0, ANA, 1..=2, (Operation::SecretRead, Outcome::Violation, &[]));
+    assert_eq!(journal.news(), ["violations ana"]);
+}
+
+#[test]
+fn unauthenticated_clients_and_denials_of_a_suspension_count_for_nothing() {
+    let mut journal = Journal::new(&[]);
+    journal.deny(0, ("-", "1/10.1.0.1"), [1; 100]);
+    assert_eq!(journal.detector.principal_count(), 0);
+    journal.add_all(20, ANA, [1; 100], (Operation::SecretRead, Outcome::Denied, &refusal("the principal is suspended by …")));
+    journal.deny(40, BEN, [1]);
+    assert_eq!(journal.news(), NOTHING);
+}
+
+#[test]
+fn volume_is_compared_with_the_principals_own_peak() {
+    let mut journal = established(100);
+    journal.read(10 * DAY + 9 * HOUR, ANA, usual(400));
+    assert_eq!(journal.news(), NOTHING);
+    journal.read(10 * DAY + 9 * HOUR + MINUTE, ANA, usual(1));
+    let text =
+        "ana made 401 reads within 10m, the last in production from 10.1.0.1; its previous peak is 100, and its threshold is 400";
+    assert_eq!(journal.findings[0].text, text);
+}
+
+#[test]
+fn fifteen_hundred_reads_of_a_new_principal_are_found_and_then_learned() {
+    let mut journal = Journal::new(&[]);
+    (0..12).for_each(|step| journal.read(step * 10 * MINUTE, ANA, usual(1_500)));
+    assert_eq!(journal.news(), ["volume ana"]);
+    journal.read(DAY, ANA, usual(1_500));
+    assert_eq!(journal.news(), NOTHING);
+}
+
+#[test]
+fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
+    let (mut journal, morning) = (established(5), 10 * DAY + 9 * HOUR);
+    journal.add_all(morning, ANA, 100..200, (Operation::SecretPut, Outcome::Done, &[]));
+    journal.read(morning + MINUTE, ANA, (100..200).chain(200..250));
+    assert_eq!(journal.news(), NOTHING);
+    journal.read(morning + 2 * MINUTE, ANA, [250]);
+    assert_eq!(journal.news(), ["new-secrets ana"]);
+}
+
+#[test]
+fn reads_far_from_the_usual_hours_are_found_across_the_full_hour() {
+    let mut journal = established(20);
+    journal.read(10 * DAY + 11 * HOUR, ANA, usual(40));
+    journal.read(11 * DAY + 3 * HOUR - 10, ANA, usual(20));
+    assert_eq!(journal.news(), NOTHING);
+    journal.read(11 * DAY + 3 * HOUR + 10, ANA, usual(6));
+    assert!(journal.findings[0].text.contains("from 03:00 UTC; its usual hours are 09-10, 11-12 UTC"), "{:?}", journal.findings);
+}
+
+#[test]
+fn a_network_is_new_unless_it_is_shared_or_the_principal_moves_often() {
+    let mut journal = established(1);
+    ["a", "b", "c"].into_iter().for_each(|who| journal.read(10 * DAY, (who, "1/172.16.0.1"), [1]));
+    for source in ["1/10.1.200.7", "1/172.16.3.3", "1/unknown", "1/203.0.113.9 break-glass/7"] {
+        journal.read(10 * DAY + 9 * HOUR, ("ana", source), [1]);
+    }
+    assert_eq!(journal.news(), NOTHING);
+    journal.read(11 * DAY + 9 * HOUR, ("ana", "1/2001:db8:7:1::1"), [1]);
+    assert!(journal.findings[0].text.contains("the new network 2001:db8:7::/48"), "{:?}", journal.findings);
+    journal.read(12 * DAY + 9 * HOUR, ("ana", "1/198.51.100.1"), [1]);
+    assert_eq!(journal.news(), ["new-network ana"]);
+}
+
+#[test]
+fn a_secrets_finding_blames_only_a_principal_that_made_most_of_its_accesses() {
+    let mut journal = Journal::new(&[]);
+    journal.deny(0, ANA, [1; 10]);
+    journal.deny(10, BEN, [1]);
+    journal.read(HOUR, BEN, [2; 1_000]);
+    assert_eq!(journal.findings.len(), 1);
+    journal.read(HOUR + 30 * MINUTE, BEN, [2]);
+    let blamed: Vec<_> = journal.findings.iter().map(|finding| finding.principal.as_ref().map(PrincipalName::as_str)).collect();
+    assert_eq!(blamed, [None, Some("ben")]);
+    assert_eq!(journal.news(), ["secret-failures production:s1", "secret-reads production:s2"]);
+}
+
+#[test]
+fn a_finding_recurs_when_its_measure_has_ended_and_counts_start_again_after_a_lift() {
+    let mut journal =
+        Journal::new(&[Rule { actions: vec![Action::RateLimit], duration_ms: 60_000, ..RuleKind::Denials.defaults() }]);
+    [0, 30, 70].into_iter().for_each(|second| journal.deny(second, ANA, 1..=11));
+    assert_eq!(journal.news(), ["denials ana"; 2]);
+    journal.lift(80, "ana");
+    journal.deny(81, ANA, 1..=10);
+    assert_eq!(journal.news(), NOTHING);
+    journal.deny(83, ANA, [11]);
+    assert_eq!(journal.news(), ["denials ana"]);
+}
+
+#[test]
+fn a_silence_covers_its_rule_and_principal_until_it_ends() {
+    let (created_by, ends) = (PrincipalName::parse("root").unwrap(), Stamp((START + MINUTE) * 1_000_000));
+    let silence = Silence {
+        id: 1,
+        rule: RuleKind::Denials,
+        principal: "a*".into(),
+        secrets: String::new(),
+        reason: "r".into(),
+        created_by,
+        ends,
+    };
+    let mut journal = Journal::with(&[], vec![ProtectionRow::Silence(silence.into())]);
+    journal.deny(0, ANA, 1..=20);
+    journal.deny(5, BEN, 1..=20);
+    assert_eq!(journal.news(), ["denials ben"]);
+    journal.deny(MINUTE, ANA, [1]);
+    assert_eq!(journal.news(), ["denials ana"]);
+}
+
+#[test]
+fn a_replay_shows_whom_a_limit_on_distinct_secrets_would_have_stopped() {
+    let mut journal = Journal::new(&[Rule { enabled: true, threshold: 20, ..RuleKind::DistinctSecrets.defaults() }]);
+    journal.read(0, ANA, usual(100));
+    journal.read(20, BEN, 1..=30);
+    assert_eq!(journal.news(), ["distinct-secrets ben"]);
+}
+
+#[test]
+fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals() {
+    let mut journal = established(100);
+    let add_crowd = |journal: &mut Journal, principals: std::ops::Range<u64>| {
+        for number in principals {
+            let (who, source) = (format!("p{number}"), format!("1/2001:{:x}:{:x}::1", number >> 16, number & 0xffff));
+            journal.add(
+                10 * DAY * 1000 + number,
+                (&who, &source),
+                (number + 10_000, &who),
+                (Operation::SecretRead, Outcome::Done, &[]),
+            );
+        }
+        let (count, bytes) = (journal.detector.principal_count(), journal.detector.memory_bytes());
+        println!("{count} principals remembered, each with its own secret and network: {} MiB", bytes >> 20);
+        (count, bytes)
+    };
+    let (count, bytes) = add_crowd(&mut journal, 0..100_000);
+    assert!(count == 100_001 && bytes < 80 << 20, "{count}, {bytes}");
+    journal.read(10 * DAY + 9 * HOUR, ANA, usual(401));
+    assert_eq!(journal.news(), ["volume ana"]);
+    let (count, bytes) = add_crowd(&mut journal, 40_000_000..40_229_000);
+    assert!(count <= 2 * TRACKED_MIN && bytes < 160 << 20, "{count}, {bytes}");
+}

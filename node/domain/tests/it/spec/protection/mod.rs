@@ -1,0 +1,174 @@
+//! Detection rules and protective measures. `mal` may read everything below `app/`, and `app/bait` is a canary where a test says so.
+
+mod golden;
+mod limits;
+mod measures;
+mod settings;
+
+use super::world::HOME;
+use super::*;
+use matrix::samples::Sample;
+use matrix::ways::Way;
+use node_domain::Command;
+use node_domain::areas::protection::{Action, Finding, Measure, ProtectionCommand, ProtectionUpkeep, RuleChange, RuleKind};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::guard::{Alert, GuardCommand};
+use node_domain::operation::Operation;
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let trapped = |action| [secrets(), trap(&[action]), by("mal", read("app/bait"))];
+    let sample = match operation {
+        O::DetectionList => Sample::Asked(ask(ProtectionCommand::ListRules)),
+        O::DetectionSet => Sample::Asked(set(RuleKind::Volume, acting(&[Action::Suspend]))),
+        O::DetectionSilence => Sample::Asked(silence(RuleKind::Volume, "mal", "")),
+        O::DetectionUnsilence => Sample::Asked(after([done(silence(RuleKind::Volume, "mal", ""))], unsilence())),
+        O::DetectionReplay => Sample::Asked(ask(ProtectionCommand::Replay)),
+        O::DetectionReport => Sample::Itself(report(RuleKind::Volume, Some("reader"))),
+        O::DetectionEscalate => Sample::Itself(after(trapped(Action::Suspend), after([later_ms(31 * MINUTE_MS)], due()))),
+        O::DetectionSettle => Sample::Itself(after(trapped(Action::Suspend), after([done(acknowledge())], due()))),
+        O::CanaryAdd => Sample::Asked(add_canary("live")),
+        O::CanaryRemove => Sample::Asked(after([done(add_canary("live"))], remove_canary("live"))),
+        O::CanaryList => Sample::Asked(ask(ProtectionCommand::ListCanaries)),
+        O::ProtectionList => Sample::Asked(ask(ProtectionCommand::ListMeasures)),
+        O::ProtectionLift => Sample::Asked(after(trapped(Action::Suspend), lift())),
+        O::ProtectionImpose => Sample::Beside(Box::new(given([secrets(), trap(&[Action::RateLimit])])), read("app/bait")),
+        O::ProtectionEnd => Sample::Itself(after(trapped(Action::Suspend), after([later_ms(HOUR_MS)], end()))),
+        O::ProtectionRotate => Sample::Itself(after(trapped(Action::Rotate), rotate(&[]))),
+        O::ProtectionCount => Sample::Beside(Box::new(given([secrets(), limited_to(2)])), read("app/a")),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
+    Box::new(|world| {
+        facts.into_iter().for_each(|fact| fact(world));
+        request(world)
+    })
+}
+
+fn by(who: &'static str, request: Request) -> Fact {
+    Box::new(move |world| {
+        let command = request(world);
+        world.establish_as(who, command);
+    })
+}
+
+fn secrets() -> Fact {
+    Box::new(|world| {
+        ["app/a", "app/b", "app/c", "app/bait"].into_iter().for_each(|at| added(at, 1)(world));
+        granted_in(HOME, "mal", "read list create", "app/*")(world);
+    })
+}
+
+/// `app/bait` is a canary, and reading it has these consequences.
+pub(super) fn trap(actions: &[Action]) -> Fact {
+    let change = acting(actions);
+    Box::new(|world| world.establish_all([add_canary("app/bait"), set(RuleKind::Canary, change)]))
+}
+
+pub(super) fn limited_to(threshold: u32) -> Fact {
+    done(set(RuleKind::DistinctSecrets, RuleChange { enabled: Some(true), threshold: Some(threshold), ..RuleChange::default() }))
+}
+
+fn acting(actions: &[Action]) -> RuleChange {
+    RuleChange { actions: Some(actions.to_vec()), ..RuleChange::default() }
+}
+
+fn ask(command: ProtectionCommand) -> Request {
+    after(
+        [members::all_understand(Operation::DetectionSet.level())],
+        Box::new(|_| Command::Area(Box::new(AreaCommand::Protection(command)))),
+    )
+}
+
+fn upkeep(step: impl FnOnce(&World) -> ProtectionUpkeep + 'static) -> Request {
+    let command: Request = Box::new(|world| Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Protection(step(world))))));
+    after([members::all_understand(Operation::DetectionSet.level())], command)
+}
+
+fn set(rule: RuleKind, change: RuleChange) -> Request {
+    ask(ProtectionCommand::SetRule { rule, change })
+}
+
+fn silence(rule: RuleKind, principal: &str, secrets: &str) -> Request {
+    let (principal, secrets) = (principal.to_owned(), secrets.to_owned());
+    ask(ProtectionCommand::Silence { rule, principal, secrets, duration_ms: HOUR_MS, reason: "a migration".into() })
+}
+
+fn unsilence() -> Request {
+    Box::new(|world| {
+        let id = world.state.areas().protection.silences(world.now).last().expect("there is a silence").id;
+        ask(ProtectionCommand::Unsilence { id })(world)
+    })
+}
+
+fn add_canary(at: &str) -> Request {
+    ask(ProtectionCommand::AddCanary { environment: environment(HOME), path: path(at) })
+}
+
+fn remove_canary(at: &str) -> Request {
+    ask(ProtectionCommand::RemoveCanary { environment: environment(HOME), path: path(at) })
+}
+
+fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Finding {
+    let (subject, text) = (who.unwrap_or("production:app/a").to_owned(), "it did too much".to_owned());
+    Finding { rule, record, at: world.now, subject, text, principal: who.map(principal), environment: Some(environment(HOME)) }
+}
+
+/// The detector reports a finding at the newest record.
+fn report(rule: RuleKind, who: Option<&'static str>) -> Request {
+    upkeep(move |world| ProtectionUpkeep::Report(Box::new(finding(rule, world.state.revision().0, world, who))))
+}
+
+/// The first step that the leader's task would take.
+fn due() -> Request {
+    upkeep(|world| world.state.protection_due(world.now).next().expect("a step is due"))
+}
+
+fn end() -> Request {
+    upkeep(|world| ProtectionUpkeep::End { id: newest(world).id })
+}
+
+fn rotate(paths: &'static [&'static str]) -> Request {
+    upkeep(move |world| {
+        let secrets = paths.iter().map(|at| (environment(HOME), world.secret(at).id, 1)).collect();
+        ProtectionUpkeep::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) }
+    })
+}
+
+fn lift() -> Request {
+    Box::new(|world| ask(ProtectionCommand::Lift { id: newest(world).id, reason: "a false alarm".into() })(world))
+}
+
+/// Acknowledges the alert of the newest measure.
+fn acknowledge() -> Request {
+    Box::new(|world| Command::Guard(Box::new(GuardCommand::Acknowledge { alert: newest(world).alert })))
+}
+
+fn newest(world: &World) -> &Measure {
+    world.state.areas().protection.measures().next_back().expect("there is a measure")
+}
+
+fn active(world: &World) -> Vec<(Action, &str)> {
+    world
+        .state
+        .areas()
+        .protection
+        .active_measures(world.now)
+        .map(|measure| (measure.action, measure.principal.as_str()))
+        .collect()
+}
+
+fn last_alert(world: &World) -> &Alert {
+    world.state.guard().outbox.alerts().next_back().expect("there is an alert")
+}
+
+pub(super) fn with_every_action() -> Fact {
+    done(set(RuleKind::Canary, acting(Action::ALL)))
+}

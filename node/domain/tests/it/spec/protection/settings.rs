@@ -1,0 +1,63 @@
+//! Tuning rules, and silences.
+
+use super::*;
+
+#[test]
+fn a_setting_without_effect_is_refused() {
+    let none = RuleChange::default;
+    for (rule, change, words) in [
+        (RuleKind::Volume, none(), "at least one setting"),
+        (RuleKind::Canary, RuleChange { threshold: Some(3), ..none() }, "has no threshold"),
+        (RuleKind::NewNetwork, RuleChange { window_ms: Some(HOUR_MS), ..none() }, "has no window"),
+        (RuleKind::Denials, RuleChange { factor: Some(3), ..none() }, "has no factor"),
+        (RuleKind::Denials, RuleChange { learning_ms: Some(HOUR_MS), ..none() }, "has no learning time"),
+        (RuleKind::Volume, RuleChange { duration_ms: Some(HOUR_MS), ..none() }, "for a duration to apply"),
+        (RuleKind::Volume, RuleChange { reads_per_minute: Some(5), ..acting(&[Action::Suspend]) }, "needs the action rate-limit"),
+        (RuleKind::Volume, RuleChange { escalate_actions: Some(vec![Action::Seal]), ..none() }, "after which it escalates"),
+        (RuleKind::Denials, acting(&[Action::Seal]), "cannot seal"),
+        (RuleKind::Volume, RuleChange { window_ms: Some(1000), ..none() }, "between 1m and 1d"),
+        (RuleKind::Volume, RuleChange { duration_ms: Some(8 * DAY_MS), ..acting(&[Action::Seal]) }, "between 1s and 7d"),
+        (RuleKind::DistinctSecrets, RuleChange { threshold: Some(0), ..none() }, "between 1 and 100000"),
+    ] {
+        given([]).when("root", set(rule, change)).then_fails_with(words);
+    }
+}
+
+#[test]
+fn no_rule_that_is_on_by_default_does_more_than_alert() {
+    for rule in RuleKind::ALL.iter().map(|kind| kind.defaults()).filter(|rule| rule.enabled) {
+        assert_eq!((rule.actions, rule.escalate_actions), (Vec::new(), Vec::new()), "{:?}", rule.kind);
+    }
+}
+
+#[test]
+fn switching_a_rule_off_raises_an_alert_and_a_reset_restores_its_defaults() {
+    let off = RuleChange { enabled: Some(false), threshold: Some(7), ..RuleChange::default() };
+    let world = given([done(set(RuleKind::Volume, off))]);
+    assert_eq!(last_alert(&world).text, "root switched off the detection rule volume");
+    let world = world.and(done(set(RuleKind::Volume, RuleChange { reset: true, ..RuleChange::default() })));
+    let rule = world.state.areas().protection.rule(RuleKind::Volume);
+    assert_eq!((rule.enabled, rule.threshold), (true, 300));
+}
+
+#[test]
+fn a_silence_that_could_match_nothing_is_refused() {
+    for (rule, who, secrets, words) in [
+        (RuleKind::Volume, "two words", "", "no principal can match"),
+        (RuleKind::Volume, "", "production:app/*", "not for secrets"),
+        (RuleKind::SecretReads, "", "app/*", "ENVIRONMENT:PATH"),
+        (RuleKind::SecretReads, "", "prod:app/*", "environment prod does not exist"),
+        (RuleKind::Volume, "hf_0123456789abcdef", "", "looks like a token"),
+    ] {
+        given([]).when("root", silence(rule, who, secrets)).then_fails_with(words);
+    }
+}
+
+#[test]
+fn a_silence_ends_by_itself() {
+    let world =
+        given([secrets(), trap(&[Action::Suspend]), done(silence(RuleKind::Canary, "mal", "")), by("mal", read("app/bait"))]);
+    assert_eq!(active(&world), []);
+    let world = world.and(later_ms(HOUR_MS)).and(done(silence(RuleKind::Volume, "", ""))).and(by("mal", read("app/bait")));
+    assert_eq!(active(&world), [(Action::Suspend, "mal")]);
+}
