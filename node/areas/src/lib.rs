@@ -11,6 +11,7 @@ mod derived_token;
 mod feature;
 mod pipelines;
 mod posture;
+mod protection;
 mod scan;
 mod ssh;
 pub mod web;
@@ -34,6 +35,7 @@ const FEATURES: &[Registration] = &[
     register::<pipelines::Pipelines>(),
     register::<audit_streams::AuditStreams>(),
     register::<posture::Posture>(),
+    register::<protection::Protection>(),
 ];
 
 /// The metrics of all features.

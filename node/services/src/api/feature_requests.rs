@@ -8,6 +8,7 @@ use node_domain::areas::audit_streams::{retention_path, snapshot_name_path, stre
 use node_domain::areas::break_glass::{audit_tag, profile_path};
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
+use node_domain::areas::protection::{measure_path, rule_path};
 use node_domain::areas::ssh::Part;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -19,6 +20,8 @@ convert::asked! {
     v1::CreateSshPasswordRequest: role in Part::Password.folder(), v1::UseSshPasswordRequest: folder,
     v1::ListSshPasswordsRequest: roles in Part::Password.folder(), v1::RevokeSshPasswordsRequest: roles in Part::Password.folder(),
 }
+
+convert::asked! { v1::CanaryRequest: path }
 
 impl Asked for v1::SignSshKeyRequest {
     fn environment(&self) -> &str {
@@ -37,6 +40,10 @@ impl Asked for v1::SignSshKeyRequest {
 
 convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
 convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
+convert::asked_of_system! {
+    v1::ListDetectionRulesRequest, v1::SilenceDetectionRequest, v1::UnsilenceDetectionRequest, v1::ListCanariesRequest,
+    v1::ReplayDetectionRequest, v1::ListMeasuresRequest,
+}
 
 /// `Message: field by function`, where the function turns the field into the subject of its records.
 macro_rules! asked_with_subject {
@@ -57,6 +64,11 @@ asked_with_subject! {
     v1::PutPipelineRequest: name by pipeline_path, v1::DeletePipelineRequest: name by pipeline_path,
     v1::BeginPipelineRunRequest: name by pipeline_path, v1::EndPipelineRunRequest: id by run_tag, v1::PipelineRunRequest: id by run_tag,
     v1::RecordPipelineDeploymentRequest: id by run_tag,
+    v1::SetDetectionRuleRequest: name by rule_path, v1::LiftMeasureRequest: id by measure_tag,
+}
+
+fn measure_tag(id: &u64) -> String {
+    measure_path(*id)
 }
 
 convert::asked_of_system! { v1::ListAuditStreamsRequest, v1::GetAuditRetentionRequest, v1::ListSnapshotNamesRequest }

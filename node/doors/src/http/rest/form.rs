@@ -88,6 +88,7 @@ mod tests {
             &["period_ms", "lead_ms", "unused_after_ms", "duration_ms"],
             &["backdate_ms"],
             &["keep_ms"],
+            &["window_ms", "learning_ms", "duration_ms", "escalate_after_ms"],
             &["crl_ttl_ms", "backdated_ms"],
             &["review_within_ms", "hold_ms", "heartbeat_ms"],
         ]

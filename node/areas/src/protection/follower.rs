@@ -1,0 +1,153 @@
+//! The leader feeds new journal records to the detector, and reports its findings. No request waits for this.
+//!
+//! Baselines live in memory only. A new leader learns them again from the journal, and reports what its predecessor had not.
+
+use crate::feature::FeatureContext;
+use node_core::engine::{Engine, View};
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::protection::{Finding, ProtectionUpkeep, RuleKind};
+use node_domain::detection::Detector;
+use node_domain::ids::Stamp;
+use node_domain::operation::Operation;
+use node_services::tasks::periodic::submit;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const PERIOD: Duration = Duration::from_secs(1);
+/// A new leader learns from this many of the newest records.
+const WARM_UP_RECORDS: u64 = 5_000_000;
+/// It reports no finding that was older than this when it began.
+const REPORT_AGE_MS_MAX: u64 = 15 * 60 * 1000;
+/// If it has not seen the journal from its start, every busy service looks new. So peaks are only learned for this long.
+const BLIND_MS: u64 = 60 * 60 * 1000;
+/// About so many records are read before the findings are reported.
+pub(super) const PASS_RECORDS: u64 = 50_000;
+
+struct Follower {
+    detector: Detector,
+    /// The next record to read.
+    next: u64,
+    /// Findings at or before this record and time belong to the past.
+    past: (u64, Stamp),
+    /// Until when peaks are only learned; `None` until the first record has been read.
+    blind_until: Option<Stamp>,
+    pending: VecDeque<Finding>,
+}
+
+pub(super) async fn follow_journal(FeatureContext { services, replica, clock, .. }: FeatureContext) {
+    let (engine, mut follower) = (services.engine.clone(), None::<Follower>);
+    loop {
+        let view = engine.view();
+        let is_possible = replica.leads() && view.state.members().level() >= Operation::DetectionReport.level();
+        let mut is_behind = false;
+        if is_possible && Detector::is_needed(&view.state.areas().protection) {
+            let now = clock.now();
+            let kept = follower.take().and_then(|known| known.reconfigured(&view));
+            follower =
+                read_on(&engine, kept.unwrap_or_else(|| Follower::new(&engine, &view, now)), view.state.revision().0).await;
+        } else {
+            follower = None;
+        }
+        let unread = follower.as_ref().map_or(0, |known| (view.state.revision().0 + 1).saturating_sub(known.next));
+        drop(view);
+        metrics::gauge!("holdfast_detection_lag_records").set(unread as f64);
+        metrics::gauge!("holdfast_detection_memory_bytes")
+            .set(follower.as_ref().map_or(0, |known| known.detector.memory_bytes()) as f64);
+        if let Some(known) = &mut follower {
+            is_behind = known.report(&engine).await && unread > 0 && engine.journal.head().next_seq > known.next;
+        }
+        if !is_behind {
+            tokio::time::sleep(PERIOD).await;
+        }
+    }
+}
+
+/// One pass, off the threads that serve requests.
+async fn read_on(engine: &Arc<Engine>, mut follower: Follower, last: u64) -> Option<Follower> {
+    if follower.next > last || !follower.pending.is_empty() {
+        return Some(follower);
+    }
+    let engine = engine.clone();
+    let pass = raft::offload(move || {
+        let (began, first) = (Instant::now(), follower.next);
+        follower.read(&engine, last);
+        metrics::counter!("holdfast_detection_records_total").increment(follower.next - first);
+        metrics::counter!("holdfast_detection_busy_microseconds_total").increment(began.elapsed().as_micros() as u64);
+        follower
+    });
+    pass.await.ok()
+}
+
+/// Gives the records from `next` to `last` to the detector. Returns the time of the first.
+pub(super) fn observe_held(
+    engine: &Engine,
+    detector: &mut Detector,
+    (next, last): (&mut u64, u64),
+    findings: &mut Vec<Finding>,
+) -> Result<Option<Stamp>, String> {
+    let mut first = None;
+    while *next <= last {
+        let Some(block) = engine.journal.block(*next).map_err(|error| error.to_string())? else { break };
+        let (skipped, wanted) = ((*next - block.first_seq) as usize, (last + 1 - *next) as usize);
+        for leaf in block.leaves.iter().skip(skipped).take(wanted) {
+            first = first.or(detector.observe_bytes(leaf, findings));
+            *next += 1;
+        }
+    }
+    Ok(first)
+}
+
+impl Follower {
+    fn new(engine: &Engine, view: &View, now: Stamp) -> Follower {
+        let settings = &view.state.areas().protection;
+        let next = view.state.revision().0.saturating_sub(WARM_UP_RECORDS).max(engine.journal.first_seq()).max(1);
+        Follower {
+            detector: Detector::live(settings),
+            next,
+            past: (settings.progress().configured, Stamp(now.0.saturating_sub(REPORT_AGE_MS_MAX * 1000))),
+            blind_until: (next == 1).then_some(Stamp(0)),
+            pending: VecDeque::new(),
+        }
+    }
+
+    fn reconfigured(mut self, view: &View) -> Option<Follower> {
+        self.detector.reconfigure(&view.state.areas().protection).then_some(self)
+    }
+
+    fn read(&mut self, engine: &Engine, last: u64) {
+        let (mut findings, until) = (Vec::new(), last.min(self.next + PASS_RECORDS));
+        match observe_held(engine, &mut self.detector, (&mut self.next, until), &mut findings) {
+            Ok(first) => self.blind_until = self.blind_until.or(first.map(|first| first.plus_ms(BLIND_MS))),
+            Err(why) => {
+                // Waiting for a repair would leave the newest records unexamined too.
+                tracing::warn!(why, from = self.next, to = until, "detection skips audit records that cannot be read");
+                self.next = until + 1;
+            }
+        }
+        let is_blind = |finding: &Finding| {
+            matches!(finding.rule, RuleKind::Volume | RuleKind::NewSecrets)
+                && self.blind_until.is_none_or(|until| finding.at < until)
+        };
+        findings.retain(|finding| finding.record > self.past.0 && finding.at > self.past.1 && !is_blind(finding));
+        self.pending.extend(findings);
+    }
+
+    /// Returns whether every pending finding is recorded. One that fails is retried, and the state refuses it a second time.
+    async fn report(&mut self, engine: &Engine) -> bool {
+        while let Some(finding) = self.pending.front().cloned() {
+            let rule = finding.rule.word();
+            if engine.view().state.needs_report(&finding) {
+                let report = AreaUpkeep::Protection(ProtectionUpkeep::Report(Box::new(finding)));
+                if let Err(why) = submit(engine, "detection", report).await {
+                    tracing::warn!(why, rule, "a finding could not be recorded; it will be retried");
+                    return false;
+                }
+                metrics::counter!("holdfast_detection_findings_total", "rule" => rule).increment(1);
+            }
+            self.pending.pop_front();
+        }
+        true
+    }
+}

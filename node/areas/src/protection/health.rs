@@ -1,0 +1,27 @@
+//! The health indicator `protection`. It only warns: a measure is no fault of a node.
+
+use node_domain::State;
+use node_domain::ids::Stamp;
+use node_services::health::Indicator;
+use node_services::health::indicators::{pass, warn};
+
+const NAME: &str = "protection";
+/// Most measures that the indicator names.
+const NAMED_MAX: usize = 5;
+
+/// `None` in a cluster that has never had a measure. Names appear only in the details, which need a token.
+pub(super) fn indicator(state: &State, now: Stamp) -> Option<Indicator> {
+    let known = &state.areas().protection;
+    known.measures().next()?;
+    let named = known.active_measures(now).take(NAMED_MAX);
+    let named: Vec<_> = named
+        .map(|measure| format!("measure {} ({}, rule {})", measure.id, measure.action.word(), measure.rule.word()))
+        .collect();
+    if named.is_empty() {
+        return Some(pass(NAME, "no protective measure is active".to_owned()));
+    }
+    Some(
+        warn(NAME, "protective measures are active".to_owned())
+            .because(format!("{}: see `holdfast protect list`", named.join("; "))),
+    )
+}

@@ -1,0 +1,52 @@
+//! Listing and lifting protective measures.
+
+use super::service::{ProtectionService, protection};
+use node_domain::Rejection;
+use node_domain::areas::protection::{Measure, ProtectionCommand};
+use node_domain::ids::Stamp;
+use node_domain::operation::Operation;
+use node_services::request::{Call, Reply};
+use proto::v1;
+
+impl ProtectionService {
+    pub(super) async fn list(&self, call: Call<v1::ListMeasuresRequest>) -> Reply<v1::ListMeasuresResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ProtectionList);
+        let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
+        let (known, now) = (&done.view.state.areas().protection, done.view.state.stamp());
+        let wanted = known.measures().rev().filter(|measure| message.include_ended || measure.is_active(now));
+        Ok(v1::ListMeasuresResponse { measures: wanted.map(|measure| show(measure, now)).collect(), index: done.index })
+    }
+
+    pub(super) async fn lift(&self, call: Call<v1::LiftMeasureRequest>) -> Reply<v1::Measure> {
+        let (caller, message) = self.0.receive_change(call, Operation::ProtectionLift);
+        let command = protection(ProtectionCommand::Lift { id: message.id, reason: message.reason.clone() });
+        let done = self.0.submit(&caller, &message, Ok(command)).await?;
+        let measure = done.view.state.areas().protection.measure(message.id);
+        Ok(show(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, done.view.state.stamp()))
+    }
+}
+
+fn show(measure: &Measure, now: Stamp) -> v1::Measure {
+    let lifted_by = measure.closure.as_ref().and_then(|closure| closure.lifted_by.as_ref());
+    let state = match lifted_by {
+        Some(_) => "lifted",
+        None if measure.is_active(now) => "active",
+        None => "ended",
+    };
+    v1::Measure {
+        id: measure.id,
+        action: measure.action.word().to_owned(),
+        rule: measure.rule.word().to_owned(),
+        principal: measure.principal.to_string(),
+        environment: measure.environment.as_ref().map(ToString::to_string).unwrap_or_default(),
+        state: state.to_owned(),
+        text: measure.text.clone(),
+        alert: measure.alert,
+        started_at_ms: measure.begins.as_ms(),
+        ends_at_ms: measure.closure.as_ref().map_or(measure.ends, |closure| closure.at).as_ms(),
+        lifted_by: lifted_by.map(ToString::to_string).unwrap_or_default(),
+        reads_per_minute: measure.reads_per_minute,
+        rotated: measure.rotated,
+        not_rotated: measure.not_rotated,
+    }
+}

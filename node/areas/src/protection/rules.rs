@@ -1,0 +1,150 @@
+//! Showing and changing rules, silences and canaries.
+
+use super::service::{DetectionService, protection, words};
+use node_domain::areas::protection::{
+    Action, Canary, ProtectionCommand, Rule, RuleChange, RuleKind, SILENCE_MS_DEFAULT, Silence,
+};
+use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::operation::Operation;
+use node_domain::{Rejection, State};
+use node_services::api::convert;
+use node_services::request::{Call, Reply};
+use proto::v1;
+
+/// Every rule alerts, so this word in a list of actions adds nothing. Alone, it removes the others.
+const ALERT: &str = "alert";
+
+impl DetectionService {
+    pub(super) async fn list_rules(&self, call: Call<v1::ListDetectionRulesRequest>) -> Reply<v1::ListDetectionRulesResponse> {
+        let (caller, message) = self.services.receive(call, Operation::DetectionList);
+        let done = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListRules))).await?;
+        let (known, now) = (&done.view.state.areas().protection, done.view.state.stamp());
+        Ok(v1::ListDetectionRulesResponse {
+            rules: RuleKind::ALL.iter().map(|kind| show_rule(known.rule(*kind))).collect(),
+            silences: known.silences(now).map(|silence| show_silence(silence)).collect(),
+            index: done.index,
+        })
+    }
+
+    pub(super) async fn set_rule(&self, call: Call<v1::SetDetectionRuleRequest>) -> Reply<v1::DetectionRule> {
+        let (caller, message) = self.services.receive_change(call, Operation::DetectionSet);
+        let command = parse_change(&message).map(|(rule, change)| protection(ProtectionCommand::SetRule { rule, change }));
+        let done = self.services.submit(&caller, &message, command).await?;
+        Ok(show_rule(done.view.state.areas().protection.rule(RuleKind::parse(&message.name)?)))
+    }
+
+    pub(super) async fn silence(&self, call: Call<v1::SilenceDetectionRequest>) -> Reply<v1::DetectionSilence> {
+        let (caller, message) = self.services.receive_change(call, Operation::DetectionSilence);
+        let v1::SilenceDetectionRequest { principal, secrets, duration_ms, reason, .. } = message.clone();
+        let duration_ms = if duration_ms == 0 { SILENCE_MS_DEFAULT } else { duration_ms };
+        let command = RuleKind::parse(&message.rule)
+            .map(|rule| protection(ProtectionCommand::Silence { rule, principal, secrets, duration_ms, reason }));
+        let done = self.services.submit(&caller, &message, command).await?;
+        // A retried request has a later record than its silence.
+        let state = &done.view.state;
+        let same = state.areas().protection.silences(state.stamp()).filter(|silence| {
+            let target = (silence.rule.word(), &silence.principal, &silence.secrets);
+            silence.id <= done.index && target == (message.rule.as_str(), &message.principal, &message.secrets)
+        });
+        Ok(show_silence(same.last().ok_or_else(|| Rejection::not_found("silence", done.index))?))
+    }
+
+    pub(super) async fn unsilence(&self, call: Call<v1::UnsilenceDetectionRequest>) -> Reply<v1::UnsilenceDetectionResponse> {
+        let (caller, message) = self.services.receive_change(call, Operation::DetectionUnsilence);
+        let command = protection(ProtectionCommand::Unsilence { id: message.id });
+        Ok(v1::UnsilenceDetectionResponse { index: self.services.submit(&caller, &message, Ok(command)).await?.index })
+    }
+
+    pub(super) async fn add_canary(&self, call: Call<v1::CanaryRequest>) -> Reply<v1::Canary> {
+        let (caller, message) = self.services.receive_change(call, Operation::CanaryAdd);
+        let command =
+            parse_place(&message).map(|(environment, path)| protection(ProtectionCommand::AddCanary { environment, path }));
+        let done = self.services.submit(&caller, &message, command).await?;
+        let (state, (environment, path)) = (&done.view.state, parse_place(&message)?);
+        let canary = state.areas().protection.canary(state.environment(&environment)?.secret(&path)?.id);
+        Ok(show_canary(state, canary.ok_or_else(|| Rejection::not_found("canary", &path))?))
+    }
+
+    pub(super) async fn remove_canary(&self, call: Call<v1::CanaryRequest>) -> Reply<v1::RemoveCanaryResponse> {
+        let (caller, message) = self.services.receive_change(call, Operation::CanaryRemove);
+        let command =
+            parse_place(&message).map(|(environment, path)| protection(ProtectionCommand::RemoveCanary { environment, path }));
+        Ok(v1::RemoveCanaryResponse { index: self.services.submit(&caller, &message, command).await?.index })
+    }
+
+    pub(super) async fn list_canaries(&self, call: Call<v1::ListCanariesRequest>) -> Reply<v1::ListCanariesResponse> {
+        let (caller, message) = self.services.receive(call, Operation::CanaryList);
+        let done = self.services.submit(&caller, &message, Ok(protection(ProtectionCommand::ListCanaries))).await?;
+        let state = &done.view.state;
+        let canaries = state.areas().protection.canaries().map(|canary| show_canary(state, canary)).collect();
+        Ok(v1::ListCanariesResponse { canaries, index: done.index })
+    }
+}
+
+pub(super) fn parse_change(message: &v1::SetDetectionRuleRequest) -> Result<(RuleKind, RuleChange), Rejection> {
+    let change = RuleChange {
+        reset: message.reset,
+        enabled: message.enabled,
+        threshold: message.threshold,
+        window_ms: message.window_ms,
+        factor: message.factor,
+        learning_ms: message.learning_ms,
+        actions: parse_actions(&message.actions)?,
+        duration_ms: message.duration_ms,
+        reads_per_minute: message.reads_per_minute,
+        escalate_after_ms: message.escalate_after_ms,
+        escalate_actions: parse_actions(&message.escalate_actions)?,
+    };
+    Ok((RuleKind::parse(&message.name)?, change))
+}
+
+fn parse_actions(words: &[String]) -> Result<Option<Vec<Action>>, Rejection> {
+    let actions = words.iter().filter(|word| *word != ALERT).map(|word| Action::parse(word));
+    (!words.is_empty()).then(|| actions.collect()).transpose()
+}
+
+fn parse_place(message: &v1::CanaryRequest) -> Result<(EnvironmentName, SecretPath), Rejection> {
+    Ok((convert::environment(&message.environment)?, convert::path(&message.path)?))
+}
+
+fn show_rule(rule: &Rule) -> v1::DetectionRule {
+    let defaults = rule.kind.defaults();
+    v1::DetectionRule {
+        name: rule.kind.word().to_owned(),
+        enabled: rule.enabled,
+        description: rule.description(),
+        threshold: (defaults.threshold > 0).then_some(rule.threshold),
+        window_ms: (defaults.window_ms > 0).then_some(rule.window_ms),
+        factor: (defaults.factor > 0).then_some(rule.factor),
+        learning_ms: (defaults.learning_ms > 0).then_some(rule.learning_ms),
+        actions: words(&rule.actions),
+        duration_ms: rule.duration_ms,
+        reads_per_minute: rule.reads_per_minute,
+        escalate_after_ms: rule.escalate_after_ms,
+        escalate_actions: words(&rule.escalate_actions),
+        allowed_actions: words(rule.kind.allowed_actions()),
+        updated_at_ms: rule.updated.as_ms(),
+    }
+}
+
+fn show_silence(silence: &Silence) -> v1::DetectionSilence {
+    v1::DetectionSilence {
+        id: silence.id,
+        rule: silence.rule.word().to_owned(),
+        principal: silence.principal.clone(),
+        secrets: silence.secrets.clone(),
+        reason: silence.reason.clone(),
+        created_by: silence.created_by.to_string(),
+        ends_at_ms: silence.ends.as_ms(),
+    }
+}
+
+fn show_canary(state: &State, canary: &Canary) -> v1::Canary {
+    let secret = state.environment(&canary.environment).ok().and_then(|home| home.secret_by_id(canary.secret));
+    v1::Canary {
+        environment: canary.environment.to_string(),
+        path: secret.map(|secret| secret.path.to_string()).unwrap_or_default(),
+        created_by: canary.created_by.to_string(),
+        created_at_ms: canary.created.as_ms(),
+    }
+}
