@@ -9,6 +9,7 @@ pub(crate) mod cert_role;
 pub(crate) mod cluster;
 pub(crate) mod connection;
 pub(crate) mod creds;
+pub(crate) mod detect;
 pub(crate) mod drill;
 pub(crate) mod environment;
 pub(crate) mod expiry;
@@ -28,6 +29,7 @@ pub(crate) mod policy;
 pub(crate) mod posture;
 pub(crate) mod program;
 pub(crate) mod promote;
+pub(crate) mod protect;
 pub(crate) mod role;
 pub(crate) mod rotate;
 pub(crate) mod rule;
@@ -137,6 +139,12 @@ pub(crate) enum Command {
     /// Show and acknowledge alerts, and set where they are sent.
     #[command(subcommand)]
     Alert(alert::Command),
+    /// Detect abuse: rules, canaries, silences, and a replay of the past.
+    #[command(subcommand)]
+    Detect(detect::Command),
+    /// List and lift protective measures, such as suspensions.
+    #[command(subcommand)]
+    Protect(protect::Command),
     /// Copy values from one environment to another, with approvals.
     #[command(subcommand)]
     Promote(promote::Command),
@@ -227,6 +235,8 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Snapshot(command) => command.run(session).await,
         Command::Drill(command) => command.run(session).await,
         Command::Alert(command) => command.run(session).await,
+        Command::Detect(command) => command.run(session).await,
+        Command::Protect(command) => command.run(session).await,
         Command::Promote(command) => command.run(session).await,
         Command::Pipeline(command) => command.run(session).await,
         Command::BreakGlass(command) => command.run(session).await,

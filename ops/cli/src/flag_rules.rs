@@ -41,6 +41,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("alert sink put", &["events-url"], &["pagerduty"], "without --pagerduty"),
     needs("break-glass activate", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
     needs("break-glass request", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
+    needs("detect replay", &["threshold", "window", "factor", "learning"], &["rule"], "without --rule"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
     needs("login", &["password-file", "code"], &["user"], "without a user name"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),

@@ -1,0 +1,97 @@
+//! `holdfast detect silence`, `silences` and `unsilence`.
+
+use clap::{Args, builder::NonEmptyStringValueParser};
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use super::rules::{RULES, fetch};
+use crate::{
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast detect silence volume --principal machine/importer --for 4h --reason migration
+  holdfast detect silence secret-reads --secrets 'production:shared/*' --for 365d --reason 'every pod reads these'
+  holdfast detect silence distinct-secrets --principal machine/backup --for 90d --reason 'nightly export'";
+
+/// A silence.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Silence {
+    /// The rule.
+    #[arg(value_parser = RULES)]
+    rule: String,
+    /// Only this principal; * stands for any text [default: all].
+    #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
+    principal: Option<String>,
+    /// Only these secrets; * stands for any text [default: all].
+    #[arg(long, value_name = "ENVIRONMENT:PATH", value_parser = NonEmptyStringValueParser::new())]
+    secrets: Option<String>,
+    /// How long it lasts, at most 366d [default: 24h].
+    #[arg(long = "for", value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    duration: Option<u64>,
+    /// Why, for the audit log and the list of silences.
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+}
+
+impl Silence {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let rule = self.rule;
+        let request = v1::SilenceDetectionRequest {
+            rule: rule.clone(),
+            principal: self.principal.unwrap_or_default(),
+            secrets: self.secrets.unwrap_or_default(),
+            duration_ms: self.duration.unwrap_or(0),
+            reason: self.reason,
+        };
+        let silence = session.client().await?.detection().silence(request).await.doing(|| format!("silence the rule {rule}"))?;
+        let (id, end) = (silence.id, time::local(silence.ends_at_ms));
+        session.out.done(
+            &document(&silence),
+            &format!("silenced the rule {rule} until {end}; `holdfast detect unsilence {id}` ends that"),
+        )
+    }
+}
+
+pub(super) async fn list(session: &Session) -> Result<(), Failure> {
+    let silences = fetch(&session.client().await?).await?.silences;
+    let pattern = |text: &str| if text.is_empty() { "*".to_owned() } else { text.to_owned() };
+    let row = |silence: &v1::DetectionSilence| {
+        let (principal, secrets, ends) =
+            (pattern(&silence.principal), pattern(&silence.secrets), time::local(silence.ends_at_ms));
+        [
+            silence.id.to_string(),
+            silence.rule.clone(),
+            principal,
+            secrets,
+            ends,
+            silence.created_by.clone(),
+            silence.reason.clone(),
+        ]
+    };
+    let documents: Vec<_> = silences.iter().map(document).collect();
+    let titles = ["ID", "RULE", "PRINCIPAL", "SECRETS", "ENDS", "BY", "REASON"];
+    session.out.show(&json!({ "silences": documents }), |out| table::rows(out, &titles, silences.iter().map(row)))
+}
+
+pub(super) async fn end(session: &Session, id: u64) -> Result<(), Failure> {
+    let done = session.client().await?.detection().unsilence(v1::UnsilenceDetectionRequest { id }).await;
+    let done = done.doing(|| format!("end silence {id}"))?;
+    session.out.done(&json!({ "id": id, "index": done.index }), &format!("ended silence {id}"))
+}
+
+fn document(silence: &v1::DetectionSilence) -> Value {
+    json!({
+        "id": silence.id,
+        "rule": silence.rule,
+        "principal": silence.principal,
+        "secrets": silence.secrets,
+        "reason": silence.reason,
+        "created_by": silence.created_by,
+        "ends_at": time::utc(silence.ends_at_ms),
+    })
+}

@@ -1,0 +1,118 @@
+//! `holdfast protect`: the measures that detection rules have imposed.
+
+use clap::Subcommand;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use crate::{
+    exit::{Doing, Exit, Failure},
+    numbers,
+    output::{table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast protect lift 57 --reason 'planned migration'
+  holdfast protect lift --principal machine/importer
+
+The principal's counts start again. If it goes on, the rule matches again: `holdfast detect silence` prevents that.";
+
+/// Protective measures.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// List active measures, the newest first.
+    #[command(after_help = "Examples:\n  holdfast protect list\n  holdfast protect list --all")]
+    List {
+        /// Also list those that have ended or were lifted.
+        #[arg(long)]
+        all: bool,
+    },
+    /// End a measure now.
+    #[command(after_help = EXAMPLES)]
+    Lift {
+        /// The id of the measure.
+        #[arg(value_parser = numbers::id, required_unless_present = "principal", conflicts_with = "principal")]
+        id: Option<u64>,
+        /// Lift every active measure that this principal has caused.
+        #[arg(long, value_name = "NAME")]
+        principal: Option<String>,
+        /// Why, for the audit log.
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::List { all } => list(session, all).await,
+            Command::Lift { id, principal, reason } => lift(session, id, principal, reason.unwrap_or_default()).await,
+        }
+    }
+}
+
+async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>, Failure> {
+    let listed = client.protection().list(v1::ListMeasuresRequest { include_ended }).await;
+    Ok(listed.doing(|| "list the protective measures".to_owned())?.measures)
+}
+
+async fn list(session: &Session, all: bool) -> Result<(), Failure> {
+    let measures = fetch(&session.client().await?, all).await?;
+    let row = |measure: &v1::Measure| {
+        let action = match measure.action.as_str() {
+            "seal" => format!("seal {}", measure.environment),
+            "rate-limit" => format!("rate-limit {}/min", measure.reads_per_minute),
+            "rotate" => format!("rotate ({} started, {} not possible)", measure.rotated, measure.not_rotated),
+            other => other.to_owned(),
+        };
+        let state = if measure.lifted_by.is_empty() { measure.state.clone() } else { format!("lifted by {}", measure.lifted_by) };
+        let (id, ends, alert) = (measure.id.to_string(), time::relative(measure.ends_at_ms), measure.alert.to_string());
+        [id, action, measure.principal.clone(), measure.rule.clone(), state, ends, alert, measure.text.clone()]
+    };
+    let titles = ["ID", "MEASURE", "PRINCIPAL", "RULE", "STATE", "ENDS", "ALERT", "FINDING"];
+    session.out.show(&documents(&measures), |out| table::rows(out, &titles, measures.iter().map(row)))
+}
+
+async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, reason: String) -> Result<(), Failure> {
+    let (client, mut ids) = (session.client().await?, Vec::from_iter(id));
+    if let Some(principal) = principal {
+        ids.extend(
+            fetch(&client, false).await?.iter().filter(|measure| measure.principal == principal).map(|measure| measure.id),
+        );
+        if ids.is_empty() {
+            let failure = Failure::new(Exit::NotFound, "nothing was lifted", format!("{principal} has no active measure"));
+            return Err(failure.next("run `holdfast protect list` to see the active measures"));
+        }
+    }
+    let mut lifted = Vec::new();
+    for id in ids {
+        let request = v1::LiftMeasureRequest { id, reason: reason.clone() };
+        lifted.push(client.protection().lift(request).await.doing(|| format!("lift measure {id}"))?);
+    }
+    let named: Vec<_> = lifted.iter().map(|measure| format!("measure {} ({})", measure.id, measure.action)).collect();
+    session.out.done(&documents(&lifted), &format!("lifted {}", named.join(", ")))
+}
+
+fn documents(measures: &[v1::Measure]) -> Value {
+    let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+    let document = |measure: &v1::Measure| {
+        json!({
+            "id": measure.id,
+            "action": measure.action,
+            "rule": measure.rule,
+            "principal": measure.principal,
+            "environment": text(&measure.environment),
+            "state": measure.state,
+            "text": measure.text,
+            "alert": measure.alert,
+            "started_at": time::utc(measure.started_at_ms),
+            "ends_at": time::utc(measure.ends_at_ms),
+            "lifted_by": text(&measure.lifted_by),
+            "reads_per_minute": measure.reads_per_minute,
+            "rotated": measure.rotated,
+            "not_rotated": measure.not_rotated,
+        })
+    };
+    json!({ "measures": measures.iter().map(document).collect::<Vec<_>>() })
+}
