@@ -47,10 +47,6 @@ where
 ///
 /// # Errors
 /// The refusal, or why there is no outcome.
-/// Submits one step under the name of its task.
-///
-/// # Errors
-/// Why it was refused, or has no outcome.
 pub async fn submit(engine: &Engine, name: &str, step: AreaUpkeep) -> Result<(), String> {
     let command = Command::Upkeep(Box::new(Upkeep::Area(step)));
     let (decided, _) = engine.submit_own(name, command, STEP_TIMEOUT).await.map_err(|lost| lost.to_string())?;
