@@ -8,6 +8,7 @@ mod journal;
 mod log;
 mod names;
 mod peers;
+mod proofs;
 mod records;
 mod references;
 mod requests;
@@ -52,6 +53,7 @@ pub(crate) const ALL: &[Target] = &[
     target("shares", seals::shares, seals::share_texts, PLAIN),
     target("sealed-blobs", seals::blobs, seals::blob_seeds, PLAIN),
     target("journal-bundle", tools::bundle, tools::bundles, PLAIN),
+    target("proofs", proofs::run, proofs::seeds, PLAIN),
     target("dotenv", tools::dotenv, tools::dotenvs, PLAIN),
     target("documents", tools::trees, tools::tree_texts, BOUNDED),
     target("references", references::run, references::seeds, PLAIN),

@@ -9,6 +9,7 @@ use crate::{
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
     ("proto-record", Some(&[])),
+    ("proto-proof", Some(&["proto-record", "storage-crypto"])),
     ("proto-text", Some(&[])),
     ("proto-client", Some(&["proto", "proto-text"])),
     ("storage-crypto", Some(&[])),
@@ -54,6 +55,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "node-areas",
         Some(&[
             "proto",
+            "proto-proof",
             "proto-record",
             "proto-text",
             "storage",
@@ -87,7 +89,19 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         ]),
     ),
     ("ops-scan", Some(&[])),
-    ("ops-cli", Some(&["proto", "proto-client", "proto-record", "proto-text", "storage-backup", "storage-crypto", "ops-scan"])),
+    (
+        "ops-cli",
+        Some(&[
+            "proto",
+            "proto-client",
+            "proto-proof",
+            "proto-record",
+            "proto-text",
+            "storage-backup",
+            "storage-crypto",
+            "ops-scan",
+        ]),
+    ),
     ("ops-xtask", Some(&[])),
     ("chaos-history", Some(&["proto-record"])),
     ("chaos-rig", Some(&["proto-client", "proto-record", "chaos-history"])),
