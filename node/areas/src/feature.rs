@@ -5,7 +5,7 @@ use axum::http::HeaderMap;
 use futures::future::BoxFuture;
 use node_core::backups::Saving;
 use node_core::clock::Clock;
-use node_core::config::{BackupConfig, UiConfig};
+use node_core::config::{BackupConfig, CheckpointsConfig, UiConfig};
 use node_domain::State;
 use node_domain::ids::Stamp;
 use node_services::counted::Metric;
@@ -15,6 +15,7 @@ use node_services::request::grpc::Routes;
 use raft::Replica;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
+use storage_crypto::signing::Signer;
 
 /// Runs on every node and is dropped when the node stops. Work for the leader alone uses `run_periodically`.
 pub type BackgroundTask = BoxFuture<'static, ()>;
@@ -28,6 +29,10 @@ pub struct FeatureContext {
     pub replica: Replica,
     /// The node's clock, which tests and simulations replace.
     pub clock: Arc<dyn Clock>,
+    /// When checkpoints of the journal are signed, and where they are published.
+    pub checkpoints: CheckpointsConfig,
+    /// This node's key for them.
+    pub checkpoint_signer: Arc<Signer>,
     /// The settings of the web UI.
     pub ui: UiConfig,
 }

@@ -12,6 +12,7 @@ mod feature;
 mod pipelines;
 mod posture;
 mod protection;
+mod proofs;
 mod scan;
 mod ssh;
 pub mod web;
@@ -36,6 +37,7 @@ const FEATURES: &[Registration] = &[
     register::<audit_streams::AuditStreams>(),
     register::<posture::Posture>(),
     register::<protection::Protection>(),
+    register::<proofs::Proofs>(),
 ];
 
 /// The metrics of all features.

@@ -12,9 +12,9 @@ pub use issuing::{add_names, renew, renew_for};
 
 use crate::bootstrap::{self, Bootstrap};
 use crate::config::{
-    AdvertiseConfig, BackupConfig, Config, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig, LoginConfig,
-    NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig, TlsConfig, UiConfig,
-    VaultConfig,
+    AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
+    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig,
+    TlsConfig, UiConfig, VaultConfig,
 };
 use crate::engine::Sealing;
 use crate::engine::sealing::new_token;
@@ -355,6 +355,7 @@ fn settings(node: &NodePlan) -> Config {
         outgoing: OutgoingConfig::default(),
         backup: BackupConfig::default(),
         journal: JournalConfig::default(),
+        checkpoints: CheckpointsConfig::default(),
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
         ui: UiConfig::default(),

@@ -26,6 +26,7 @@ use storage::journal_index::{CHAPTER_RECORDS, IndexKeeper, IndexOptions, Journal
 use storage::wal::{Wal, WalOptions};
 use storage::{DataDirLock, Identity, Owner, Recovered};
 use storage_crypto::key::Key;
+use storage_crypto::signing::Signer;
 
 /// What belongs to this node before it talks to anybody.
 pub struct Local {
@@ -36,6 +37,13 @@ pub struct Local {
     pub identity_key: Key,
     pub(crate) storage_key: Key,
     pub custody: Arc<Custody>,
+}
+
+impl Local {
+    /// The key with which this node signs checkpoints. It is derived from the node's storage key, so it is in no snapshot or backup.
+    pub fn checkpoint_signer(&self) -> Signer {
+        Signer::derive(&self.storage_key, "holdfast/v1/journal/checkpoint", &self.owner.cluster)
+    }
 }
 
 /// The opened stores of a node, at the state of its newest snapshot.

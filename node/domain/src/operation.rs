@@ -18,6 +18,8 @@ mod pki;
 #[macro_use]
 mod posture;
 #[macro_use]
+mod proofs;
+#[macro_use]
 mod protection;
 #[macro_use]
 mod scan;
@@ -47,7 +49,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

@@ -16,6 +16,7 @@ use node_core::journal_index;
 use node_core::leadership;
 use node_core::lost_log;
 use node_core::members::{self, greetings::Greetings, silence::Silence};
+use node_core::opening::Local;
 use node_services::counted;
 use node_services::health::Health;
 use node_services::request::{ServiceContext, refusals};
@@ -143,14 +144,20 @@ pub(super) fn start_managers(
 /// Creates the features of `node-areas`, and starts their background tasks.
 pub(super) fn start_features(
     config: &Config,
-    ambient: &Ambient,
+    (ambient, local): (&Ambient, &Local),
     replica: &Replica,
     services: &Arc<ServiceContext>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) -> Arc<Features> {
-    let context =
-        FeatureContext { services: services.clone(), replica: replica.clone(), clock: ambient.clock.clone(), ui: config.ui };
+    let context = FeatureContext {
+        services: services.clone(),
+        replica: replica.clone(),
+        clock: ambient.clock.clone(),
+        checkpoints: config.checkpoints.clone(),
+        checkpoint_signer: Arc::new(local.checkpoint_signer()),
+        ui: config.ui,
+    };
     let features = Features::new(&context);
     for task in features.tasks() {
         until(stop, tasks, task);

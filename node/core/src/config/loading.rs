@@ -70,7 +70,7 @@ impl Config {
 
     /// Optional settings that are empty count as not set. An empty path would otherwise mean the directory of the settings file.
     fn leave_out_what_is_empty(&mut self) {
-        let Config { listen, advertise, tls, seal, outgoing, journal, backup, telemetry, .. } = self;
+        let Config { listen, advertise, tls, seal, outgoing, journal, backup, checkpoints, telemetry, .. } = self;
         let texts = [
             &mut listen.health,
             &mut advertise.client,
@@ -84,6 +84,8 @@ impl Config {
             &mut outgoing.proxy,
             &mut outgoing.no_proxy,
             &mut backup.to,
+            &mut checkpoints.to,
+            &mut checkpoints.webhook,
             &mut telemetry.otlp,
         ];
         for text in texts {
@@ -112,7 +114,7 @@ impl Config {
         for path in paths {
             *path = found_from(settings, path);
         }
-        if let Some(to) = self.backup.to.as_mut().filter(|to| !to.contains("://")) {
+        for to in [&mut self.backup.to, &mut self.checkpoints.to].into_iter().flatten().filter(|to| !to.contains("://")) {
             *to = found_from(settings, Path::new(&*to)).to_string_lossy().into_owned();
         }
         let optional = [
@@ -173,6 +175,7 @@ impl Config {
         self.telemetry.check()?;
         self.ui.check()?;
         self.backup.check()?;
+        self.checkpoints.check()?;
         self.login.check()
     }
 }

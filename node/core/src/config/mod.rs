@@ -1,6 +1,7 @@
 //! Settings: from a file, then the environment, then flags, each over the one before. Every error names the key.
 
 mod backup;
+mod checkpoints;
 mod journal;
 mod loading;
 mod log_level;
@@ -15,6 +16,7 @@ mod ui;
 mod vault;
 
 pub use backup::BackupConfig;
+pub use checkpoints::CheckpointsConfig;
 pub use journal::JournalConfig;
 pub use loading::ConfigError;
 pub use log_level::check_level;
@@ -73,6 +75,9 @@ pub struct Config {
     /// How long records of the journal (audit log) stay on the nodes, and where they are copied. Use the same values on all nodes.
     #[serde(default, skip_serializing_if = "JournalConfig::is_default")]
     pub journal: JournalConfig,
+    /// Signed checkpoints of the journal (audit log). Use the same values on all nodes.
+    #[serde(default, skip_serializing_if = "CheckpointsConfig::is_default")]
+    pub checkpoints: CheckpointsConfig,
     /// Background integrity checks of the disk, which find damage before the data is needed.
     #[serde(default)]
     pub scrub: ScrubConfig,

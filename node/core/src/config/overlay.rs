@@ -3,9 +3,9 @@
 //! `HOLDFAST_LISTEN_CLIENT` and `--set listen.client=…` mean the key `client` of the table `listen`.
 
 use super::{
-    AdvertiseConfig, BackupConfig, Config, ConfigError, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
-    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig,
-    TlsConfig, UiConfig, VaultConfig,
+    AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, ConfigError, JournalConfig, KeysConfig, LimitsConfig, ListenConfig,
+    LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig,
+    TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
 };
 use std::collections::BTreeMap;
 use storage_backup::{bare_value, is_of_a_service};
@@ -123,6 +123,7 @@ fn every_key() -> Table {
         outgoing: OutgoingConfig { ca: Some(text().into()), proxy: Some(text()), no_proxy: Some(text()) },
         backup: BackupConfig { to: Some(text()), ..BackupConfig::default() },
         journal: JournalConfig::default(),
+        checkpoints: CheckpointsConfig { every_ms: 0, to: Some(text()), webhook: Some(text()) },
         scrub: ScrubConfig::default(),
         vault: VaultConfig::default(),
         ui: UiConfig::default(),

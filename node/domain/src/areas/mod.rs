@@ -16,6 +16,7 @@ mod plumbing;
 pub mod pki;
 pub mod posture;
 pub mod protection;
+pub mod proofs;
 pub mod scan;
 pub mod ssh;
 pub mod transit;
@@ -43,6 +44,7 @@ macro_rules! each_area {
             AuditStreams audit_streams: audit_streams::AuditStreams;
             Posture posture: posture::Posture;
             Protection protection: protection::Protection;
+            Proofs proofs: proofs::Proofs;
         }
     };
 }

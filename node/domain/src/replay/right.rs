@@ -120,6 +120,7 @@ impl Asked {
             | Operation::RuleCheck => in_system(environment),
             // The record says what was asked, which is no path.
             operation if operation.is_of_journal() => in_system(""),
+            Operation::AuditProve | Operation::AuditReport => in_system(""),
             Operation::KeyRotateSystem => in_system("system"),
             Operation::AlertTest => in_system("test"),
             // One record for many secrets, or for many leases.

@@ -38,6 +38,10 @@ impl Asked for v1::SignSshKeyRequest {
     }
 }
 
+convert::asked_of_system! {
+    v1::CreateCheckpointRequest, v1::GetCheckpointRequest, v1::GetCheckpointKeysRequest, v1::ProveRequest, v1::ProveConsistencyRequest,
+    v1::SummarizeRequest, v1::RecordReportRequest,
+}
 convert::asked_of_system! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
 convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
 convert::asked_of_system! {

@@ -9,6 +9,7 @@ pub(super) mod pipelines;
 mod pki;
 pub(super) mod posture;
 pub(crate) mod protection;
+mod proofs;
 mod scan;
 mod ssh;
 mod transit;
@@ -51,6 +52,7 @@ pub(super) fn permit_again(desk: &Desk<'_>, command: &AreaCommand) -> Result<(),
         AreaCommand::Pipelines(command) => return pipelines::permit(desk, command),
         AreaCommand::Pki(command) => return pki::permit_again(desk, command),
         AreaCommand::Posture(command) => return posture::permit(desk, command),
+        AreaCommand::Proofs(_) => return proofs::permit(desk),
         AreaCommand::Scan(command) => return scan::permit(desk, command),
         // Callers revoke their own passwords without any right, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),

@@ -25,6 +25,7 @@ mod pki;
 mod policies;
 mod posture;
 mod protection;
+mod proofs;
 mod quoting;
 mod reading;
 mod receipts;
@@ -58,4 +59,5 @@ const AREAS: &[matrix::OfArea] = &[
     audit_streams::of_operation,
     posture::of_operation,
     protection::of_operation,
+    proofs::of_operation,
 ];

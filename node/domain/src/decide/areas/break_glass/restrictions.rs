@@ -130,6 +130,7 @@ fn of_operation(operation: Operation) -> Needs {
         | O::CatchUp | O::EnvironmentList | O::TokenLookupSelf | O::TokenList | O::TokenLookup | O::PolicyRead | O::PolicyList
         | O::RoleRead | O::RoleList | O::PolicyTest | O::PolicySimulate | O::AuditQuery | O::AuditTail | O::AuditExport
         | O::AuditHead | O::AuditReaders | O::AuditSeen | O::AuditTotals | O::ClusterStatus | O::KeyStatus | O::UserList
+        | O::AuditCheckpoint | O::AuditCheckpointRead | O::AuditKeys | O::AuditProve | O::AuditSummary | O::AuditReport
         | O::UserRead | O::MachineList | O::MachineSecretIds | O::CertRoleList | O::IssuerList | O::AlertList | O::SinkList
         | O::PromotionRead | O::RuleList | O::RuleCheck | O::SnapshotList | O::ConnectionList | O::ScheduleList
         | O::RotationStatus | O::CredsRoleList | O::LeaseList | O::TransitRead | O::TransitList | O::EntityRead | O::GroupRead

@@ -1,0 +1,208 @@
+//! Requests checkpoints, on demand and on the schedule, and converts the state to the public formats.
+
+use super::metrics;
+use crate::feature::FeatureContext;
+use node_core::engine::View;
+use node_core::status::Refused;
+use node_domain::State;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::proofs::{ProofsUpkeep, SignedCheckpoint};
+use node_domain::command::{Command, Upkeep};
+use node_domain::ids::{Revision, Stamp};
+use node_domain::operation::Operation;
+use parking_lot::Mutex;
+use proto_proof::{Checkpoint, KeyFile, NodeKey, Origin, Quorum, TreeHead};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a call waits for a checkpoint. It is below the default deadline, so that the caller learns why there is none.
+const WAIT: Duration = Duration::from_secs(4);
+const POLL: Duration = Duration::from_millis(10);
+/// How long a call waits for the first signature of the remaining voters, so that the key file is complete.
+const KEYS_WAIT: Duration = Duration::from_secs(2);
+const SCHEDULE_PERIOD: Duration = Duration::from_secs(1);
+/// After a restore, the schedule gives earlier records this long to be reattached before it begins a tree without them.
+const REATTACH_MS: u64 = 5 * 60_000;
+
+/// What the handlers and the background tasks share.
+pub(super) struct Checkpoints {
+    pub(super) context: FeatureContext,
+    /// Why signing or publishing fails on this node, by task.
+    pub(super) problems: Mutex<BTreeMap<&'static str, String>>,
+    /// Concurrent calls share a round.
+    requesting: tokio::sync::Semaphore,
+}
+
+impl Checkpoints {
+    pub(super) fn new(context: FeatureContext) -> Checkpoints {
+        Checkpoints { context, problems: Mutex::default(), requesting: tokio::sync::Semaphore::new(1) }
+    }
+
+    /// Remembers how a task's last attempt ended, and logs a failure once.
+    pub(super) fn note(&self, task: &'static str, result: Result<(), String>) {
+        let mut problems = self.problems.lock();
+        match result {
+            Ok(()) => drop(problems.remove(task)),
+            Err(why) => {
+                if problems.insert(task, why.clone()).is_none() {
+                    tracing::warn!(task, why, "a checkpoint task failed; it will be retried");
+                }
+            }
+        }
+    }
+
+    pub(super) fn now(&self, state: &State) -> Stamp {
+        state.stamp().max(self.context.clock.now())
+    }
+
+    pub(super) async fn submit(&self, upkeep: ProofsUpkeep) -> Result<(), Refused> {
+        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Proofs(upkeep))));
+        let (decided, _) = self.context.services.submit_own("checkpoints", command, SUBMIT_TIMEOUT).await?;
+        Ok(decided.answer.map(drop)?)
+    }
+
+    /// A view in which a checkpoint covers `record`, which must exist. Requests rounds as needed.
+    pub(super) async fn cover(&self, record: u64) -> Result<Arc<View>, Refused> {
+        let deadline = Instant::now() + WAIT;
+        loop {
+            let view = self.context.services.view();
+            if covering(&view.state, record).is_some() {
+                return Ok(view);
+            }
+            let first = self.first_record(&view.state)?;
+            if record < first {
+                return Err(Refused::unavailable(format!(
+                    "record {record} is from before a restore, and this cluster's journal starts at record {first}: it can be proven \
+                     once earlier records have been reattached from the backup store"
+                )));
+            }
+            if Instant::now() > deadline {
+                return Err(Refused::aborted(
+                    "the checkpoint is not signed yet: the first one of a large journal takes a while, and each needs a majority of \
+                     the voters; try again",
+                ));
+            }
+            self.request(first).await?;
+            sleep(POLL).await;
+        }
+    }
+
+    /// Waits briefly while the newest round lacks a voter that has never signed.
+    pub(super) async fn await_keys(&self) -> Arc<View> {
+        let deadline = Instant::now() + KEYS_WAIT;
+        loop {
+            let view = self.context.services.view();
+            if missing_keys(&view.state).is_empty() || Instant::now() > deadline {
+                return view;
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Begins a round unless one is open.
+    async fn request(&self, first: u64) -> Result<(), Refused> {
+        let Ok(_turn) = self.requesting.try_acquire() else { return Ok(()) };
+        let round_id = |view: &View| view.state.areas().proofs.round().map(|round| round.id);
+        let view = self.context.services.view();
+        if view.state.is_signing_checkpoint(first, self.now(&view.state)) {
+            return Ok(());
+        }
+        let requested = self.submit(ProofsUpkeep::Request { first }).await;
+        // Another node may have been faster.
+        if round_id(&self.context.services.view()) == round_id(&view) { requested } else { Ok(()) }
+    }
+
+    /// The first record of the tree to extend: the longest tree that this node has the records for.
+    fn first_record(&self, state: &State) -> Result<u64, Refused> {
+        let oldest = self.context.services.archive.first_seq();
+        let mut trees = state.areas().proofs.trees();
+        if let Some(tree) = trees.find(|tree| (tree.checkpoint.first..=tree.next_record()).contains(&oldest)) {
+            return Ok(tree.checkpoint.first);
+        }
+        self.check_complete().map(|()| oldest)
+    }
+
+    /// Refuses while this node lacks old records that the cluster has.
+    pub(super) fn check_complete(&self) -> Result<(), Refused> {
+        let (view, oldest) = (self.context.services.view(), self.context.services.archive.first_seq());
+        let state = &view.state;
+        let is_restore = state.recovery().timelines().iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == oldest);
+        if oldest == 1 || is_restore || state.areas().archive.holding(Revision(oldest)).is_some() {
+            return Ok(());
+        }
+        Err(Refused::unavailable(format!(
+            "this node is still fetching the records before {oldest}: try another node, or try again later"
+        )))
+    }
+
+    /// The leader requests a checkpoint every `checkpoints.every_ms`, also while the cluster is idle: a gap then shows an outage.
+    pub(super) async fn request_on_schedule(self: Arc<Self>) {
+        let every_ms = self.context.checkpoints.every_ms;
+        loop {
+            sleep(SCHEDULE_PERIOD).await;
+            let view = self.context.services.view();
+            let (state, now) = (&view.state, self.now(&view.state));
+            metrics::update_gauges(state, now);
+            let is_due = every_ms > 0 && state.areas().proofs.latest().is_none_or(|latest| latest.at.plus_ms(every_ms) <= now);
+            if !is_due || !self.context.replica.leads() || state.check_level(Operation::CheckpointRequested).is_err() {
+                self.note("schedule", Ok(()));
+                continue;
+            }
+            let is_reattaching = |first: u64| {
+                let mut timelines = state.recovery().timelines().iter();
+                timelines.any(|timeline| timeline.after.0 + 1 == first && now < timeline.since.plus_ms(REATTACH_MS))
+            };
+            let requested = match self.first_record(state) {
+                Ok(first) if is_reattaching(first) && state.areas().proofs.tree(first).is_none() => Ok(()),
+                Ok(first) => self.request(first).await,
+                Err(refused) => Err(refused),
+            };
+            if requested.is_err() {
+                // Each refusal is a record.
+                sleep(SUBMIT_TIMEOUT).await;
+            }
+            self.note("schedule", requested.map_err(|refused| refused.to_string()));
+        }
+    }
+}
+
+/// The newest checkpoint that covers a record.
+pub(super) fn covering(state: &State, record: u64) -> Option<&SignedCheckpoint> {
+    let checkpoints = state.areas().proofs.trees().map(|tree| &*tree.checkpoint);
+    checkpoints
+        .filter(|checkpoint| (checkpoint.first..=checkpoint.last()).contains(&record))
+        .max_by_key(|checkpoint| checkpoint.round)
+}
+
+/// The voters of the newest round that have never signed.
+pub(super) fn missing_keys(state: &State) -> Vec<u64> {
+    let proofs = &state.areas().proofs;
+    let voters = proofs.round().into_iter().flat_map(|round| round.voters.iter().copied());
+    voters.filter(|voter| proofs.keys().all(|(node, _)| node != *voter)).collect()
+}
+
+pub(super) fn signed_note(state: &State, checkpoint: &SignedCheckpoint) -> Checkpoint {
+    let cluster = *state.cluster();
+    let origin = Origin { cluster, epoch: checkpoint.epoch.into(), first: checkpoint.first };
+    let signatures = checkpoint.signatures.iter();
+    Checkpoint {
+        head: TreeHead { origin, size: checkpoint.size, root: checkpoint.root },
+        signatures: signatures.map(|one| NodeKey { cluster, node: one.node, public: one.key }.signature(&one.bytes)).collect(),
+    }
+}
+
+pub(super) fn key_file(state: &State) -> KeyFile {
+    let (cluster, proofs) = (*state.cluster(), &state.areas().proofs);
+    let mut quorums: Vec<Quorum> = Vec::new();
+    let mut history = proofs.voters().peekable();
+    while let Some(voters) = history.next() {
+        // Checkpoints from after the point of a restore are not in this state, and stay valid: the last voters of an epoch have no end.
+        let to = history.peek().filter(|next| next.epoch == voters.epoch).map(|_| voters.to);
+        let (needed, nodes) = (voters.nodes.len() as u64 / 2 + 1, voters.nodes.clone());
+        quorums.push(Quorum { needed, epoch: voters.epoch.into(), from: voters.from, to, nodes });
+    }
+    KeyFile { cluster, keys: proofs.keys().map(|(node, public)| NodeKey { cluster, node, public }).collect(), quorums }
+}

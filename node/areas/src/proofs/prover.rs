@@ -1,0 +1,128 @@
+//! Builds proofs from the tile hashes in the state and the records of one or two tiles. Each proof is verified before it is returned.
+
+use super::checkpoints::key_file;
+use super::records::Records;
+use node_core::status::Refused;
+use node_domain::State;
+use node_domain::areas::proofs::{TILE_RECORDS, Tree};
+use node_services::request::ServiceContext;
+use proto_proof::merkle::{self, Hash};
+use proto_proof::{Checkpoint, Consistency, Inclusion, Invalid, KeyFile, TreeHead};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+pub(super) struct Prover<'a> {
+    state: &'a State,
+    keys: KeyFile,
+    records: Records,
+    /// Leaf hashes of the tiles that were read, by their first record and length. A request needs at most one for each proof, and one more.
+    leaves: BTreeMap<(u64, u64), Vec<Hash>>,
+}
+
+impl<'a> Prover<'a> {
+    pub(super) fn new(services: &Arc<ServiceContext>, state: &'a State) -> Prover<'a> {
+        Prover { state, keys: key_file(state), records: Records::new(services), leaves: BTreeMap::new() }
+    }
+
+    pub(super) async fn inclusion(&mut self, record: u64, checkpoint: &Checkpoint) -> Result<Inclusion, Refused> {
+        let (checkpoint, keys) = self.trusted(checkpoint)?;
+        let head = checkpoint.head;
+        if !head.covers(record) {
+            let (first, last) = (head.origin.first, head.last());
+            return Err(Refused::out_of_range(format!("the checkpoint covers records {first} to {last}, not record {record}")));
+        }
+        let index = record - head.origin.first;
+        let path = self.path(&head, merkle::inclusion_ranges(index, head.size)).await?;
+        let proof = Inclusion { leaf: self.records.one(record).await?.to_vec(), index, path, checkpoint, keys };
+        proof.verify(None).map_err(|_| self.mismatch(&head))?;
+        Ok(proof)
+    }
+
+    pub(super) async fn consistency(&mut self, old: &Checkpoint, new: &Checkpoint) -> Result<Consistency, Refused> {
+        let ((old, old_keys), (new, new_keys)) = (self.trusted(old)?, self.trusted(new)?);
+        let (before, after) = (old.head, new.head);
+        if before.origin.first != after.origin.first {
+            return Err(Refused::failed_precondition(format!(
+                "the checkpoints are of different trees, which begin at records {} and {}: a restore lost the records that link them",
+                before.origin.first, after.origin.first
+            )));
+        }
+        if before.origin.epoch > after.origin.epoch || (before.origin == after.origin && before.size > after.size) {
+            return Err(Refused::invalid_argument("the first checkpoint is newer than the second: swap them"));
+        }
+        if before.size > after.size {
+            return Err(self.mismatch(&before));
+        }
+        let path = self.path(&after, merkle::consistency_ranges(before.size, after.size)).await?;
+        let proof = Consistency { path, old, new, keys: [old_keys, new_keys].concat() };
+        proof.verify(None).map_err(|_| self.mismatch(&before))?;
+        Ok(proof)
+    }
+
+    /// The checkpoint with only the signatures of this cluster's nodes, and their keys.
+    fn trusted(&self, checkpoint: &Checkpoint) -> Result<(Checkpoint, Vec<[u8; 32]>), Refused> {
+        let signers = self.keys.verify(checkpoint).map_err(|why| unusable(&why))?;
+        let mut checkpoint = checkpoint.clone();
+        checkpoint.signatures.retain(|signature| signers.iter().any(|key| key.is_named_by(signature)));
+        Ok((checkpoint, signers.iter().map(|key| key.public).collect()))
+    }
+
+    async fn path(&mut self, head: &TreeHead, ranges: Vec<Range<u64>>) -> Result<Vec<Hash>, Refused> {
+        let tree = self.state.areas().proofs.tree(head.origin.first).filter(|tree| tree.checkpoint.size >= head.size);
+        let tree = tree.ok_or_else(|| self.mismatch(head))?;
+        let mut path = Vec::new();
+        for range in ranges {
+            path.push(self.subtree(tree, head.size, range).await?);
+        }
+        Ok(path)
+    }
+
+    /// The hash of a subtree of the first `size` leaves. It lies inside one tile, or consists of whole tiles and perhaps the tail.
+    async fn subtree(&mut self, tree: &Tree, size: u64, range: Range<u64>) -> Result<Hash, Refused> {
+        let whole = range.start / TILE_RECORDS..range.end / TILE_RECORDS;
+        if range.end - range.start < TILE_RECORDS {
+            return self.inside_tile(tree, size, range).await;
+        }
+        let mut hashes: Vec<Hash> = whole.clone().map(|tile| tree.tiles[tile as usize]).collect();
+        if !range.end.is_multiple_of(TILE_RECORDS) {
+            hashes.push(self.inside_tile(tree, size, whole.end * TILE_RECORDS..range.end).await?);
+        }
+        Ok(merkle::root(&hashes))
+    }
+
+    async fn inside_tile(&mut self, tree: &Tree, size: u64, range: Range<u64>) -> Result<Hash, Refused> {
+        let (newest, start) = (&tree.checkpoint, range.start / TILE_RECORDS * TILE_RECORDS);
+        if let Some(tail) = newest.tail.filter(|_| range == (start..newest.size)) {
+            return Ok(tail);
+        }
+        let (first, count) = (newest.first + start, (size - start).min(TILE_RECORDS));
+        if !self.leaves.contains_key(&(first, count)) {
+            let hashes = self.records.hashes(first..first + count).await?;
+            self.leaves.insert((first, count), hashes);
+        }
+        Ok(merkle::root(&self.leaves[&(first, count)][(range.start - start) as usize..(range.end - start) as usize]))
+    }
+
+    /// A signed checkpoint that this node's journal does not lead to.
+    fn mismatch(&self, head: &TreeHead) -> Refused {
+        let mut timelines = self.state.recovery().timelines().iter();
+        match timelines.find(|timeline| u64::from(timeline.epoch) > head.origin.epoch && timeline.after.0 < head.last()) {
+            Some(timeline) => Refused::failed_precondition(format!(
+                "the checkpoint ends at record {}, but the cluster was restored to record {} and has discarded the records after \
+                 that: use an earlier checkpoint",
+                head.last(),
+                timeline.after.0
+            )),
+            None => Refused::data_loss(format!(
+                "this node's journal does not match the signed checkpoint at record {}: keep that checkpoint, and compare the nodes \
+                 with `holdfast audit verify --all-nodes`",
+                head.last()
+            )),
+        }
+    }
+}
+
+pub(super) fn unusable(why: &Invalid) -> Refused {
+    Refused::invalid_argument(format!("the checkpoint cannot be used: {why}"))
+}

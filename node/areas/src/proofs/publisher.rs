@@ -1,0 +1,82 @@
+//! The leader publishes the newest checkpoint to each destination, at least once. A checkpoint commits to all earlier ones, so those
+//! that an outage skipped are not sent later.
+
+use super::checkpoints::{Checkpoints, signed_note};
+use node_core::backups::Place;
+use node_core::config::CheckpointsConfig;
+use node_domain::areas::proofs::{Destination, ProofsUpkeep};
+use node_services::outgoing::{Outgoing, chain};
+use proto_proof::Checkpoint;
+use std::sync::Arc;
+use std::time::Duration;
+
+const PERIOD: Duration = Duration::from_millis(500);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const LATEST: &str = "latest.checkpoint";
+
+/// The destinations that the settings name.
+pub(super) fn destinations(config: &CheckpointsConfig) -> Vec<Destination> {
+    let named = [(Destination::Store, &config.to), (Destination::Webhook, &config.webhook)];
+    named.into_iter().filter(|(_, setting)| setting.is_some()).map(|(destination, _)| destination).collect()
+}
+
+pub(super) async fn publish_checkpoints(checkpoints: Arc<Checkpoints>) {
+    let tasks =
+        destinations(&checkpoints.context.checkpoints).into_iter().map(|destination| publish_to(&checkpoints, destination));
+    futures::future::join_all(tasks).await;
+}
+
+async fn publish_to(checkpoints: &Checkpoints, destination: Destination) {
+    let (context, mut pause) = (&checkpoints.context, PERIOD);
+    let place = Place::new(context.checkpoints.to.clone());
+    loop {
+        tokio::time::sleep(pause).await;
+        let Some((round, note)) = unpublished(checkpoints, destination) else {
+            checkpoints.note(destination.word(), Ok(()));
+            pause = PERIOD;
+            continue;
+        };
+        let sending = async {
+            match destination {
+                Destination::Store => store(&place, &note).await,
+                Destination::Webhook => post(&context.services.outgoing, &context.checkpoints, &note).await,
+            }
+        };
+        let mut sent =
+            tokio::time::timeout(TIMEOUT, sending).await.unwrap_or_else(|_| Err(format!("no answer within {TIMEOUT:?}")));
+        let result = if sent.is_ok() { "ok" } else { "failed" };
+        metrics::counter!("holdfast_checkpoint_publications_total", "destination" => destination.word(), "result" => result)
+            .increment(1);
+        if sent.is_ok() {
+            sent = checkpoints.submit(ProofsUpkeep::Publish { round, destination }).await.map_err(|refused| refused.to_string());
+        }
+        pause = if sent.is_ok() { PERIOD } else { (pause * 2).min(BACKOFF_MAX) };
+        checkpoints.note(destination.word(), sent);
+    }
+}
+
+fn unpublished(checkpoints: &Checkpoints, destination: Destination) -> Option<(u64, Checkpoint)> {
+    let view = checkpoints.context.services.view();
+    let (state, proofs) = (&view.state, &view.state.areas().proofs);
+    // A checkpoint from before a restore may be older than what the destination has.
+    let latest = proofs.latest().filter(|latest| latest.epoch == state.epoch() && !proofs.is_published(latest, destination))?;
+    checkpoints.context.replica.leads().then(|| (latest.round, signed_note(state, latest)))
+}
+
+async fn store(place: &Place, note: &Checkpoint) -> Result<(), String> {
+    let store = place.store().await.map_err(|error| error.to_string())?;
+    let origin = note.head.origin;
+    for name in [&format!("e{}-r{}/{:020}.checkpoint", origin.epoch, origin.first, note.head.last()), LATEST] {
+        store.put_text(name, note.to_string()).await.map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
+
+/// The body is signed, so the receiver needs no shared secret. The URL may contain one, and is in no error.
+async fn post(outgoing: &Outgoing, config: &CheckpointsConfig, note: &Checkpoint) -> Result<(), String> {
+    let request = outgoing.client(|builder| builder)?.post(config.webhook.as_deref().unwrap_or_default());
+    let sent = request.header("content-type", "text/plain; charset=utf-8").body(note.to_string()).send().await;
+    let status = sent.map_err(|error| chain(&error.without_url()))?.status();
+    if status.is_success() { Ok(()) } else { Err(format!("the webhook answered {status}")) }
+}

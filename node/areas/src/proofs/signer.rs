@@ -1,0 +1,131 @@
+//! Every node hashes its own copy of the journal behind the commit path, and signs the root when a round asks for it.
+
+use super::checkpoints::Checkpoints;
+use super::records::{Records, offloaded};
+use node_core::status::Refused;
+use node_domain::State;
+use node_domain::areas::proofs::{NodeSignature, ProofsUpkeep, Round, TILE_RECORDS};
+use proto_proof::merkle::{Hash, root};
+use proto_proof::{Origin, TreeHead};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The pause between two looks at the state, so that a busy node does not wake this task for each commit.
+const PAUSE: Duration = Duration::from_millis(20);
+const RETRY: Duration = Duration::from_secs(2);
+/// Most tiles that are hashed ahead of a round before the task looks at the state again.
+const FOLLOW_TILES: u64 = 16;
+
+pub(super) async fn sign_rounds(checkpoints: Arc<Checkpoints>) {
+    let services = &checkpoints.context.services;
+    let (mut revision, mut tiles) = (services.conduit.published().watch(), Tiles::default());
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        revision.mark_unchanged();
+        let progress = tiles.advance(&checkpoints).await;
+        checkpoints.note("signing", progress.as_ref().map(drop).map_err(Refused::to_string));
+        match progress {
+            Ok(Progress::More) => {}
+            Ok(Progress::Idle) => {
+                if revision.changed().await.is_err() {
+                    return;
+                }
+            }
+            Err(_) => tokio::time::sleep(RETRY).await,
+        }
+    }
+}
+
+enum Progress {
+    Idle,
+    More,
+}
+
+/// The hashes of complete tiles that no checkpoint has yet, by their first record. They are recomputed after a restart.
+#[derive(Default)]
+struct Tiles(BTreeMap<u64, Hash>);
+
+impl Tiles {
+    async fn advance(&mut self, checkpoints: &Checkpoints) -> Result<Progress, Refused> {
+        let services = &checkpoints.context.services;
+        let view = services.view();
+        let (state, proofs) = (&view.state, &view.state.areas().proofs);
+        let Some(round) = proofs.round().filter(|round| round.epoch == state.epoch()).cloned() else { return Ok(Progress::Idle) };
+        let mut records = Records::new(services);
+        if round.awaits(services.node_id) {
+            let (cluster, signed) = (*state.cluster(), signed_tiles(state, &round));
+            // Hashing can take minutes, and a view keeps old state alive.
+            drop(view);
+            let upkeep = self.sign(checkpoints, &mut records, (cluster, &round), signed?).await?;
+            return checkpoints.submit(upkeep).await.map(|()| Progress::More);
+        }
+        let unsigned = proofs.tree(round.first).map_or(round.first, |tree| tree.next_record());
+        self.0 = self.0.split_off(&unsigned);
+        let is_aligned = |start: &&u64| (**start - unsigned).is_multiple_of(TILE_RECORDS);
+        let next = self.0.keys().rev().find(is_aligned).map_or(unsigned, |start| start + TILE_RECORDS);
+        let complete = (state.revision().0 + 1).saturating_sub(next) / TILE_RECORDS;
+        for tile in 0..complete.min(FOLLOW_TILES) {
+            self.hash(&mut records, next + tile * TILE_RECORDS).await?;
+        }
+        Ok(if complete > FOLLOW_TILES { Progress::More } else { Progress::Idle })
+    }
+
+    async fn hash(&mut self, records: &mut Records, start: u64) -> Result<Hash, Refused> {
+        if let Some(hash) = self.0.get(&start) {
+            return Ok(*hash);
+        }
+        let leaves = records.hashes(start..start + TILE_RECORDS).await?;
+        let hash = offloaded(move || root(&leaves)).await?;
+        metrics::counter!("holdfast_checkpoint_hashed_records_total").increment(TILE_RECORDS);
+        self.0.insert(start, hash);
+        Ok(hash)
+    }
+
+    async fn sign(
+        &mut self,
+        checkpoints: &Checkpoints,
+        records: &mut Records,
+        (cluster, round): ([u8; 16], &Round),
+        signed: Signed,
+    ) -> Result<ProofsUpkeep, Refused> {
+        let start = |tile: u64| round.first + tile * TILE_RECORDS;
+        if let Some((count, tail)) = signed.tail
+            && root(&records.hashes(start(round.base)..start(round.base) + count).await?) != tail
+        {
+            return Err(Refused::data_loss("this node's records differ from the previous checkpoint, so it does not sign"));
+        }
+        let mut tiles = Vec::new();
+        for tile in round.base..round.size / TILE_RECORDS {
+            tiles.push(self.hash(records, start(tile)).await?);
+        }
+        let rest = records.hashes(start(round.size / TILE_RECORDS)..round.first + round.size).await?;
+        let tail = (!rest.is_empty()).then(|| root(&rest));
+        let all: Vec<Hash> = signed.tiles.into_iter().chain(tiles.iter().copied()).chain(tail).collect();
+        let root = offloaded(move || root(&all)).await?;
+        let head = TreeHead { origin: Origin { cluster, epoch: round.epoch.into(), first: round.first }, size: round.size, root };
+        let signer = &checkpoints.context.checkpoint_signer;
+        let (node, bytes) = (checkpoints.context.services.node_id, signer.sign(head.to_string().as_bytes()).to_vec());
+        let signature = NodeSignature { node, key: signer.public().0, root, bytes };
+        Ok(ProofsUpkeep::Sign { round: round.id, signature, tiles, tail })
+    }
+}
+
+/// What earlier checkpoints have fixed. A node signs only a tree that extends it.
+#[derive(Default)]
+struct Signed {
+    tiles: Vec<Hash>,
+    /// The number of records after those tiles, and their hash.
+    tail: Option<(u64, Hash)>,
+}
+
+fn signed_tiles(state: &State, round: &Round) -> Result<Signed, Refused> {
+    let Some(tree) = state.areas().proofs.tree(round.first) else { return Ok(Signed::default()) };
+    let checkpoint = &tree.checkpoint;
+    if root(&tree.tiles.iter().copied().chain(checkpoint.tail).collect::<Vec<_>>()) != checkpoint.root {
+        return Err(Refused::data_loss("the stored tree does not match its checkpoint, so this node does not sign"));
+    }
+    // A node that signs late finds the round's own checkpoint here, and states its own root whether that agrees or not.
+    let tail = checkpoint.tail.filter(|_| checkpoint.round != round.id).map(|tail| (checkpoint.size % TILE_RECORDS, tail));
+    Ok(Signed { tiles: tree.tiles.iter().take(round.base as usize).copied().collect(), tail })
+}

@@ -1,0 +1,130 @@
+//! Counts the records of a period by operation and outcome. A report is composed of these counts.
+
+use super::records::{Records, offloaded};
+use bytes::Bytes;
+use node_core::status::Refused;
+use node_domain::operation::Operation;
+use node_services::request::ServiceContext;
+use proto::v1;
+use proto_record::leaf::{Leaf, LeafError, Outcome};
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A page ends after this long, well within the deadline of a call.
+const PAGE_TIME: Duration = Duration::from_secs(2);
+const ACTORS_MAX: usize = 1_000;
+const NEWEST_MAX: usize = 20;
+/// The search for the start of a period stops this close to it. Reading on is cheaper than more probes.
+const SEARCH_RECORDS: u64 = 16_384;
+const DAY_US: u64 = 86_400_000_000;
+
+/// One page of the records up to `head`.
+pub(super) async fn page(
+    services: &Arc<ServiceContext>,
+    request: &v1::SummarizeRequest,
+    head: u64,
+) -> Result<v1::SummarizeResponse, Refused> {
+    let to_us = if request.to_ms == 0 { u64::MAX } else { request.to_ms.saturating_mul(1000) };
+    let mut counts = Counts { period_us: request.from_ms.saturating_mul(1000)..to_us, groups: BTreeMap::new(), is_past: false };
+    let end = if request.to_seq == 0 { head } else { request.to_seq.min(head) } + 1;
+    let (mut records, oldest_seq) = (Records::new(services), services.archive.first_seq());
+    let mut next = match request.from_seq {
+        0 => start_of(&mut records, oldest_seq..end, counts.period_us.start).await?,
+        from_seq => from_seq,
+    };
+    let deadline = Instant::now() + PAGE_TIME;
+    while next < end && !counts.is_past && Instant::now() < deadline {
+        let leaves = records.read(next..end).await?;
+        next += leaves.len() as u64;
+        counts = offloaded(move || counts.add(&leaves).map(|()| counts)).await?.map_err(|error| unreadable(&error))?;
+    }
+    let next_seq = if next < end && !counts.is_past { next } else { 0 };
+    let groups = counts.groups.into_iter().map(|((operation, outcome), group)| group.show(operation, outcome)).collect();
+    Ok(v1::SummarizeResponse { groups, next_seq, oldest_seq, copies: Vec::new() })
+}
+
+/// A record at or shortly before the first one of the period. Times increase along the journal.
+async fn start_of(records: &mut Records, mut range: Range<u64>, from_us: u64) -> Result<u64, Refused> {
+    while from_us > 0 && range.end.saturating_sub(range.start) > SEARCH_RECORDS {
+        let middle = range.start.midpoint(range.end);
+        let leaf = records.one(middle).await?;
+        if Leaf::decode(&leaf).map_err(|error| unreadable(&error))?.stamp_us < from_us {
+            range.start = middle;
+        } else {
+            range.end = middle;
+        }
+    }
+    Ok(range.start)
+}
+
+fn unreadable(error: &LeafError) -> Refused {
+    Refused::data_loss(format!("the journal of this node is damaged: {error}"))
+}
+
+struct Counts {
+    period_us: Range<u64>,
+    groups: BTreeMap<(u16, Outcome), Group>,
+    /// A record after the period has been seen.
+    is_past: bool,
+}
+
+impl Counts {
+    fn add(&mut self, leaves: &[Bytes]) -> Result<(), LeafError> {
+        for leaf in leaves {
+            let leaf = Leaf::decode(leaf)?;
+            self.is_past = leaf.stamp_us >= self.period_us.end;
+            if self.period_us.contains(&leaf.stamp_us) {
+                self.groups.entry((leaf.operation, leaf.outcome)).or_default().add(&leaf);
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct Group {
+    count: u64,
+    days: Vec<v1::DayCount>,
+    actors: HashMap<String, u64>,
+    first: Option<u64>,
+    newest: VecDeque<u64>,
+}
+
+impl Group {
+    fn add(&mut self, leaf: &Leaf<'_>) {
+        self.count += 1;
+        let day = (leaf.stamp_us / DAY_US) as u32;
+        match self.days.last_mut().filter(|last| last.day == day) {
+            Some(last) => last.count += 1,
+            None => self.days.push(v1::DayCount { day, count: 1 }),
+        }
+        if let Some(count) = self.actors.get_mut(leaf.actor) {
+            *count += 1;
+        } else if self.actors.len() < ACTORS_MAX {
+            self.actors.insert(leaf.actor.to_owned(), 1);
+        }
+        self.first.get_or_insert(leaf.seq);
+        if self.newest.len() == NEWEST_MAX {
+            self.newest.pop_front();
+        }
+        self.newest.push_back(leaf.seq);
+    }
+
+    fn show(self, operation: u16, outcome: Outcome) -> v1::RecordGroup {
+        let mut actors: Vec<_> = self.actors.into_iter().map(|(actor, count)| v1::ActorCount { actor, count }).collect();
+        actors.sort_by(|one, other| one.actor.cmp(&other.actor));
+        v1::RecordGroup {
+            operation: Operation::from_number(operation).map_or("unknown", Operation::word).to_owned(),
+            operation_number: operation.into(),
+            outcome: outcome.word().to_owned(),
+            count: self.count,
+            days: self.days,
+            actors,
+            first_seq: self.first.unwrap_or_default(),
+            newest_seqs: self.newest.into(),
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! What callers and nodes ask.
+
+use super::{Destination, Hash, NodeSignature, SUBJECT};
+use crate::areas::Described;
+use crate::operation::Operation;
+use serde::{Deserialize, Serialize};
+
+/// What callers ask. None of it changes the state: the node that answers requests a round if it needs one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProofsCommand {
+    /// A checkpoint that covers this request.
+    Checkpoint,
+    /// The newest checkpoint.
+    ReadCheckpoint,
+    /// The public keys.
+    ReadKeys,
+    /// Inclusion proofs.
+    Prove {
+        /// The records to prove.
+        records: Vec<u64>,
+    },
+    /// A consistency proof.
+    ProveConsistency,
+    /// A page of counts.
+    Summarize,
+    /// Record that a report exists.
+    RecordReport {
+        /// SHA-256 of its manifest.
+        digest: Hash,
+    },
+}
+
+impl Described for ProofsCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        let (operation, subject) = match self {
+            ProofsCommand::Checkpoint => (Operation::AuditCheckpoint, String::new()),
+            ProofsCommand::ReadCheckpoint => (Operation::AuditCheckpointRead, String::new()),
+            ProofsCommand::ReadKeys => (Operation::AuditKeys, String::new()),
+            ProofsCommand::Prove { records } => match records[..] {
+                [record] => (Operation::AuditProve, format!("record {record}")),
+                _ => (Operation::AuditProve, format!("{} records", records.len())),
+            },
+            ProofsCommand::ProveConsistency => (Operation::AuditProve, "consistency".to_owned()),
+            ProofsCommand::Summarize => (Operation::AuditSummary, String::new()),
+            // Verifiers compare this subject, so its form is permanent.
+            ProofsCommand::RecordReport { digest } => {
+                (Operation::AuditReport, digest.iter().fold("sha256:".to_owned(), |text, byte| format!("{text}{byte:02x}")))
+            }
+        };
+        (operation, String::new(), subject)
+    }
+}
+
+/// What nodes ask.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ProofsUpkeep {
+    /// Begin a round over all records so far.
+    Request {
+        /// The first record of the tree.
+        first: u64,
+    },
+    /// A node has hashed the records of a round.
+    Sign {
+        /// The round.
+        round: u64,
+        /// Its signature.
+        signature: NodeSignature,
+        /// The hashes of the complete tiles that the round adds.
+        tiles: Vec<Hash>,
+        /// The hash of the records after them, if there are any.
+        tail: Option<Hash>,
+    },
+    /// A destination has accepted a checkpoint.
+    Publish {
+        /// The round of the checkpoint.
+        round: u64,
+        /// Which destination.
+        destination: Destination,
+    },
+}
+
+impl Described for ProofsUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        let operation = match self {
+            ProofsUpkeep::Request { .. } => Operation::CheckpointRequested,
+            ProofsUpkeep::Sign { .. } => Operation::CheckpointSigned,
+            ProofsUpkeep::Publish { .. } => Operation::CheckpointPublished,
+        };
+        (operation, String::new(), SUBJECT.to_owned())
+    }
+}

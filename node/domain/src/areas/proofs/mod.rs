@@ -1,0 +1,27 @@
+//! Signed checkpoints of the journal, and the upper part of its Merkle tree.
+//!
+//! The state holds one hash per *tile* of [`TILE_RECORDS`] records. So the tree is in every snapshot, and survives archiving, joining and
+//! restoring without files of its own. A checkpoint takes one *round*: a node requests it, each voter hashes its own copy of the new
+//! records and signs the root, and the signature that makes a majority completes it.
+
+mod command;
+mod event;
+mod state;
+
+pub use command::{ProofsCommand, ProofsUpkeep};
+pub use event::ProofsEvent;
+pub use state::{Destination, NodeSignature, Proofs, ProofsRow, Round, SignedCheckpoint, Tree, Voters};
+
+/// A SHA-256 hash.
+pub type Hash = [u8; 32];
+
+/// Records in one tile. A proof reads one tile from the journal. Stored hashes depend on it, so it never changes.
+pub const TILE_RECORDS: u64 = 4_096;
+/// Most tiles that one round adds: 256 KiB of hashes. A longer journal takes several rounds.
+pub const ROUND_TILES_MAX: u64 = 8_192;
+/// Most tiles of one tree: 32 MiB of hashes for 4.3 billion records.
+pub const TREE_TILES_MAX: u64 = 1 << 20;
+/// A round without a majority after this long may be replaced.
+pub const ROUND_TIMEOUT_MS: u64 = 5 * 60_000;
+/// The subject of the records of checkpoints.
+const SUBJECT: &str = "checkpoints";

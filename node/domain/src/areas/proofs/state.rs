@@ -1,0 +1,298 @@
+//! Trees, keys, voters and the current round.
+
+use super::{Hash, ProofsCommand, ProofsEvent, ProofsUpkeep, TILE_RECORDS};
+use crate::areas::Area;
+use crate::ids::{EnvironmentName, Stamp};
+use crate::record::{At, Digest};
+use imbl::{OrdMap, OrdSet, Vector};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// One node's signature of a root hash.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSignature {
+    /// The node.
+    pub node: u64,
+    /// Its Ed25519 public key.
+    pub key: [u8; 32],
+    /// The root that it computed.
+    pub root: Hash,
+    /// The 64 bytes of the signature.
+    pub bytes: Vec<u8>,
+}
+
+/// The collection of signatures for one checkpoint.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Round {
+    /// The newest record when it began.
+    pub id: u64,
+    /// The cluster's epoch then.
+    pub epoch: u32,
+    /// The first record of the tree.
+    pub first: u64,
+    /// The number of records to sign.
+    pub size: u64,
+    /// The number of tiles that earlier checkpoints have signed.
+    pub base: u64,
+    /// The nodes whose signatures count.
+    pub voters: Vec<u64>,
+    /// When it began.
+    pub at: Stamp,
+    /// The signatures so far.
+    pub signatures: Vec<NodeSignature>,
+}
+
+impl Round {
+    /// Whether it still lacks the signature of this node.
+    #[must_use]
+    pub fn awaits(&self, node: u64) -> bool {
+        self.voters.contains(&node) && self.signatures.iter().all(|signature| signature.node != node)
+    }
+}
+
+/// A root hash with the signatures of a majority.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignedCheckpoint {
+    /// The round that produced it.
+    pub round: u64,
+    /// The epoch of that round.
+    pub epoch: u32,
+    /// The first record of the tree.
+    pub first: u64,
+    /// The number of records.
+    pub size: u64,
+    /// Their root hash.
+    pub root: Hash,
+    /// The hash of the records after the last complete tile, if there are any.
+    pub tail: Option<Hash>,
+    /// Exactly a majority, ordered by node.
+    pub signatures: Vec<NodeSignature>,
+    /// The number of voters.
+    pub voters: u32,
+    /// When the majority was reached.
+    pub at: Stamp,
+}
+
+impl SignedCheckpoint {
+    /// The last record that it covers.
+    #[must_use]
+    pub fn last(&self) -> u64 {
+        self.first + self.size - 1
+    }
+}
+
+/// A Merkle tree over consecutive records. There is a second one only after a restore that lost earlier records.
+#[derive(Clone, Debug)]
+pub struct Tree {
+    /// Its newest checkpoint.
+    pub checkpoint: Arc<SignedCheckpoint>,
+    /// The hash of each complete tile of that checkpoint.
+    pub tiles: Vector<Hash>,
+}
+
+impl Tree {
+    /// The first record that is not in a complete tile: a node needs it and all later ones to extend the tree.
+    #[must_use]
+    pub fn next_record(&self) -> u64 {
+        self.checkpoint.first + self.tiles.len() as u64 * TILE_RECORDS
+    }
+}
+
+/// The voters that signed a sequence of checkpoints.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Voters {
+    /// The epoch of those checkpoints.
+    pub epoch: u32,
+    /// The lowest record at which one of them ends.
+    pub from: u64,
+    /// The highest.
+    pub to: u64,
+    /// The nodes.
+    pub nodes: Vec<u64>,
+}
+
+/// Where checkpoints are published. New kinds are added at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Destination {
+    /// A directory or an object store.
+    Store,
+    /// An HTTP endpoint.
+    Webhook,
+}
+
+impl Destination {
+    /// Its name in records and metrics.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Destination::Store => "store",
+            Destination::Webhook => "webhook",
+        }
+    }
+}
+
+/// One row in a snapshot. Tiles follow their checkpoint, in order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum ProofsRow {
+    Round(Arc<Round>),
+    Checkpoint(Arc<SignedCheckpoint>),
+    Tile { first: u64, index: u64, hash: Hash },
+    Key { node: u64, key: [u8; 32] },
+    Voters(Voters),
+    Published { destination: Destination, round: u64 },
+}
+
+/// The part of the state that is about checkpoints.
+#[derive(Clone, Debug, Default)]
+pub struct Proofs {
+    round: Option<Arc<Round>>,
+    /// By their first record.
+    trees: OrdMap<u64, Tree>,
+    keys: OrdSet<(u64, [u8; 32])>,
+    /// Oldest first. It grows only when the voters change.
+    voters: Vector<Voters>,
+    published: OrdMap<Destination, u64>,
+}
+
+impl Proofs {
+    /// The newest round, complete or not. `None` in a cluster that has never asked for a checkpoint.
+    #[must_use]
+    pub fn round(&self) -> Option<&Arc<Round>> {
+        self.round.as_ref()
+    }
+
+    /// The newest round, if it has no majority yet.
+    #[must_use]
+    pub fn open_round(&self) -> Option<&Arc<Round>> {
+        self.round().filter(|round| self.latest().is_none_or(|latest| latest.round != round.id))
+    }
+
+    /// The newest checkpoint.
+    #[must_use]
+    pub fn latest(&self) -> Option<&SignedCheckpoint> {
+        self.trees().map(|tree| &*tree.checkpoint).max_by_key(|checkpoint| checkpoint.round)
+    }
+
+    /// All trees, by their first record.
+    pub fn trees(&self) -> impl Iterator<Item = &Tree> {
+        self.trees.values()
+    }
+
+    /// The tree that begins at this record.
+    #[must_use]
+    pub fn tree(&self, first: u64) -> Option<&Tree> {
+        self.trees.get(&first)
+    }
+
+    /// Every node that has signed, with its key.
+    pub fn keys(&self) -> impl Iterator<Item = (u64, [u8; 32])> + '_ {
+        self.keys.iter().copied()
+    }
+
+    /// The voters over time, oldest first.
+    pub fn voters(&self) -> impl Iterator<Item = &Voters> {
+        self.voters.iter()
+    }
+
+    /// Whether a destination has this checkpoint, or a newer one.
+    #[must_use]
+    pub fn is_published(&self, checkpoint: &SignedCheckpoint, destination: Destination) -> bool {
+        self.published.get(&destination).is_some_and(|round| *round >= checkpoint.round)
+    }
+
+    /// The rows that are not tiles. There are few.
+    fn small_rows(&self) -> impl Iterator<Item = ProofsRow> + '_ {
+        let round = self.round.iter().cloned().map(ProofsRow::Round);
+        round
+            .chain(self.trees().map(|tree| ProofsRow::Checkpoint(tree.checkpoint.clone())))
+            .chain(self.keys().map(|(node, key)| ProofsRow::Key { node, key }))
+            .chain(self.voters().cloned().map(ProofsRow::Voters))
+            .chain(self.published.iter().map(|(&destination, &round)| ProofsRow::Published { destination, round }))
+    }
+
+    fn complete(&mut self, checkpoint: &Arc<SignedCheckpoint>, tiles: &[Hash], digest: &mut Digest) -> Result<(), &'static str> {
+        let round = self.round.clone().filter(|round| round.id == checkpoint.round).ok_or("the round is not the current one")?;
+        self.take(ProofsRow::Checkpoint(checkpoint.clone()));
+        for (index, &hash) in (round.base..).zip(tiles) {
+            let row = ProofsRow::Tile { first: round.first, index, hash };
+            digest.add(Self::ROWS, &row);
+            self.take(row);
+        }
+        let last = checkpoint.last();
+        match self.voters.back_mut().filter(|known| known.epoch == round.epoch && known.nodes == round.voters) {
+            Some(known) => (known.from, known.to) = (known.from.min(last), known.to.max(last)),
+            None => self.voters.push_back(Voters { epoch: round.epoch, from: last, to: last, nodes: round.voters.clone() }),
+        }
+        Ok(())
+    }
+}
+
+impl Area for Proofs {
+    type Command = ProofsCommand;
+    type Upkeep = ProofsUpkeep;
+    type Event = ProofsEvent;
+    type Row = ProofsRow;
+
+    const ROWS: u8 = 204;
+
+    fn fold(&mut self, event: &ProofsEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        self.small_rows().for_each(|row| digest.subtract(Self::ROWS, &row));
+        match event {
+            ProofsEvent::Requested(round) => self.round = Some(round.clone()),
+            ProofsEvent::Signed { round, signature } => {
+                self.keys.insert((signature.node, signature.key));
+                if let Some(current) =
+                    self.round.as_mut().filter(|current| current.id == *round && current.awaits(signature.node))
+                {
+                    Arc::make_mut(current).signatures.push(signature.clone());
+                }
+            }
+            ProofsEvent::Completed { checkpoint, tiles } => self.complete(checkpoint, tiles, digest)?,
+            ProofsEvent::Published { round, destination } => {
+                let newest = self.published.get(destination).map_or(*round, |known| *known.max(round));
+                self.published.insert(*destination, newest);
+            }
+        }
+        self.small_rows().for_each(|row| digest.add(Self::ROWS, &row));
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = ProofsRow> + '_ {
+        let tiles = self
+            .trees
+            .iter()
+            .flat_map(|(&first, tree)| (0..).zip(&tree.tiles).map(move |(index, &hash)| ProofsRow::Tile { first, index, hash }));
+        self.small_rows().chain(tiles)
+    }
+
+    fn take(&mut self, row: ProofsRow) {
+        match row {
+            ProofsRow::Round(round) => self.round = Some(round),
+            ProofsRow::Checkpoint(checkpoint) => {
+                let tiles = self.tree(checkpoint.first).map(|tree| tree.tiles.clone()).unwrap_or_default();
+                self.trees.insert(checkpoint.first, Tree { checkpoint, tiles });
+            }
+            ProofsRow::Tile { first, hash, .. } => {
+                if let Some(tree) = self.trees.get_mut(&first) {
+                    tree.tiles.push_back(hash);
+                }
+            }
+            ProofsRow::Key { node, key } => {
+                self.keys.insert((node, key));
+            }
+            ProofsRow::Voters(voters) => self.voters.push_back(voters),
+            ProofsRow::Published { destination, round } => {
+                self.published.insert(destination, round);
+            }
+        }
+    }
+
+    fn new_names<'a>(&self, _event: &'a ProofsEvent) -> Vec<&'a str> {
+        Vec::new()
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,110 @@
+//! Who may ask for proofs, and when signatures make a checkpoint.
+
+use crate::areas::proofs::{
+    Hash, NodeSignature, ProofsCommand, ProofsEvent, ProofsUpkeep, ROUND_TILES_MAX, ROUND_TIMEOUT_MS, Round, SignedCheckpoint,
+    TILE_RECORDS, TREE_TILES_MAX,
+};
+use crate::areas::{AreaEvent, Described};
+use crate::decide::{Answer, Context, Decided, Desk};
+use crate::event::Event;
+use crate::ids::Stamp;
+use crate::operation::Operation;
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use crate::state::State;
+use std::sync::Arc;
+
+pub(super) fn decide(desk: &Desk<'_>, command: &ProofsCommand) -> Decided {
+    permit(desk)?;
+    let (operation, _, subject) = command.describe();
+    Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
+}
+
+/// A proof contains a whole record, so it takes the same permission as an export.
+pub(super) fn permit(desk: &Desk<'_>) -> Result<(), Rejection> {
+    desk.state.check_level(Operation::AuditProve)?;
+    desk.permit_system(Capability::Audit, "").map(drop)
+}
+
+pub(super) fn upkeep(state: &State, context: &Context, upkeep: &ProofsUpkeep) -> Decided {
+    state.check_level(Operation::CheckpointRequested)?;
+    let events = match upkeep {
+        ProofsUpkeep::Request { first } => vec![request(state, *first, context.stamp)?],
+        ProofsUpkeep::Sign { round, signature, tiles, tail } => {
+            if state.members().members().all(|(node, _)| node != signature.node) {
+                return Err(Rejection::invalid(format!("node {} is not a member, so it cannot sign", signature.node)));
+            }
+            let open = state.areas().proofs.open_round().filter(|open| open.id == *round && open.awaits(signature.node));
+            let completed = open.map(|open| complete(open, signature, (tiles, *tail), context.stamp)).transpose()?.flatten();
+            std::iter::once(ProofsEvent::Signed { round: *round, signature: signature.clone() }).chain(completed).collect()
+        }
+        ProofsUpkeep::Publish { round, destination } => {
+            if state.areas().proofs.latest().is_none_or(|latest| latest.round < *round) {
+                return Err(Rejection::not_found("checkpoint", round));
+            }
+            vec![ProofsEvent::Published { round: *round, destination: *destination }]
+        }
+    };
+    Ok((events.into_iter().map(|event| Event::Area(AreaEvent::Proofs(event))).collect(), Answer::Done))
+}
+
+fn request(state: &State, first: u64, now: Stamp) -> Result<ProofsEvent, Rejection> {
+    if state.is_signing_checkpoint(first, now) {
+        return Err(Rejection::invalid("a checkpoint is already being signed"));
+    }
+    let (id, voters) = (state.revision().0, state.voter_ids());
+    if first == 0 || first > id || voters.is_empty() {
+        return Err(Rejection::invalid(format!("no tree can begin at record {first} yet")));
+    }
+    let base = state.areas().proofs.tree(first).map_or(0, |tree| tree.tiles.len() as u64);
+    if base >= TREE_TILES_MAX {
+        return Err(Rejection::Limit(format!("the tree has reached its limit of {} records", TREE_TILES_MAX * TILE_RECORDS)));
+    }
+    let size = (id + 1 - first).min((base + ROUND_TILES_MAX).min(TREE_TILES_MAX) * TILE_RECORDS);
+    let round = Round { id, epoch: state.epoch(), first, size, base, voters, at: now, signatures: Vec::new() };
+    Ok(ProofsEvent::Requested(Arc::new(round)))
+}
+
+/// The completion of the round, if this signature makes a majority for its root.
+fn complete(
+    round: &Round,
+    signature: &NodeSignature,
+    (tiles, tail): (&[Hash], Option<Hash>),
+    at: Stamp,
+) -> Result<Option<ProofsEvent>, Rejection> {
+    if round.base + tiles.len() as u64 != round.size / TILE_RECORDS || tail.is_none() != round.size.is_multiple_of(TILE_RECORDS) {
+        return Err(Rejection::invalid("the hashes do not cover the records of the checkpoint"));
+    }
+    let all = round.signatures.iter().chain([signature]);
+    let mut signatures: Vec<NodeSignature> = all.filter(|other| other.root == signature.root).cloned().collect();
+    if signatures.len() * 2 <= round.voters.len() {
+        return Ok(None);
+    }
+    signatures.sort_by_key(|signature| signature.node);
+    let Round { id, epoch, first, size, .. } = *round;
+    let (root, voters) = (signature.root, round.voters.len() as u32);
+    let checkpoint = SignedCheckpoint { round: id, epoch, first, size, root, tail, signatures, voters, at };
+    Ok(Some(ProofsEvent::Completed { checkpoint: Arc::new(checkpoint), tiles: tiles.to_vec() }))
+}
+
+impl State {
+    /// Whether today's voters are signing the tree that begins at `first`, so that a new round would only delay them.
+    #[must_use]
+    pub fn is_signing_checkpoint(&self, first: u64, now: Stamp) -> bool {
+        self.areas().proofs.open_round().is_some_and(|round| {
+            (round.epoch, round.first) == (self.epoch(), first)
+                && round.voters == self.voter_ids()
+                && now < round.at.plus_ms(ROUND_TIMEOUT_MS)
+        })
+    }
+
+    /// Whether today's voters have signed a checkpoint in this epoch.
+    #[must_use]
+    pub fn has_checkpoint_of_voters(&self) -> bool {
+        self.areas().proofs.voters().last().is_some_and(|voters| voters.epoch == self.epoch() && voters.nodes == self.voter_ids())
+    }
+
+    fn voter_ids(&self) -> Vec<u64> {
+        self.members().members().filter(|(_, member)| member.seat.voter).map(|(node, _)| node).collect()
+    }
+}

@@ -1,0 +1,171 @@
+//! Signatures make a checkpoint when a majority of the voters agree on the root.
+
+use super::*;
+use crate::golden::assert_golden;
+use matrix::samples::Sample;
+use matrix::ways::{Takes, Way};
+use node_domain::areas::proofs::{
+    Destination, NodeSignature, Proofs, ProofsCommand, ProofsEvent, ProofsRow, ProofsUpkeep, ROUND_TIMEOUT_MS, Round,
+    SignedCheckpoint, Voters,
+};
+use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::ids::Stamp;
+use node_domain::members::{Build, MembersUpkeep};
+use node_domain::operation::Operation;
+use node_domain::state::Piece;
+use node_domain::{Command, Event};
+use proto_record::codec::{self, Kind};
+use std::sync::Arc;
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let reveals = |reaches| vec![Way { reaches, takes: Takes::Right(None, "audit") }];
+    let sample = match operation {
+        O::AuditCheckpoint => ask(ProofsCommand::Checkpoint),
+        O::AuditCheckpointRead => ask(ProofsCommand::ReadCheckpoint),
+        O::AuditKeys => ask(ProofsCommand::ReadKeys),
+        O::AuditProve => return Some((ask(ProofsCommand::Prove { records: vec![1] }), reveals("a record of the journal"))),
+        O::AuditSummary => return Some((ask(ProofsCommand::Summarize), reveals("who did what how often"))),
+        O::AuditReport => ask(ProofsCommand::RecordReport { digest: [0xAB; 32] }),
+        O::CheckpointRequested => Sample::Itself(after(vec![], request())),
+        O::CheckpointSigned => Sample::Itself(after(vec![request()], sign(1, 7))),
+        O::CheckpointCompleted => Sample::Itself(after(vec![request(), sign(1, 7)], sign(2, 7))),
+        O::CheckpointPublished => Sample::Itself(after(vec![request(), sign(1, 7), sign(2, 7)], publish())),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
+}
+
+fn ask(command: ProofsCommand) -> Sample {
+    Sample::Asked(Box::new(|world| {
+        members::all_understand(Operation::AuditProve.level())(world);
+        Command::Area(Box::new(AreaCommand::Proofs(command)))
+    }))
+}
+
+/// Nodes 1 to 3 vote, and node 4 is a learner.
+fn cluster() -> Fact {
+    Box::new(|world| {
+        done(members::see(&[(1, "a", true), (2, "b", true), (3, "c", true), (4, "d", false)]))(world);
+        for node in 1..=4 {
+            let build = Build { level: Operation::AuditProve.level(), version: "1".into() };
+            done(Box::new(move |_| Command::Upkeep(Box::new(Upkeep::Members(MembersUpkeep::Announce { node, build })))))(world);
+        }
+    })
+}
+
+fn after(steps: Vec<Request>, last: Request) -> Request {
+    Box::new(|world| {
+        cluster()(world);
+        steps.into_iter().for_each(|step| done(step)(world));
+        last(world)
+    })
+}
+
+fn upkeep(step: impl FnOnce(u64) -> ProofsUpkeep + 'static) -> Request {
+    Box::new(|world| {
+        let round = world.state.areas().proofs.round().map_or(0, |round| round.id);
+        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Proofs(step(round)))))
+    })
+}
+
+fn request() -> Request {
+    upkeep(|_| ProofsUpkeep::Request { first: 1 })
+}
+
+fn signature(node: u64, root: u8) -> NodeSignature {
+    NodeSignature { node, key: [node as u8; 32], root: [root; 32], bytes: vec![5; 64] }
+}
+
+fn sign(node: u64, root: u8) -> Request {
+    upkeep(move |round| ProofsUpkeep::Sign { round, signature: signature(node, root), tiles: Vec::new(), tail: Some([root; 32]) })
+}
+
+fn publish() -> Request {
+    upkeep(|round| ProofsUpkeep::Publish { round, destination: Destination::Store })
+}
+
+/// The nodes in the newest checkpoint after these signatures of one round.
+fn signers(signatures: &[(u64, u8)]) -> Option<Vec<u64>> {
+    let mut world = given([cluster(), done(request())]);
+    for &(node, root) in signatures {
+        world = world.when("nobody", sign(node, root)).then_is_done();
+    }
+    Some(world.state.areas().proofs.latest()?.signatures.iter().map(|signature| signature.node).collect())
+}
+
+#[test]
+fn a_checkpoint_needs_a_majority_of_the_voters_on_one_root() {
+    assert_eq!(signers(&[(3, 7), (1, 7)]), Some(vec![1, 3]));
+    assert_eq!(signers(&[(1, 7)]), None);
+    assert_eq!(signers(&[(1, 7), (1, 7)]), None, "a node counts once");
+    assert_eq!(signers(&[(1, 7), (4, 7)]), None, "a learner does not count");
+    assert_eq!(signers(&[(1, 7), (2, 8)]), None, "the roots differ");
+    assert_eq!(signers(&[(1, 7), (2, 8), (2, 7)]), None, "a node cannot change its mind");
+    assert_eq!(signers(&[(1, 7), (2, 8), (3, 7)]), Some(vec![1, 3]));
+    assert_eq!(signers(&[(1, 7), (2, 7), (3, 7)]), Some(vec![1, 2]), "a late signature does not change the checkpoint");
+}
+
+#[test]
+fn a_late_signature_makes_its_key_known_and_one_of_an_earlier_round_completes_nothing() {
+    let world = given([cluster(), done(request()), done(sign(1, 7)), done(sign(2, 7))]);
+    let first = world.state.areas().proofs.latest().unwrap().round;
+    let late =
+        upkeep(move |_| ProofsUpkeep::Sign { round: first, signature: signature(3, 7), tiles: Vec::new(), tail: Some([7; 32]) });
+    let world = world.and(done(request())).and(done(sign(1, 7))).when("nobody", late).then_is_done();
+    let proofs = &world.state.areas().proofs;
+    assert_eq!((proofs.latest().unwrap().round, proofs.keys().count()), (first, 3));
+}
+
+#[test]
+fn an_open_round_is_replaced_only_after_its_timeout_or_a_change_of_voters() {
+    let world = given([cluster(), done(request())]);
+    world.clone().when("nobody", request()).then_refuses("a checkpoint is already being signed");
+    world.clone().and(later_ms(ROUND_TIMEOUT_MS)).when("nobody", request()).then_is_done();
+    world.and(done(members::see(&[(1, "a", true), (2, "b", true)]))).when("nobody", request()).then_is_done();
+}
+
+#[test]
+fn signatures_of_other_nodes_and_hashes_that_do_not_fit_are_refused() {
+    let world =
+        given([cluster(), done(request())]).when("nobody", sign(9, 7)).then_refuses("node 9 is not a member, so it cannot sign");
+    let too_many =
+        upkeep(|round| ProofsUpkeep::Sign { round, signature: signature(1, 7), tiles: vec![[1; 32]], tail: Some([7; 32]) });
+    world.when("nobody", too_many).then_refuses("the hashes do not cover the records of the checkpoint");
+}
+
+#[test]
+fn the_bytes_of_proof_events_and_rows_never_change() {
+    let (signatures, destination) = (vec![signature(1, 7)], Destination::Webhook);
+    let round =
+        Round { id: 9, epoch: 2, first: 3, size: 7, base: 1, voters: vec![1], at: Stamp(4), signatures: signatures.clone() };
+    let tail = Some([8; 32]);
+    let checkpoint =
+        SignedCheckpoint { round: 9, epoch: 2, first: 3, size: 7, root: [7; 32], tail, signatures, voters: 1, at: Stamp(5) };
+    let (round, checkpoint) = (Arc::new(round), Arc::new(checkpoint));
+    let events = [
+        ("Requested", ProofsEvent::Requested(round.clone())),
+        ("Signed", ProofsEvent::Signed { round: 9, signature: signature(1, 7) }),
+        ("Completed", ProofsEvent::Completed { checkpoint: checkpoint.clone(), tiles: vec![[6; 32]] }),
+        ("Published", ProofsEvent::Published { round: 9, destination }),
+    ];
+    let rows = [
+        ("Row/Round", ProofsRow::Round(round)),
+        ("Row/Checkpoint", ProofsRow::Checkpoint(checkpoint)),
+        ("Row/Key", ProofsRow::Key { node: 1, key: [1; 32] }),
+        ("Row/Voters", ProofsRow::Voters(Voters { epoch: 2, from: 5, to: 9, nodes: vec![1] })),
+        ("Row/Published", ProofsRow::Published { destination, round: 9 }),
+        ("Row/Tile", ProofsRow::Tile { first: 3, index: 0, hash: [6; 32] }),
+    ];
+    let mut restored = Proofs::default();
+    rows.iter().for_each(|(_, row)| restored.take(row.clone()));
+    assert!(restored.rows().eq(rows.iter().map(|(_, row)| row.clone())), "a snapshot gives back its rows");
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::Proofs(event)))));
+    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Proofs(row))))));
+    assert_golden(
+        "proofs",
+        &events.into_iter().chain(rows).map(|(name, bytes)| (name.to_owned(), hex(bytes))).collect::<Vec<_>>(),
+    );
+}
