@@ -6,7 +6,7 @@
     ops/verify-journal.py journal.hfj --records            print every record, one JSON object a line
 
 Everything that the proof rests on is in this file: the form of a bundle, the form of a record, the chain and BLAKE3. It needs Python 3.8
-and nothing else, and checks about 1,500 records a second. With the package `blake3` installed it is 50 times faster.
+and nothing else, and checks about 1,000 records a second. With the package `blake3` installed it is 50 times faster.
 Exit codes: 0 the chain is whole, 1 it is not, 2 wrong usage.
 """
 import json
@@ -110,26 +110,37 @@ def record(leaf):
 FRAME = struct.Struct(">4sQI8s32s")
 
 
+def check_of(content):
+    """Finds damage on a disk, and proves nothing."""
+    return next_link(bytes(32), content)[:8]
+
+
 def frames(bundle):
-    """The number, leaf and link of every record. The 8 bytes of check find damage on a disk and prove nothing: they are skipped."""
+    """The number, leaf and link of every record."""
+    last = None
     while True:
         head = bundle.read(FRAME.size)
         if len(head) < FRAME.size:
             raise ValueError("the bundle is cut off")
-        magic, seq, length, _, link = FRAME.unpack(head)
+        magic, seq, length, check, link = FRAME.unpack(head)
+        if magic not in (b"HFR1", b"HFE1") or check != check_of(head[:16]) or length > 16 << 20:
+            raise ValueError(f"the bundle is damaged at byte {bundle.tell() - FRAME.size}")
         if magic == b"HFE1":
+            if length or last not in (None, (seq, link)):
+                raise ValueError("the end marker does not match the last record")
             if bundle.read(1):
                 raise ValueError("there are bytes after the end")
             return
-        if magic != b"HFR1":
-            raise ValueError(f"the bundle is damaged at byte {bundle.tell() - FRAME.size}")
+        last = seq, link
         yield seq, bundle.read(length), link
 
 
 def verify(path, kept, show):
     with open(path, "rb") as bundle:
-        header = json.loads(bundle.readline())
-        bundle.readline()
+        line = bundle.readline()[:-1]
+        if bundle.readline() != check_of(line).hex().encode() + b"\n":
+            raise ValueError("the header of the bundle is damaged")
+        header = json.loads(line)
         cluster, expected = bytes.fromhex(header["cluster"]), header["first_seq"]
         link = genesis(cluster) if expected == 1 else header["before"] and bytes.fromhex(header["before"])
         if not link:
