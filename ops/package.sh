@@ -31,7 +31,7 @@ install -D -m 644 -t "$tree/usr/share/holdfast/agent" ops/deploy/agent/{agent.to
 install -D -m 644 ops/deploy/systemd/sysusers.conf "$tree/usr/lib/sysusers.d/holdfast.conf"
 install -D -m 644 -t "$tree/usr/share/holdfast/prometheus" ops/deploy/monitoring/alerts.yml
 install -D -m 644 -t "$tree/usr/share/holdfast/grafana" ops/deploy/monitoring/dashboards/*.json
-install -D -m 755 -t "$tree/usr/share/holdfast" ops/verify-journal.py
+install -D -m 755 -t "$tree/usr/share/holdfast" ops/verify-journal.py ops/audit/verify-audit.py
 # The whole manual, so that every link in it leads somewhere. Links of the README begin at the root of the sources.
 manual=$tree/usr/share/doc/holdfast
 mkdir -p "$manual"

@@ -164,6 +164,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })
         | Command::Cluster(cluster::Command::Join(_))
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
+        Command::Audit(audit) if audit.is_offline() => Session::offline(&cli.globals),
         Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
         _ => Session::new(cli.globals.clone(), &|name| Some(bare_value(&std::env::var(name).ok()?).to_owned()))?,
     })

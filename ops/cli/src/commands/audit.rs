@@ -1,12 +1,17 @@
 //! `holdfast audit`.
 
+mod checkpoint;
+mod evidence;
 mod export;
 mod lines;
 mod readers;
 mod records;
 mod retention;
 mod stream;
+mod prove;
+mod report;
 mod verify;
+mod verify_signed;
 
 pub(crate) use readers::Readers;
 pub(super) use records::document as record_document;
@@ -32,13 +37,26 @@ pub(crate) enum Command {
     /// Set how long each environment's audit records stay on the nodes.
     #[command(subcommand)]
     Retention(retention::Command),
-    /// Verify the hash chain and report every damaged record; exits 8 if there is one.
+    /// Verify the hash chain, or proofs, checkpoints and reports offline; exits 8 if anything is damaged.
     Verify(verify::Verify),
+    /// Have a majority of the nodes sign a checkpoint of the journal.
+    Checkpoint(checkpoint::Checkpoint),
+    /// Get the public keys that verify checkpoints and proofs.
+    Keys(checkpoint::Keys),
+    /// Write a proof that a record is in the journal, or that a checkpoint extends another.
+    Prove(prove::Prove),
+    /// Write a report with evidence for SOC 2, HIPAA, PCI DSS or GDPR.
+    Report(report::Report),
     /// Write the journal to a bundle that can be verified anywhere.
     Export(export::Export),
 }
 
 impl Command {
+    /// Whether it needs no settings.
+    pub(crate) fn is_offline(&self) -> bool {
+        matches!(self, Command::Verify(verify) if verify.is_offline())
+    }
+
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Tail(command) => command.run(session).await,
@@ -48,6 +66,10 @@ impl Command {
             Command::Stream(command) => command.run(session).await,
             Command::Retention(command) => command.run(session).await,
             Command::Verify(command) => command.run(session).await,
+            Command::Checkpoint(command) => command.run(session).await,
+            Command::Keys(command) => command.run(session).await,
+            Command::Prove(command) => command.run(session).await,
+            Command::Report(command) => command.run(session).await,
             Command::Export(command) => command.run(session).await,
         }
     }

@@ -141,6 +141,15 @@ impl Frame {
 
 /// Reads a whole bundle through a verifier, which `prepare` makes of what the header says.
 pub(crate) fn verify(input: impl Read, prepare: impl FnOnce(Origin) -> Verifier) -> io::Result<Verdict> {
+    verify_each(input, prepare, &mut |_| ())
+}
+
+/// As [`verify`], and shows each record to `visit` in the order of the file.
+pub(crate) fn verify_each(
+    input: impl Read,
+    prepare: impl FnOnce(Origin) -> Verifier,
+    visit: &mut dyn FnMut(&Item),
+) -> io::Result<Verdict> {
     let mut reader = Reader { input, ahead: Vec::new(), place: 0 };
     let header = reader.header()?;
     let mut verifier = prepare(header.as_ref().and_then(Header::origin).unwrap_or_default());
@@ -148,7 +157,7 @@ pub(crate) fn verify(input: impl Read, prepare: impl FnOnce(Origin) -> Verifier)
         verifier.note(Finding::at(0, Damage::Header));
         reader.skip_to_frame()?;
     }
-    let end = reader.records(&mut verifier)?;
+    let end = reader.records(&mut verifier, visit)?;
     Ok(verifier.finish(end))
 }
 
@@ -205,7 +214,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    fn records(&mut self, verifier: &mut Verifier) -> io::Result<End> {
+    fn records(&mut self, verifier: &mut Verifier, visit: &mut dyn FnMut(&Item)) -> io::Result<End> {
         loop {
             let place = self.place;
             let start = self.peek(FRAME_BYTES)?;
@@ -232,7 +241,9 @@ impl<R: Read> Reader<R> {
                 }
                 return Ok(End::Marker { last_seq: frame.seq, chain, place });
             }
-            verifier.take(Item { seq: frame.seq, leaf, chain, place });
+            let item = Item { seq: frame.seq, leaf, chain, place };
+            visit(&item);
+            verifier.take(item);
         }
     }
 }

@@ -12,7 +12,10 @@ use proto_client::Client;
 use proto_record::chain::Link;
 use serde_json::{Value, json};
 
-use super::export::{Head, export, head, link_of, one_node};
+use super::{
+    export::{Head, export, head, link_of, one_node},
+    verify_signed::Signed,
+};
 use crate::{
     exit::{Doing, Exit, Failure},
     journal::{
@@ -31,6 +34,9 @@ Examples:
   holdfast audit verify --bundle journal.hfj
   holdfast audit verify --bundle december.hfj --from-head 120000:9f2c…
   holdfast audit verify --expect-head 90:4be1…
+  holdfast audit verify --proof 3072.tlog-proof --keys holdfast.keys
+  holdfast audit verify --checkpoint 2026-12.checkpoint --bundle journal.hfj --keys holdfast.keys
+  holdfast audit verify --report soc2-2026 --keys holdfast.keys
 
 The chain alone proves that no single record was changed. With a head hash saved elsewhere, it also proves that the journal was not rewritten.";
 
@@ -53,6 +59,8 @@ pub(crate) struct Verify {
     /// A chain hash, saved earlier, that the chain must reach at the given record or at its end.
     #[arg(long, value_name = "[RECORD:]HEX", value_parser = Anchor::parse_expected)]
     expect_head: Option<Anchor>,
+    #[command(flatten)]
+    signed: Signed,
 }
 
 /// A link that was kept elsewhere, and the record it stands after; none means the last.
@@ -96,7 +104,14 @@ struct Report {
 }
 
 impl Verify {
+    pub(super) fn is_offline(&self) -> bool {
+        self.signed.is_given()
+    }
+
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.signed.is_given() {
+            return self.signed.run(session, self.bundle.as_deref());
+        }
         if let Some(path) = &self.bundle {
             let report = self.bundle(path)?;
             return conclude(session, &[report], None);

@@ -45,7 +45,7 @@ fn bundle(path: &Path, first: u64, last: u64) -> Vec<Link> {
 }
 
 fn verify(path: &Path, from_head: Option<Anchor>, expect_head: Option<Anchor>) -> Vec<String> {
-    let verify = Verify { bundle: None, all_nodes: false, from_seq: None, from_head, expect_head };
+    let verify = Verify { bundle: None, all_nodes: false, from_seq: None, from_head, expect_head, signed: Signed::default() };
     let report = verify.bundle(path).unwrap_or_else(|failure| panic!("{failure}"));
     report.verdict.findings.iter().map(|finding| finding.sentence(report.unit)).collect()
 }

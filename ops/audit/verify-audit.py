@@ -1,0 +1,331 @@
+#!/usr/bin/env python3
+"""Verifies proofs, checkpoints and reports of Holdfast's audit log. It needs only Python 3.8, and no network.
+
+    verify-audit.py --keys KEYS --proof FILE...                    inclusion and consistency proofs
+    verify-audit.py --keys KEYS --checkpoint FILE [--bundle FILE]  a checkpoint, and an export against it
+    verify-audit.py --keys KEYS --report DIR                       the folder of a report
+
+Without --keys, a proof or report is checked with the keys inside it. That finds damage, but does not show who signed.
+--bundle also needs verify-journal.py, which checks the hash chain. Exit codes: 0 valid, 1 invalid, 2 wrong usage.
+"""
+
+from __future__ import annotations
+
+import argparse
+import base64
+import functools
+import hashlib
+import json
+import re
+import runpy
+import struct
+import sys
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any, NamedTuple
+
+NUMBER = "(0|[1-9][0-9]{0,17})"
+AUDIT_REPORT = 525  # the number of the operation `audit.report`
+
+
+def require(condition: object, why: str) -> None:
+    if not condition:
+        raise ValueError(why)
+
+
+def fields(pattern: str, text: str, what: str) -> tuple[str, ...]:
+    found = re.fullmatch(pattern, text)
+    if found is None:
+        raise ValueError(f"{what} is malformed")
+    return found.groups()
+
+
+def unbase64(text: str, length: int | None = None) -> bytes:
+    data = base64.b64decode(text, validate=True)
+    require(base64.b64encode(data).decode() == text and length in (None, len(data)), "a base64 value is malformed")
+    return data
+
+
+def read_text(path: Path) -> str:
+    """The text, however an editor saved it: with a byte-order mark, as UTF-16 or UTF-32, with CRLF, with blanks at its end."""
+    data = path.read_bytes()
+    return data.decode(json.detect_encoding(data)).replace("\r\n", "\n").rstrip(" \t\r\n")
+
+
+def sha256(data: bytes) -> bytes:
+    return hashlib.sha256(data).digest()
+
+
+# --- Ed25519 signatures (RFC 8032, section 5.1), with points in projective coordinates ---
+P = 2**255 - 19
+ORDER = 2**252 + 27742317777372353535851937790883648493
+D = -121665 * pow(121666, -1, P) % P
+
+
+def add(one: tuple[int, int, int], other: tuple[int, int, int]) -> tuple[int, int, int]:
+    (x1, y1, z1), (x2, y2, z2) = one, other
+    zz, xx, yy = z1 * z2 % P, x1 * x2 % P, y1 * y2 % P
+    cross = D * xx * yy % P
+    minus, plus = (zz * zz - cross) % P, (zz * zz + cross) % P
+    return zz * minus * (x1 * y2 + y1 * x2) % P, zz * plus * (yy + xx) % P, minus * plus % P
+
+
+def multiply(scalar: int, point: tuple[int, int, int]) -> tuple[int, int, int]:
+    result = (0, 1, 1)
+    for bit in bin(scalar)[2:]:
+        result = add(add(result, result), point) if bit == "1" else add(result, result)
+    return result
+
+
+def decode_point(data: bytes) -> tuple[int, int, int]:
+    sign, y = divmod(int.from_bytes(data, "little"), 2**255)
+    square = (y * y - 1) * pow(D * y * y + 1, -1, P) % P
+    x = pow(square, (P + 3) // 8, P)
+    x = x if x * x % P == square else x * pow(2, (P - 1) // 4, P) % P
+    require(y < P and x * x % P == square and multiply(8, (x, y, 1))[0] != 0, "a key or signature is not a usable point")
+    return (x if x % 2 == sign else P - x), y, 1
+
+
+@functools.lru_cache(maxsize=1024)
+def is_signed(public: bytes, message: bytes, signature: bytes) -> bool:
+    scalar, base = int.from_bytes(signature[32:], "little"), decode_point((4 * pow(5, -1, P) % P).to_bytes(32, "little"))
+    if len(signature) != 64 or scalar >= ORDER:
+        return False
+    challenge = int.from_bytes(hashlib.sha512(signature[:32] + public + message).digest(), "little") % ORDER
+    x1, y1, z1 = multiply(scalar, base)
+    x2, y2, z2 = add(decode_point(signature[:32]), multiply(challenge, decode_point(public)))
+    return (x1 * z2 - x2 * z1) % P == 0 and (y1 * z2 - y2 * z1) % P == 0
+
+
+# --- The Merkle tree (RFC 6962, section 2.1) ---
+def node(left: bytes, right: bytes) -> bytes:
+    return sha256(b"\x01" + left + right)
+
+
+def left_size(size: int) -> int:
+    return 1 << ((size - 1).bit_length() - 1)
+
+
+def root_from_leaf(leaf: bytes, index: int, size: int, path: list[bytes]) -> bytes:
+    require(index < size and (size == 1) == (not path), "the path does not fit the index and the size of the tree")
+    if size == 1:
+        return sha256(b"\x00" + leaf)
+    left = left_size(size)
+    if index < left:
+        return node(root_from_leaf(leaf, index, left, path[:-1]), path[-1])
+    return node(path[-1], root_from_leaf(leaf, index - left, size - left, path[:-1]))
+
+
+def both_roots(old: int, new: int, path: list[bytes], old_root: bytes | None) -> tuple[bytes, bytes]:
+    """The old and the new root that a consistency proof leads to. `old_root` is given while the old tree is the left edge."""
+    if old == new:
+        require(len(path) == (0 if old_root else 1), "the path does not fit the sizes of the trees")
+        return old_root or path[0], old_root or path[0]
+    require(old < new and path, "the path does not fit the sizes of the trees")
+    left = left_size(new)
+    if old <= left:
+        before, after = both_roots(old, left, path[:-1], old_root)
+        return before, node(after, path[-1])
+    before, after = both_roots(old - left, new - left, path[:-1], None)
+    return node(path[-1], before), node(path[-1], after)
+
+
+# --- Checkpoints (C2SP tlog-checkpoint and signed-note), and the key file ---
+class Checkpoint:
+    def __init__(self, head: str, signatures: str) -> None:
+        pattern = f"holdfast/([0-9a-f]{{32}})/e{NUMBER}/r{NUMBER}\n{NUMBER}\n(.*)"
+        self.cluster, epoch, first, size, root = fields(pattern, head, "the checkpoint")
+        self.epoch, self.first, self.size, self.root = int(epoch), int(first), int(size), unbase64(root, 32)
+        self.last, self.message = self.first + self.size - 1, f"{head}\n".encode()
+        lines = [fields("\u2014 ([^ ]+) ([^ ]{8,})", line, "a signature line") for line in signatures.split("\n")]
+        self.signatures = [(name, unbase64(encoded)) for name, encoded in lines]
+        require(self.first > 0 and self.size > 0, "the checkpoint covers no record")
+        require(len(set(lines)) == len(lines) <= 100, "the checkpoint repeats a signature, or has too many")
+        require(all(len(data) > 4 for _, data in self.signatures), "a signature is too short")
+
+    def __str__(self) -> str:
+        return f"the checkpoint of records {self.first} to {self.last}"
+
+    def signer(self, name: str, signature: bytes, public: bytes) -> int:
+        """The node that made this signature."""
+        is_valid = signature[:4] == key_id(name, public) and is_signed(public, self.message, signature[4:])
+        require(is_valid, "a signature does not match the checkpoint")
+        return int(fields(f"holdfast/{self.cluster}/node-{NUMBER}", name, "the name of a key")[0])
+
+
+def key_id(name: str, public: bytes) -> bytes:
+    return sha256(name.encode() + b"\n\x01" + public)[:4]
+
+
+class Quorum(NamedTuple):
+    needed: int
+    epoch: int
+    records: range
+    nodes: set[int]
+
+
+class Keys:
+    def __init__(self, path: Path) -> None:
+        self.cluster, rest = fields("holdfast/audit-keys@v1\ncluster ([0-9a-f]{32})((?:\n.*)*)", read_text(path), "the key file")
+        self.keys: dict[tuple[str, bytes], bytes] = {}
+        self.quorums: list[Quorum] = []
+        for line in rest.split("\n")[1:]:
+            if line.startswith("key "):
+                name, _, hint, key = fields(
+                    f"key (holdfast/{self.cluster}/node-{NUMBER})[+]([0-9a-f]{{8}})[+](.*)", line, "a key"
+                )
+                data = unbase64(key, 33)
+                require(data[0] == 1 and key_id(name, data[1:]).hex() == hint, "a key is damaged")
+                self.keys.setdefault((name, bytes.fromhex(hint)), data[1:])
+                continue
+            pattern = f"quorum {NUMBER} epoch {NUMBER} records {NUMBER}-{NUMBER}? nodes((?: {NUMBER})*)"
+            needed, epoch, start, end, nodes, _ = fields(pattern, line, "a line of the key file")
+            require(int(needed) * 2 > len(nodes.split()), "a quorum is not a majority of its nodes")
+            records = range(int(start), int(end or 2**64) + 1)
+            self.quorums.append(Quorum(int(needed), int(epoch), records, set(map(int, nodes.split()))))
+
+    def verify(self, checkpoint: Checkpoint) -> None:
+        """Signatures of unknown keys are ignored, as C2SP requires."""
+        require(checkpoint.cluster == self.cluster, "the checkpoint and the keys are of different clusters")
+        known = [(name, data, self.keys.get((name, data[:4]))) for name, data in checkpoint.signatures]
+        signers = {checkpoint.signer(name, data, public) for name, data, public in known if public}
+        current = [quorum for quorum in self.quorums if quorum.epoch == checkpoint.epoch and checkpoint.last in quorum.records]
+        is_trusted = any(len(signers & quorum.nodes) >= quorum.needed for quorum in current)
+        require(is_trusted, f"{checkpoint} is not signed by a quorum of the trusted keys")
+
+
+def verify_checkpoint(path: Path, keys: Keys) -> Checkpoint:
+    parts = read_text(path).split("\n\n")
+    require(len(parts) == 2, "it is not a checkpoint")
+    checkpoint = Checkpoint(*parts)
+    keys.verify(checkpoint)
+    return checkpoint
+
+
+# --- Records and proofs (C2SP tlog-proof) ---
+def decode_record(leaf: bytes) -> dict[str, Any]:
+    fixed = struct.Struct(">4s16sIQQHHQ44x")
+    magic, cluster, epoch, seq, stamp_us, operation, outcome, version = fixed.unpack_from(leaf)
+    time = datetime(1970, 1, 1) + timedelta(microseconds=stamp_us)
+    record: dict[str, Any] = {"seq": seq, "time": time.isoformat(timespec="milliseconds") + "Z", "operation_number": operation}
+    record.update(outcome=("done", "denied", "refused", "violation")[int(outcome)], version=version)
+    offset = fixed.size
+    for name in ("actor", "source", "environment", "subject", "reason"):
+        end = offset + 4 + struct.unpack_from(">I", leaf, offset)[0]
+        record[name], offset = leaf[offset + 4 : end].decode(), end
+    require(magic == b"HFL2" and offset + 4 + struct.unpack_from(">I", leaf, offset)[0] == len(leaf), "the record is malformed")
+    return {**record, "cluster": cluster.hex(), "epoch": epoch}
+
+
+def verify_proof(path: Path, keys: Keys | None) -> dict[str, Any]:
+    """Returns the record of an inclusion proof, or the two sizes of a consistency proof."""
+    header, *parts = read_text(path).split("\n\n")
+    kind, extra, rest = fields("(.*)\nextra (.*)((?:\n.*)*)", header, "the proof")
+    require(
+        (kind, len(parts)) in (("c2sp.org/tlog-proof@v1", 2), ("holdfast/consistency-proof@v1", 4)), "it is not a whole proof"
+    )
+    checkpoints = [Checkpoint(*parts[at : at + 2]) for at in range(0, len(parts), 2)]
+    signatures = [(checkpoint, *signature) for checkpoint in checkpoints for signature in checkpoint.signatures]
+    data, lines = unbase64(extra), rest.split("\n")[1:]
+    require(data[0] == len(signatures), "the proof does not have one key for each signature")
+    for at, (checkpoint, name, signature) in enumerate(signatures):
+        checkpoint.signer(name, signature, data[1 + 32 * at : 33 + 32 * at])
+        if keys:
+            keys.verify(checkpoint)
+    leaf, old, new = data[1 + 32 * len(signatures) :], checkpoints[0], checkpoints[-1]
+    if len(checkpoints) == 2:
+        is_one_log = (old.cluster, old.first) == (new.cluster, new.first) and old.epoch <= new.epoch
+        roots = both_roots(old.size, new.size, [unbase64(line, 32) for line in lines], old.root)
+        require(is_one_log and not leaf and roots == (old.root, new.root), "the newer checkpoint does not extend the older one")
+        return {"old_last": old.last, "new_last": new.last}
+    index = int(fields(f"index {NUMBER}", lines[0], "the index")[0])
+    root = root_from_leaf(leaf, index, new.size, [unbase64(line, 32) for line in lines[1:]])
+    require(root == new.root, "the record and its path do not lead to the root hash of the checkpoint")
+    record = decode_record(leaf)
+    is_in_place = (record.pop("cluster"), record["seq"]) == (new.cluster, new.first + index) and record.pop("epoch") <= new.epoch
+    require(is_in_place, "the record names another cluster, epoch or number than its position in the tree")
+    return record
+
+
+# --- Exports and reports ---
+@functools.lru_cache(maxsize=1)
+def chain_verifier() -> dict[str, Any]:
+    beside, above = (folder / "verify-journal.py" for folder in list(Path(__file__).resolve().parents)[:2])
+    return runpy.run_path(str(above if above.exists() and not beside.exists() else beside))
+
+
+def verify_bundle(path: Path, checkpoint: Checkpoint) -> str:
+    chain_verifier()["verify"](path, None, False)
+    edge: list[bytes] = []  # the complete subtrees, largest first
+    count = 0
+    with path.open("rb") as bundle:
+        for _ in ("header", "its check"):
+            bundle.readline()
+        for seq, leaf, _ in chain_verifier()["frames"](bundle):
+            if checkpoint.first <= seq <= checkpoint.last:
+                edge.append(sha256(b"\x00" + leaf))
+                count += 1
+                while len(edge) > bin(count).count("1"):
+                    edge[-2:] = [node(*edge[-2:])]
+    require(count == checkpoint.size, f"it has only {count} of the records of {checkpoint}")
+    root = functools.reduce(lambda right, left: node(left, right), reversed(edge))
+    require(root == checkpoint.root, "its records do not lead to the root hash of the checkpoint")
+    return f"it contains exactly the records of {checkpoint}"
+
+
+def verify_report(folder: Path, keys: Keys | None) -> str:
+    keys = keys or Keys(folder / "keys.txt")
+    seal, manifest = verify_proof(folder / "report.tlog-proof", keys), (folder / "SHA256SUMS").read_bytes()
+    recorded = [seal.get(name) for name in ("operation_number", "outcome", "subject")]
+    require(recorded == [AUDIT_REPORT, "done", f"sha256:{sha256(manifest).hex()}"], "SHA256SUMS is not the recorded one")
+    listed = {name: digest for digest, _, name in (line.partition("  ") for line in manifest.decode().splitlines())}
+    for name, digest in listed.items():
+        is_inside = not {"", ".."} & set(name.split("/"))
+        require(
+            is_inside and sha256((folder / name).read_bytes()).hex() == digest, f"{name} was changed after the report was made"
+        )
+    require("report.json" in listed, "report.json is not the report of this folder")
+    records = json.loads((folder / "report.json").read_bytes())["evidence"]
+    for seq, record in records.items():
+        require(record["proof"] in listed, f"record {seq} has no proof")
+        proven = verify_proof(folder / record["proof"], keys)
+        require("seq" in proven and proven.items() <= record.items(), f"record {seq} in report.json differs from its proof")
+    return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
+
+
+INVALID = (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, OSError, struct.error)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--keys", type=Path)
+    parser.add_argument("--bundle", type=Path)
+    mode = parser.add_mutually_exclusive_group(required=True)
+    mode.add_argument("--proof", type=Path, nargs="+", default=[])
+    mode.add_argument("--checkpoint", type=Path)
+    mode.add_argument("--report", type=Path)
+    given = parser.parse_args()
+    if (given.checkpoint and not given.keys) or (given.bundle and not given.checkpoint):
+        parser.error("--checkpoint needs --keys, and --bundle needs --checkpoint")
+    path = given.keys
+    try:
+        keys = Keys(path) if path else None
+        for path in given.proof:
+            print(f"{path}: valid: {json.dumps(verify_proof(path, keys))}")
+        if keys and (path := given.checkpoint):
+            checkpoint = verify_checkpoint(path, keys)
+            print(f"{path}: valid: {checkpoint} is signed by a quorum of the trusted keys")
+            if path := given.bundle:
+                print(f"{path}: valid: {verify_bundle(path, checkpoint)}")
+        if path := given.report:
+            print(f"{path}: valid: {verify_report(path, keys)}")
+    except INVALID as error:
+        print(f"{path}: INVALID: {error}", file=sys.stderr)
+        return 1
+    if not keys:
+        print("warning: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,133 @@
+"""Checkpoints, proofs and reports. ops/drills/proofs.sh has the cases that need several nodes or a large journal."""
+
+import csv
+import functools
+import http.server
+import json
+import os
+import threading
+import unittest.mock
+
+from harness import REPOSITORY, Case, Cluster, until
+
+VERIFIERS = ("holdfast audit verify", f"python3 {REPOSITORY}/ops/audit/verify-audit.py")
+
+
+class Receiver(http.server.BaseHTTPRequestHandler):
+    """Fails the first request, so that publishing must be retried."""
+
+    def do_POST(self):
+        self.server.bodies.append(self.rfile.read(int(self.headers["content-length"])).decode())
+        self.send_response(503 if len(self.server.bodies) == 1 else 204)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+@functools.cache
+def small_cluster():
+    """Its journal stays short, which the verifier in Python needs to be quick."""
+    return Cluster(1)
+
+
+def tearDownModule():
+    if small_cluster.cache_info().currsize:
+        small_cluster().kill(1)
+
+
+class Proofs(Case):
+    def start_cluster(self):
+        return small_cluster()
+
+    def setUp(self):
+        super().setUp()
+        del self.variables["HOLDFAST_ENV"]
+
+    def test_both_verifiers_reject_every_mutation(self):
+        self.assertIn("rejected all 200 mutations", self.sh(f"python3 -B {REPOSITORY}/ops/drills/proofs/mutations.py 200"))
+
+    def test_a_proof_verifies_offline_however_it_was_saved(self):
+        self.put("password", "hunter2-value")
+        record = self.records("--subject $APP/password")[0]["seq"]
+        self.sh(f"holdfast audit prove {record} --out proof; holdfast audit keys --out keys")
+        done = self.attempt("holdfast audit verify --proof proof", HOLDFAST_CONFIG="/missing")
+        self.assertIn(f"root secret.put development {self.app}/password done", done.stdout)
+        self.assertIn("give --keys", done.stderr)
+        text = self.read("proof")
+        saved = {"crlf": text.replace("\n", "\r\n").encode(), "bom": text.encode("utf-8-sig"), "utf16": text.encode("utf-16")}
+        for name, data in saved.items():
+            (self.home / name).write_bytes(data)
+        self.write("other-keys", self.read("keys").replace("epoch 1", "epoch 2"))
+        for verifier in VERIFIERS:
+            self.sh(f"{verifier} --keys keys --proof proof crlf bom utf16", HOLDFAST_CONFIG="/missing")
+            self.assertIn("not signed by a quorum", self.attempt(f"{verifier} --keys other-keys --proof proof").stderr)
+        self.fails(2, "already exists", f"holdfast audit prove {record} --out proof")
+        self.fails(3, "record 99999999 does not exist", "holdfast audit prove 99999999")
+        self.fails(4, "may not audit", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))
+
+    def test_an_auditor_gets_a_report_that_verifies_by_its_own_instructions(self):
+        self.put("password", "hunter2-value")
+        self.sh("holdfast get $APP/password -e development")
+        auditor = self.token("*:*:audit")
+        self.fails(4, "", "holdfast get $APP/password -e development", HOLDFAST_TOKEN=auditor)
+        hostile = "=HYPERLINK(1)<script>alert(1)</script>"
+        self.sh(f"holdfast audit query --subject '{hostile}'")
+        self.sh("holdfast audit report --framework soc2 --since 1d --out report", HOLDFAST_TOKEN=auditor)
+        steps = [line.strip() for line in self.read("report/README.txt").splitlines() if line.startswith(" " * 7)]
+        self.assertEqual(len(steps), 5)
+        self.sh("set -e; cd report\n" + "\n".join(steps), HOLDFAST_CONFIG="/missing")
+
+        report, page = json.loads(self.read("report/report.json")), self.read("report/report.html")
+        self.assertEqual([control["id"] for control in report["controls"]], ["CC6.1", "CC6.6", "CC6.7", "CC7.2"])
+        last = report["checkpoint"]["last"]
+        self.assertEqual(report["totals"]["records"], last)
+        denied = [record["seq"] for record in self.records(f"--outcome denied --to-seq {last} --oldest-first")]
+        self.assertEqual(
+            (report["questions"]["denials"]["count"], report["questions"]["denials"]["evidence"]), (len(denied), denied)
+        )
+        self.assertEqual(report["questions"]["checkpoints"]["result"], "exceptions")
+        self.assertIn("&lt;script&gt;", page)
+        self.assertNotIn("<script", page)
+        with (self.home / "report/evidence.csv").open(encoding="utf-8-sig", newline="") as file:
+            self.assertIn(f"'{hostile}", [row["subject"] for row in csv.DictReader(file)])
+        self.assertEqual(self.attempt("grep -r hunter2-value report").returncode, 1)
+
+        self.fails(2, "not empty", "holdfast audit report --framework soc2 --out report")
+        self.sh("sed -i s/CC6.1/CC6.2/ report/report.html")
+        self.fails(8, "report.html was changed", "holdfast audit verify --report report")
+
+    def test_every_framework_renders_and_a_period_bounds_the_counts(self):
+        for framework in ("hipaa", "pci"):
+            totals = self.json(f"holdfast audit report --framework {framework} --since 400d --until 30d --out {framework}")[
+                "totals"
+            ]
+            self.assertEqual(totals["records"], 0)
+        controls = (REPOSITORY / "ops/cli/report/controls.toml").read_text()
+        self.write("controls.toml", controls.replace('"secret.read"', '"secret.raed"'))
+        self.fails(2, 'no operation "secret.raed"', "holdfast audit report --framework gdpr --template . --out own")
+
+    def test_scheduled_checkpoints_reach_a_folder_and_a_webhook_that_failed_at_first(self):
+        receiver = http.server.HTTPServer(("127.0.0.1", 0), Receiver)
+        receiver.bodies = []
+        threading.Thread(target=receiver.serve_forever, daemon=True).start()
+        self.addCleanup(receiver.server_close)
+        self.addCleanup(receiver.shutdown)
+        settings = {
+            "EVERY_MS": "1000",
+            "TO": str(self.home / "published"),
+            "WEBHOOK": f"http://127.0.0.1:{receiver.server_port}/",
+        }
+        with unittest.mock.patch.dict(os.environ, {f"HOLDFAST_CHECKPOINTS_{name}": value for name, value in settings.items()}):
+            cluster = Cluster(1)
+        self.addCleanup(cluster.kill, 1)
+        self.variables.update(cluster.variables)
+        until(
+            "two checkpoints have arrived", lambda: len(set(receiver.bodies[1:])) > 1 and self.read("published/latest.checkpoint")
+        )
+        self.write("old", receiver.bodies[1])
+        self.sh(
+            "cp published/latest.checkpoint latest; holdfast audit keys --out keys; holdfast audit prove --from old --out proof"
+        )
+        self.sh("holdfast audit verify --keys keys --proof proof --checkpoint old latest published/e1-r1/*.checkpoint")
+        self.assertIn("webhook", [record["subject"] for record in self.records("--operation checkpoint.published")])

@@ -1,0 +1,149 @@
+//! `holdfast audit checkpoint` and `holdfast audit keys`.
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use clap::Args;
+use proto_client::{Client, ClientError, v1};
+use serde_json::{Value, json};
+use tonic::Code;
+
+use crate::{
+    exit::{Doing, Failure},
+    journal::hex,
+    output::{Format, time},
+    settings::Session,
+};
+
+/// How long a command waits for the nodes to hash a large journal.
+const SIGNING_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// Signs a checkpoint.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast audit checkpoint
+  holdfast audit checkpoint --out 2026-12.checkpoint
+  holdfast audit checkpoint --latest -o json
+
+A checkpoint commits to every record so far and reveals none of them. Keep it where the cluster's operators cannot change it.")]
+pub(crate) struct Checkpoint {
+    /// Get the newest existing checkpoint instead of signing a new one.
+    #[arg(long)]
+    latest: bool,
+    /// The file to create (default: print the checkpoint).
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+/// Gets the key file.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast audit keys --out holdfast.keys
+
+Compare the fingerprint with the cluster's operators over a second channel. Get the keys again after a change of members or a restore.")]
+pub(crate) struct Keys {
+    /// The file to create (default: print the keys).
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+impl Checkpoint {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let checkpoint = if self.latest {
+            client.proofs().get_checkpoint(v1::GetCheckpointRequest {}).await.doing(|| "get the newest checkpoint".to_owned())?
+        } else {
+            create(session, &client).await?
+        };
+        let v1::Checkpoint { first_seq, last_seq, voters, .. } = checkpoint;
+        let signers = checkpoint.signers.len();
+        let summary = format!("a checkpoint of records {first_seq} to {last_seq}, signed by {signers} of {voters} nodes");
+        deliver(session, self.out.as_deref(), (&checkpoint.text, document(&checkpoint)), &summary)
+    }
+}
+
+impl Keys {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let keys = keys(session, &session.client().await?).await?;
+        let document = json!({ "text": keys.text, "fingerprint": keys.fingerprint, "missing_nodes": keys.missing_nodes });
+        let summary = format!("the cluster's public keys, with the SHA-256 fingerprint {}", keys.fingerprint);
+        deliver(session, self.out.as_deref(), (&keys.text, document), &summary)
+    }
+}
+
+pub(super) async fn create(session: &Session, client: &Client) -> Result<v1::Checkpoint, Failure> {
+    let proofs = client.proofs();
+    once_signed(session, || proofs.create_checkpoint(v1::CreateCheckpointRequest {}))
+        .await
+        .doing(|| "sign a checkpoint".to_owned())
+}
+
+pub(super) async fn keys(session: &Session, client: &Client) -> Result<v1::CheckpointKeys, Failure> {
+    let proofs = client.proofs();
+    let keys =
+        once_signed(session, || proofs.get_keys(v1::GetCheckpointKeysRequest {})).await.doing(|| "get the keys".to_owned())?;
+    for node in &keys.missing_nodes {
+        session
+            .out
+            .warn(&format!("node {node} has not signed yet, so its key is missing: get the keys again when it is running"));
+    }
+    Ok(keys)
+}
+
+/// Repeats a call while the nodes are still hashing. Each attempt waits in the server.
+pub(super) async fn once_signed<T, F>(session: &Session, call: impl Fn() -> F) -> Result<T, ClientError>
+where
+    F: Future<Output = Result<T, ClientError>>,
+{
+    let (began, mut is_first) = (Instant::now(), true);
+    loop {
+        match call().await {
+            Err(error) if error.code == Code::Aborted && began.elapsed() < SIGNING_TIMEOUT => {
+                if std::mem::take(&mut is_first) {
+                    session.out.note("waiting for a majority of the nodes to hash the journal and sign");
+                }
+            }
+            answer => return answer,
+        }
+    }
+}
+
+pub(super) fn document(checkpoint: &v1::Checkpoint) -> Value {
+    json!({
+        "origin": checkpoint.origin,
+        "first": checkpoint.first_seq,
+        "last": checkpoint.last_seq,
+        "root": hex(&checkpoint.root),
+        "signers": checkpoint.signers,
+        "voters": checkpoint.voters,
+        "signed_at": time::utc(checkpoint.signed_at_ms),
+        "published": checkpoint.published,
+        "text": checkpoint.text,
+    })
+}
+
+/// Writes a text to a new file, or prints it. An existing file is never replaced: it may be the only copy of earlier evidence.
+pub(super) fn deliver(
+    session: &Session,
+    out: Option<&Path>,
+    (text, mut document): (&str, Value),
+    summary: &str,
+) -> Result<(), Failure> {
+    let Some(path) = out else {
+        if !matches!(session.out.format(), Format::Table | Format::Raw) {
+            return session.out.done(&document, summary);
+        }
+        session.out.text(text)?;
+        session.out.note(&format!("this is {summary}"));
+        return Ok(());
+    };
+    let written = std::fs::File::create_new(path).and_then(|mut file| {
+        std::io::Write::write_all(&mut file, text.as_bytes())?;
+        file.sync_all()
+    });
+    written.map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
+    document["file"] = path.display().to_string().into();
+    session.out.done(&document, &format!("{} contains {summary}", path.display()))
+}

@@ -1,0 +1,138 @@
+//! Verifies proofs, checkpoints and bundles offline, and says what each of them shows.
+
+use std::{
+    fs::File,
+    io::{BufReader, Read},
+    path::Path,
+};
+
+use proto_proof::{
+    Checkpoint, KeyFile, Proof, TreeHead,
+    merkle::{Frontier, leaf_hash},
+};
+use proto_record::leaf::Leaf;
+use serde_json::{Value, json};
+
+use crate::{
+    exit::Failure,
+    journal::{bundle, finding::Unit, hex, verify::Verifier},
+    output::time,
+};
+
+/// Larger than the proof of the largest record.
+const FILE_BYTES_MAX: u64 = 32 << 20;
+/// `name: number` for every operation. A test of the server keeps this file current.
+pub(super) const OPERATIONS: &str = include_str!("../../../../../node/domain/tests/golden/operations.txt");
+
+/// What a file shows.
+pub(crate) struct Proven {
+    /// A sentence without a full stop.
+    pub(super) claim: String,
+    pub(super) document: Value,
+}
+
+/// The outer error is a file that cannot be read, the inner one a file that is not valid.
+pub(crate) type Checked<T> = Result<Result<T, String>, Failure>;
+
+pub(super) fn read_bytes(path: &Path) -> Checked<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    let length = read.map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
+    Ok(if length as u64 > FILE_BYTES_MAX { Err(format!("it is larger than {} MiB", FILE_BYTES_MAX >> 20)) } else { Ok(bytes) })
+}
+
+pub(super) fn read_text(path: &Path) -> Checked<String> {
+    Ok(read_bytes(path)?.and_then(|bytes| text_of(&bytes)))
+}
+
+pub(super) fn text_of(bytes: &[u8]) -> Result<String, String> {
+    proto_text::decode(bytes).map(|text| text.to_string()).map_err(|flaw| flaw.to_string())
+}
+
+/// Verifies a proof of either kind.
+pub(super) fn proof(text: &str, keys: Option<&KeyFile>) -> Result<Proven, String> {
+    match Proof::parse(text).map_err(|why| why.0)? {
+        Proof::Inclusion(proof) => {
+            let (leaf, head) = (proof.verify(keys).map_err(|why| why.0)?, &proof.checkpoint.head);
+            let claim = format!("record {} is in the checkpoint of {}: {}", leaf.seq, span(head), describe(&leaf));
+            Ok(Proven { claim, document: json!({ "kind": "inclusion", "record": record(&leaf), "checkpoint": shown(head) }) })
+        }
+        Proof::Consistency(proof) => {
+            proof.verify(keys).map_err(|why| why.0)?;
+            let (old, new) = (&proof.old.head, &proof.new.head);
+            let claim = format!("the checkpoint of {} extends that of {}", span(new), span(old));
+            Ok(Proven { claim, document: json!({ "kind": "consistency", "old": shown(old), "checkpoint": shown(new) }) })
+        }
+    }
+}
+
+/// Verifies the signatures of a checkpoint.
+pub(super) fn checkpoint(text: &str, keys: &KeyFile) -> Result<(TreeHead, Proven), String> {
+    let checkpoint = Checkpoint::parse(text).map_err(|why| why.0)?;
+    let signers: Vec<u64> = keys.verify(&checkpoint).map_err(|why| why.0)?.iter().map(|key| key.node).collect();
+    let head = checkpoint.head;
+    let claim = format!("the checkpoint of {} is signed by a quorum of the trusted keys", span(&head));
+    Ok((head, Proven { claim, document: json!({ "kind": "checkpoint", "checkpoint": shown(&head), "signers": signers }) }))
+}
+
+/// Verifies the hash chain of a bundle, and that its records are exactly those of a checkpoint.
+pub(super) fn bundle(path: &Path, head: &TreeHead) -> Checked<Proven> {
+    let failed = |error: std::io::Error| Failure::io(format!("cannot read {}", path.display()), &error);
+    let (file, mut tree) = (BufReader::with_capacity(1 << 20, File::open(path).map_err(failed)?), Frontier::default());
+    let verdict = bundle::verify_each(file, Verifier::new, &mut |item| {
+        if head.covers(item.seq) {
+            tree.push(leaf_hash(&item.leaf));
+        }
+    });
+    let verdict = verdict.map_err(failed)?;
+    if let Some(finding) = verdict.findings.first() {
+        return Ok(Err(finding.sentence(Unit::Byte)));
+    }
+    if tree.size() != head.size {
+        return Ok(Err(format!("it has only {} of the checkpoint's {}", tree.size(), span(head))));
+    }
+    if tree.root() != head.root {
+        return Ok(Err("its records do not lead to the root hash of the checkpoint".to_owned()));
+    }
+    let uncovered = verdict.records - head.size;
+    let rest =
+        if uncovered > 0 { format!("; the checkpoint does not cover its {uncovered} other records") } else { String::new() };
+    let document = json!({ "kind": "bundle", "checkpoint": shown(head), "uncovered_records": uncovered });
+    Ok(Ok(Proven { claim: format!("it contains {} exactly as they were signed{rest}", span(head)), document }))
+}
+
+/// The fields of a record.
+pub(super) fn record(leaf: &Leaf<'_>) -> Value {
+    json!({
+        "seq": leaf.seq,
+        "time": time::utc(leaf.stamp_us / 1000),
+        "actor": leaf.actor,
+        "source": leaf.source,
+        "operation": operation(leaf.operation),
+        "operation_number": leaf.operation,
+        "environment": leaf.environment,
+        "subject": leaf.subject,
+        "version": leaf.version,
+        "outcome": leaf.outcome.word(),
+        "reason": leaf.reason,
+    })
+}
+
+fn operation(number: u16) -> String {
+    let suffix = format!(": {number}");
+    OPERATIONS.lines().find_map(|line| line.strip_suffix(&suffix)).map_or_else(|| format!("operation {number}"), str::to_owned)
+}
+
+fn describe(leaf: &Leaf<'_>) -> String {
+    let (at, operation) = (time::utc(leaf.stamp_us / 1000).unwrap_or_default(), operation(leaf.operation));
+    let words = [&at, leaf.actor, &operation, leaf.environment, leaf.subject, leaf.outcome.word()];
+    words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+fn span(head: &TreeHead) -> String {
+    format!("records {} to {}", head.origin.first, head.last())
+}
+
+fn shown(head: &TreeHead) -> Value {
+    json!({ "origin": head.origin.to_string(), "first": head.origin.first, "last": head.last(), "root": hex(&head.root) })
+}

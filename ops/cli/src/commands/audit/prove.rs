@@ -1,0 +1,69 @@
+//! `holdfast audit prove`.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use proto_client::v1;
+use proto_proof::Checkpoint;
+
+use super::{
+    checkpoint::{deliver, once_signed},
+    evidence::{self, read_text},
+};
+use crate::{
+    exit::{Doing, Exit, Failure},
+    settings::Session,
+};
+
+/// Writes a proof.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast audit prove 3072 --out 3072.tlog-proof
+  holdfast audit prove 3072 --checkpoint 2026-12.checkpoint --out 3072.tlog-proof
+  holdfast audit prove --from 2026-11.checkpoint --checkpoint 2026-12.checkpoint --out december.proof
+  holdfast audit verify --proof 3072.tlog-proof --keys holdfast.keys
+
+An inclusion proof contains one record and reveals no other. A consistency proof contains no record.")]
+pub(crate) struct Prove {
+    /// The number of the record, as `holdfast audit query` shows it.
+    #[arg(value_name = "RECORD", required_unless_present = "from", conflicts_with = "from")]
+    record: Option<u64>,
+    /// Prove instead that the journal still begins with all records of this older checkpoint.
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// The checkpoint to prove against (default: the newest).
+    #[arg(long, value_name = "FILE")]
+    checkpoint: Option<PathBuf>,
+    /// The file to create (default: print the proof).
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+impl Prove {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let checkpoint = self.checkpoint.as_deref().map(read_checkpoint).transpose()?.unwrap_or_default();
+        let old = self.from.as_deref().map(read_checkpoint).transpose()?;
+        let client = session.client().await?;
+        let proofs = client.proofs();
+        let text = if let Some(old_checkpoint) = old {
+            let request = v1::ProveConsistencyRequest { old_checkpoint, new_checkpoint: checkpoint };
+            let answer = once_signed(session, || proofs.prove_consistency(request.clone())).await;
+            answer.doing(|| "prove that the checkpoints are consistent".to_owned())?.text
+        } else {
+            let request = v1::ProveRequest { records: self.record.into_iter().collect(), checkpoint };
+            let answer = once_signed(session, || proofs.prove(request.clone())).await;
+            answer.doing(|| "prove the record".to_owned())?.proofs.pop().unwrap_or_default().text
+        };
+        let unsound = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
+        let mut proven = evidence::proof(&text, None).map_err(unsound)?;
+        proven.document["text"] = text.as_str().into();
+        deliver(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
+    }
+}
+
+fn read_checkpoint(path: &Path) -> Result<String, Failure> {
+    let parsed = read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| why.0));
+    let unusable =
+        |why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit checkpoint`");
+    parsed.map(|checkpoint| checkpoint.to_string()).map_err(unusable)
+}

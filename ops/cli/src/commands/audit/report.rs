@@ -1,0 +1,163 @@
+//! `holdfast audit report`: evidence for the controls of a framework, in a folder that verifies offline.
+//!
+//! The server counts records by operation and outcome. `ops/cli/report/controls.toml` says which counts answer which control, and the
+//! templates beside it say how they look.
+
+mod catalog;
+mod counts;
+pub(super) mod folder;
+mod model;
+mod render;
+mod tables;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
+
+use clap::{Args, ValueEnum};
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use super::{checkpoint, evidence};
+use crate::{
+    exit::{Doing, Exit, Failure},
+    output::time,
+    settings::Session,
+};
+use catalog::Catalog;
+use counts::Counts;
+use folder::Folder;
+use render::Templates;
+
+/// Proofs in one call. Each may need a file from the archive, so few fit into a deadline.
+const PROOFS_PER_CALL: usize = 8;
+
+/// Writes a report.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast audit report --framework soc2 --since 2026-01-01 --until 2027-01-01 --out soc2-2026
+  holdfast audit report --framework pci --since 90d --out pci-q4
+  holdfast audit verify --report soc2-2026 --keys holdfast.keys
+
+A report is evidence for an auditor. It does not state that a system is compliant.")]
+pub(crate) struct Report {
+    /// The framework whose controls the report answers.
+    #[arg(long, ignore_case = true)]
+    framework: Framework,
+    /// Start of the period: a date, a time, or a duration before now (default: the first record).
+    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    since: Option<u64>,
+    /// End of the period, exclusive: a date means the midnight at which it begins (default: now).
+    #[arg(long, value_name = "TIME", value_parser = time::parse_moment)]
+    until: Option<u64>,
+    /// The folder to create. It must not exist, or be empty.
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    /// A folder with your own controls.toml, report.html or README.txt, which replace the built-in ones.
+    #[arg(long, value_name = "DIR")]
+    template: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Framework {
+    /// SOC 2: CC6.1, CC6.6, CC6.7 and CC7.2.
+    Soc2,
+    /// HIPAA: 45 CFR 164.312.
+    Hipaa,
+    /// PCI DSS: requirements 3, 8 and 10.
+    Pci,
+    /// GDPR: article 32.
+    Gdpr,
+}
+
+impl Framework {
+    fn word(self) -> &'static str {
+        match self {
+            Framework::Soc2 => "soc2",
+            Framework::Hipaa => "hipaa",
+            Framework::Pci => "pci",
+            Framework::Gdpr => "gdpr",
+        }
+    }
+}
+
+impl Report {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.since.unwrap_or(0) >= self.until.unwrap_or(u64::MAX).min(time::now_ms()) {
+            let why = "--since must be in the past, and before --until";
+            return Err(Failure::usage("cannot report on this period", why, "give a period such as --since 365d"));
+        }
+        let templates = Templates::load(self.template.as_deref())?;
+        let catalog = Catalog::parse(&templates.controls, self.framework.word())?;
+        let mut folder = Folder::new(&self.out)?;
+        let client = session.client().await?;
+        let checkpoint = checkpoint::create(session, &client).await?;
+        let (from_ms, to_ms) = (self.since.unwrap_or(0), self.until.unwrap_or(0));
+        let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
+        let counts = Counts::fetch(session, &client, request).await?;
+        let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
+        wanted.insert(counts.oldest);
+        let records = add_evidence(&client, &mut folder, &wanted, &checkpoint.text).await?;
+        let keys = checkpoint::keys(session, &client).await?;
+        let sources = model::Sources { catalog: &catalog, counts: &counts, records: &records, checkpoint: &checkpoint };
+        let report = sources.report((from_ms, to_ms), &keys.fingerprint);
+        folder.add("checkpoint.txt", checkpoint.text.clone());
+        folder.add(folder::KEYS, keys.text);
+        templates.render(&report, &mut folder)?;
+        tables::add(&report, &mut folder);
+        folder.add(folder::REPORT, format!("{report:#}\n"));
+        let digest = folder.add_manifest();
+        folder.add(folder::SEAL, seal(session, &client, &digest).await?);
+        folder.write()?;
+        self.conclude(session, &report, &digest)
+    }
+
+    fn conclude(&self, session: &Session, report: &Value, digest: &str) -> Result<(), Failure> {
+        let (totals, page) = (&report["totals"], self.out.join("report.html"));
+        if report["period"]["is_incomplete"] == true {
+            session.out.warn("the cluster has no records for the beginning of this period; the report says so");
+        }
+        let document =
+            json!({ "folder": self.out.display().to_string(), "digest": digest, "totals": totals, "period": report["period"] });
+        let sentence = format!(
+            "{} covers {} records, with {} exceptions to review and {} proofs; README.txt beside it says how to verify it",
+            page.display(),
+            totals["records"],
+            totals["exceptions"],
+            totals["proofs"]
+        );
+        session.out.done(&document, &sentence)
+    }
+}
+
+/// Adds a proof for each record, and returns their fields as the proofs have them.
+async fn add_evidence(
+    client: &Client,
+    folder: &mut Folder,
+    wanted: &BTreeSet<u64>,
+    checkpoint: &str,
+) -> Result<BTreeMap<u64, Value>, Failure> {
+    let mut records = BTreeMap::new();
+    for chunk in wanted.iter().copied().collect::<Vec<_>>().chunks(PROOFS_PER_CALL) {
+        let request = v1::ProveRequest { records: chunk.to_vec(), checkpoint: checkpoint.to_owned() };
+        for proof in client.proofs().prove(request).await.doing(|| "prove the evidence".to_owned())?.proofs {
+            let unsound = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
+            let mut record = evidence::proof(&proof.text, None).map_err(unsound)?.document["record"].take();
+            let name = format!("evidence/{}.tlog-proof", proof.record);
+            record["proof"] = name.as_str().into();
+            records.insert(proof.record, record);
+            folder.add(&name, proof.text);
+        }
+    }
+    Ok(records)
+}
+
+/// Records the digest of the manifest in the journal, and returns the proof of that record.
+async fn seal(session: &Session, client: &Client, digest: &str) -> Result<String, Failure> {
+    let (proofs, doing) = (client.proofs(), || "record the report in the journal".to_owned());
+    let record = proofs.record_report(v1::RecordReportRequest { digest: digest.to_owned() }).await.doing(doing)?.record;
+    let request = v1::ProveRequest { records: vec![record], checkpoint: String::new() };
+    let mut answer = checkpoint::once_signed(session, || proofs.prove(request.clone())).await.doing(doing)?;
+    Ok(answer.proofs.pop().unwrap_or_default().text)
+}

@@ -1,0 +1,123 @@
+//! The folder of a report: how it is written, and how it is verified.
+//!
+//! `SHA256SUMS` lists every file. Its own digest is the subject of an `audit.report` record, which `report.tlog-proof` proves. So the
+//! signatures of the nodes cover each byte of the report.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+};
+
+use proto_proof::{KeyFile, sha256_hex};
+use serde_json::{Value, json};
+
+use crate::{
+    commands::audit::evidence::{self, Checked, Proven, read_bytes, text_of},
+    exit::Failure,
+};
+
+pub(super) const KEYS: &str = "keys.txt";
+pub(super) const REPORT: &str = "report.json";
+pub(super) const SEAL: &str = "report.tlog-proof";
+const MANIFEST: &str = "SHA256SUMS";
+/// The number of the operation `audit.report`.
+const AUDIT_REPORT: u64 = 525;
+/// The fields of a listed record that must equal those in its proof. The name of an operation is not part of a record.
+const PROVEN_FIELDS: [&str; 10] =
+    ["seq", "time", "actor", "source", "operation_number", "environment", "subject", "version", "outcome", "reason"];
+
+/// The files of a report, which are written only when all of them exist.
+pub(super) struct Folder {
+    path: PathBuf,
+    files: BTreeMap<String, String>,
+}
+
+impl Folder {
+    /// Refuses a folder that has contents, before any work is done.
+    pub(super) fn new(path: &Path) -> Result<Folder, Failure> {
+        let folder = Folder { path: path.to_owned(), files: BTreeMap::new() };
+        match std::fs::read_dir(path).map(|mut entries| entries.next().is_none()) {
+            Ok(true) => Ok(folder),
+            Ok(false) => Err(folder.failed(&io::Error::new(ErrorKind::AlreadyExists, "the folder is not empty"))),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(folder),
+            Err(error) => Err(folder.failed(&error)),
+        }
+    }
+
+    pub(super) fn add(&mut self, name: &str, text: String) {
+        self.files.insert(name.to_owned(), text);
+    }
+
+    /// Lists the files so far as `sha256sum` does, and returns the digest of that list.
+    pub(super) fn add_manifest(&mut self) -> String {
+        let lines: Vec<String> =
+            self.files.iter().map(|(name, text)| format!("{}  {name}\n", sha256_hex(text.as_bytes()))).collect();
+        let manifest = lines.concat();
+        let digest = sha256_hex(manifest.as_bytes());
+        self.add(MANIFEST, manifest);
+        digest
+    }
+
+    pub(super) fn write(&self) -> Result<(), Failure> {
+        std::fs::create_dir_all(self.path.join("evidence")).map_err(|error| self.failed(&error))?;
+        self.files
+            .iter()
+            .try_for_each(|(name, text)| std::fs::write(self.path.join(name), text))
+            .map_err(|error| self.failed(&error))
+    }
+
+    fn failed(&self, error: &io::Error) -> Failure {
+        Failure::io(format!("cannot write the report to {}", self.path.display()), error)
+    }
+}
+
+/// Without `trusted` keys, those in the folder are used.
+pub(crate) fn verify(path: &Path, trusted: Option<&KeyFile>) -> Checked<Proven> {
+    std::fs::read_dir(path).map_err(|error| Failure::io(format!("cannot read {}", path.display()), &error))?;
+    Ok(verify_files(path, trusted))
+}
+
+fn verify_files(path: &Path, trusted: Option<&KeyFile>) -> Result<Proven, String> {
+    let read = |name: &str| {
+        read_bytes(&path.join(name))
+            .unwrap_or_else(|failure| Err(failure.why().to_owned()))
+            .map_err(|why| format!("{name}: {why}"))
+    };
+    let keys = match trusted {
+        Some(keys) => keys.clone(),
+        None => KeyFile::parse(&text_of(&read(KEYS)?)?).map_err(|why| format!("{KEYS}: {why}"))?,
+    };
+    let proven_record = |name: &str| {
+        let proven = text_of(&read(name)?).and_then(|text| evidence::proof(&text, Some(&keys)));
+        proven.map(|mut proven| proven.document["record"].take()).map_err(|why| format!("{name}: {why}"))
+    };
+    let (seal, manifest) = (proven_record(SEAL)?, read(MANIFEST)?);
+    if seal["operation_number"] != AUDIT_REPORT
+        || seal["outcome"] != "done"
+        || seal["subject"] != format!("sha256:{}", sha256_hex(&manifest))
+    {
+        return Err(format!("{MANIFEST} is not the one that {SEAL} proves"));
+    }
+    let manifest = String::from_utf8_lossy(&manifest);
+    let listed: BTreeMap<&str, &str> =
+        manifest.lines().map(|line| line.split_once("  ").unwrap_or(("", line))).map(|(digest, name)| (name, digest)).collect();
+    for (name, digest) in &listed {
+        if name.split('/').any(|part| part.is_empty() || part == "..") || sha256_hex(&read(name)?) != *digest {
+            return Err(format!("{name} was changed after the report was made"));
+        }
+    }
+    let report: Value = serde_json::from_slice(&read(REPORT)?).unwrap_or_default();
+    let records = report["evidence"].as_object().filter(|_| listed.contains_key(REPORT));
+    let records = records.ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
+    for (seq, record) in records {
+        let name = record["proof"].as_str().filter(|name| listed.contains_key(name));
+        let proven = proven_record(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
+        if PROVEN_FIELDS.iter().any(|field| proven[*field].is_null() || proven[*field] != record[*field]) {
+            return Err(format!("record {seq} in {REPORT} differs from its proof"));
+        }
+    }
+    let (by, at) = (seal["actor"].as_str().unwrap_or_default(), seal["time"].as_str().unwrap_or_default());
+    let claim = format!("{} files are as {by} recorded them at {at}, and {} records are proven", listed.len(), records.len());
+    Ok(Proven { claim, document: json!({ "kind": "report", "files": listed.len(), "proofs": records.len(), "record": seal }) })
+}

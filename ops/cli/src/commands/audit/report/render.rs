@@ -1,0 +1,74 @@
+//! Renders the page and the instructions of a report from templates.
+
+use std::path::Path;
+
+use minijinja::{AutoEscape, Environment, UndefinedBehavior, Value};
+
+use super::folder::Folder;
+use crate::{exit::Failure, input, output::mask::harmless_lines};
+
+const CONTROLS: &str = "controls.toml";
+const PAGE: &str = "report.html";
+const INSTRUCTIONS: &str = "README.txt";
+const VERIFIER: &str = include_str!("../../../../../audit/verify-audit.py");
+/// Instructions of one template, so that a runaway loop ends.
+const FUEL: u64 = 50_000_000;
+
+pub(super) struct Templates {
+    pub(super) controls: String,
+    page: String,
+    instructions: String,
+}
+
+impl Templates {
+    /// The built-in files, except those that `own` has.
+    pub(super) fn load(own: Option<&Path>) -> Result<Templates, Failure> {
+        if let Some(own) = own.filter(|own| ![CONTROLS, PAGE, INSTRUCTIONS].iter().any(|name| own.join(name).exists())) {
+            let why = format!("it has none of {CONTROLS}, {PAGE} and {INSTRUCTIONS}");
+            return Err(Failure::usage(format!("cannot use {}", own.display()), why, "give a folder with at least one of them"));
+        }
+        let load = |name: &str, built_in: &str| match own.map(|own| own.join(name)).filter(|path| path.exists()) {
+            Some(path) => input::text_of(&path).map(|text| text.to_string()),
+            None => Ok(built_in.to_owned()),
+        };
+        Ok(Templates {
+            controls: load(CONTROLS, include_str!("../../../../report/controls.toml"))?,
+            page: load(PAGE, include_str!("../../../../report/report.html"))?,
+            instructions: load(INSTRUCTIONS, include_str!("../../../../report/README.txt"))?,
+        })
+    }
+
+    pub(super) fn render(&self, report: &serde_json::Value, folder: &mut Folder) -> Result<(), Failure> {
+        let mut environment = Environment::new();
+        environment.set_undefined_behavior(UndefinedBehavior::Strict);
+        environment.set_auto_escape_callback(|name| if name == PAGE { AutoEscape::Html } else { AutoEscape::None });
+        environment.set_fuel(Some(FUEL));
+        environment.add_filter("thousands", thousands);
+        for (name, source) in [(PAGE, &self.page), (INSTRUCTIONS, &self.instructions)] {
+            let failed = |error: minijinja::Error| {
+                Failure::usage(format!("cannot render {name}"), error.to_string(), "correct the template")
+            };
+            folder.add(name, environment.render_named_str(name, source, context(report)).map_err(failed)? + "\n");
+        }
+        folder.add("verify-audit.py", VERIFIER.to_owned());
+        Ok(())
+    }
+}
+
+/// Control characters and bidirectional marks are written out, so that a name cannot reorder the text around it.
+fn context(value: &serde_json::Value) -> Value {
+    use serde_json::Value as Json;
+    match value {
+        Json::Null => Value::from(()),
+        Json::Bool(truth) => Value::from(*truth),
+        Json::Number(number) => Value::from(number.as_u64().unwrap_or_default()),
+        Json::String(text) => Value::from(harmless_lines(text)),
+        Json::Array(items) => items.iter().map(context).collect(),
+        Json::Object(members) => Value::from_pairs(members.iter().map(|(name, member)| (name.as_str(), context(member)))),
+    }
+}
+
+/// `1234567` as `1,234,567`.
+fn thousands(number: u64) -> String {
+    if number < 1000 { number.to_string() } else { format!("{},{:03}", thousands(number / 1000), number % 1000) }
+}
