@@ -4,12 +4,12 @@ mod checkpoint;
 mod evidence;
 mod export;
 mod lines;
+mod prove;
 mod readers;
 mod records;
+mod report;
 mod retention;
 mod stream;
-mod prove;
-mod report;
 mod verify;
 mod verify_signed;
 
