@@ -240,14 +240,6 @@ impl Store {
         self.objects.put(&self.location(&name), signed.into()).await.map(drop).map_err(self.failed("write", &name))
     }
 
-    /// Writes a short text, whole or not at all.
-    ///
-    /// # Errors
-    /// When the store refuses.
-    pub async fn put_text(&self, name: &str, text: String) -> Result<(), StoreError> {
-        self.objects.put(&self.location(name), text.into_bytes().into()).await.map(drop).map_err(self.failed("write", name))
-    }
-
     /// Puts a file of this machine beside the set. It is there whole or not at all.
     ///
     /// # Errors
