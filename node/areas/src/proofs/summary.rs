@@ -1,5 +1,6 @@
 //! Counts the records of a period by operation and outcome. A report is composed of these counts.
 
+use super::copies;
 use super::records::{Records, offloaded};
 use bytes::Bytes;
 use node_core::status::Refused;
@@ -43,7 +44,9 @@ pub(super) async fn page(
     }
     let next_seq = if next < end && !counts.is_past { next } else { 0 };
     let groups = counts.groups.into_iter().map(|((operation, outcome), group)| group.show(operation, outcome)).collect();
-    Ok(v1::SummarizeResponse { groups, next_seq, oldest_seq, copies: Vec::new() })
+    let view = (request.from_seq == 0).then(|| services.view());
+    let copies = offloaded(move || view.map(|view| copies::count(&view.state)).unwrap_or_default()).await?;
+    Ok(v1::SummarizeResponse { groups, next_seq, oldest_seq, copies })
 }
 
 /// A record at or shortly before the first one of the period. Times increase along the journal.

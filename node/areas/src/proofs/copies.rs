@@ -1,0 +1,24 @@
+//! Counts the copies of secrets in other stores, for reports.
+
+use node_domain::State;
+use proto::v1;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// By environment, store, route and state. The journal shows all of these names to a caller who may audit it.
+pub(super) fn count(state: &State) -> Vec<v1::StoreCopyCount> {
+    let mut counts = BTreeMap::<[&str; 4], u64>::new();
+    for (environment, home) in state.areas().stores.homes() {
+        let secrets = state.environment(environment).ok().map(|known| &known.secrets);
+        for copy in home.all_copies() {
+            let secret = secrets.and_then(|secrets| secrets.get(&copy.path)).map(Arc::as_ref);
+            let key = [environment.as_str(), copy.store.as_str(), copy.route.as_str(), home.state_of(copy, secret).word()];
+            *counts.entry(key).or_default() += 1;
+        }
+    }
+    let show = |(key, count): ([&str; 4], u64)| {
+        let [environment, store, route, state] = key.map(str::to_owned);
+        v1::StoreCopyCount { environment, store, route, state, count }
+    };
+    counts.into_iter().map(show).collect()
+}
