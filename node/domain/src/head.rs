@@ -1,8 +1,9 @@
 //! The head: the committed state and all that the leader has decided since. Decisions are made here, one after the other.
 
+use crate::areas::AreaUpkeep;
 use crate::batch::Decision;
-use crate::command::Command;
 use crate::decide::areas::{break_glass, protection};
+use crate::command::{Command, Upkeep};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{Answer, Context, FOUNDER, authenticate, decide_as, guard, identity, is_a_use, refusal};
 use crate::event::Event;
@@ -145,8 +146,14 @@ fn made(events: &[Event]) -> Option<Accessor> {
     events.iter().filter(|event| event.is_login()).find_map(Event::new_token).map(|token| token.accessor)
 }
 
-/// Who stands in the record: the cluster itself, who logged in just now, or the holder of the token shown.
+/// Who stands in the record: a store, the cluster itself, who logged in just now, or the holder of the token shown.
 fn actor(command: &Command, token: Option<&Token>, events: &[Event]) -> Option<PrincipalName> {
+    if let Command::Upkeep(upkeep) = command
+        && let Upkeep::Area(AreaUpkeep::Stores(upkeep)) = &**upkeep
+        && let Some(store) = upkeep.actor()
+    {
+        return Some(store);
+    }
     match command {
         Command::Found(_) | Command::Upkeep(_) => PrincipalName::parse(FOUNDER).ok(),
         Command::Login(_) => events.iter().find_map(Event::new_token).map(|token| token.principal.clone()),

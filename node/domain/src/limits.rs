@@ -9,6 +9,7 @@ mod leases;
 mod pipelines;
 mod pki;
 mod ssh;
+mod stores;
 mod transit;
 
 pub use audit_streams::*;
@@ -18,6 +19,7 @@ pub use leases::*;
 pub use pipelines::*;
 pub use pki::*;
 pub use ssh::*;
+pub use stores::*;
 pub use transit::*;
 
 /// Largest plaintext value, in bytes.

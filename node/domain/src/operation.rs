@@ -26,6 +26,8 @@ mod scan;
 #[macro_use]
 mod ssh;
 #[macro_use]
+mod stores;
+#[macro_use]
 mod transit;
 
 use crate::policy::Capability;
@@ -49,7 +51,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

@@ -19,6 +19,7 @@ pub mod proofs;
 pub mod protection;
 pub mod scan;
 pub mod ssh;
+pub mod stores;
 pub mod transit;
 
 pub use contract::{Area, Described, Recorded};
@@ -45,6 +46,7 @@ macro_rules! each_area {
             Posture posture: posture::Posture;
             Protection protection: protection::Protection;
             Proofs proofs: proofs::Proofs;
+            Stores stores: stores::Stores;
         }
     };
 }

@@ -146,6 +146,7 @@ pub(crate) fn decide_as(
     areas::break_glass::check_effects(&desk, &events)?;
     areas::pipelines::check_effects(&desk, &events)?;
     areas::protection::check_effects(&desk, &events)?;
+    areas::stores::check_effects(&desk, &events)?;
     new_names::check(state, &events)?;
     Ok((events, answer))
 }

@@ -185,6 +185,7 @@ impl Desk<'_> {
         {
             return Err(expired);
         }
+        super::areas::stores::check_fresh(self.state, &environment, (&path, version.number), self.context.stamp)?;
         let readable = Readable { secret: secret.id, version: version.clone(), index: self.seq(at) };
         Ok((Event::SecretRead { environment, secret: secret.id, version: version.number, path }, readable))
     }

@@ -69,6 +69,8 @@ words! {
         Escalation "escalation",
         /// A protective measure has ended or was lifted.
         Protection "protection",
+        /// An external store is down or back, or a secret in it has drifted or cannot be synced.
+        Store "store",
     }
 }
 

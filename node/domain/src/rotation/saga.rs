@@ -19,6 +19,8 @@ pub struct Facts {
     pub is_read_by_all: bool,
     /// Somebody wants the secret changed in an emergency: no old value goes on then.
     pub is_urgent: bool,
+    /// An external store is to get the new value and does not have it yet, so its readers still use the old one.
+    pub is_missing_in_store: bool,
 }
 
 /// What a leader has seen outside since the last record of a rotation.
@@ -105,7 +107,9 @@ pub fn next(run: &Run, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
 
 fn is_over(run: &Run, facts: &Facts, now: Stamp) -> bool {
     let is_due = now >= run.since.plus_ms(run.beginning.grace_ms.0);
-    now >= run.grace_ends() || facts.is_urgent || (is_due && facts.is_read_by_all)
+    // A store extends even the longest grace period, but gives none to a rotation that has none.
+    let is_extended = facts.is_missing_in_store && run.beginning.grace_ms.1 > 0;
+    facts.is_urgent || (!is_extended && (now >= run.grace_ends() || (is_due && facts.is_read_by_all)))
 }
 
 fn give_up(facts: &Facts) -> Action {

@@ -25,6 +25,7 @@ impl State {
             self.end_everything_lent()?;
             self.forget_members();
             self.rotation.pause_connections(&mut self.digest);
+            self.areas.stores.pause_all(&mut self.digest);
         }
         self.recovery.fold(event, at, &mut self.digest);
         Ok(())

@@ -4,6 +4,7 @@ use super::calendar::Calendar;
 use node_core::engine::{Engine, View};
 use node_core::journal_index::{self, ReadBy};
 use node_domain::areas::posture::ExpirySettings;
+use node_domain::areas::stores::store_principal;
 use node_domain::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
 use node_domain::rotation::{Home, Run};
 use node_domain::secret::Secret;
@@ -27,7 +28,10 @@ pub(crate) async fn waits_for(
     let reads =
         reads.inspect_err(|why| tracing::debug!(%why, "the readers of a secret could not be looked up in the journal")).ok()?;
     let is_due = is_due(view.state.rotation().of(environment), view.state.areas().posture.expiry(), secret, now);
-    Some(behind(&reads, (run.beginning.from, run.version), is_due))
+    let mut waiting = behind(&reads, (run.beginning.from, run.version), is_due);
+    // A store's read is recorded before the value is sent, so it does not show that the store has it.
+    waiting.extend(view.state.areas().stores.of(environment).lacking(secret).map(store_principal));
+    Some(waiting)
 }
 
 /// Whoever has read the `old` version and not the `new` one.

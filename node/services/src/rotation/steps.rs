@@ -236,6 +236,7 @@ impl Rotator {
             newest: job.secret.newest,
             is_deleted: job.secret.live().is_none(),
             is_urgent: job.rotation.is_urgent(run.secret),
+            is_missing_in_store: job.view.state.areas().stores.of(&job.item.environment).lacking(job.secret).next().is_some(),
             ..Facts::default()
         };
         if let Some(account) = &run.beginning.account

@@ -12,6 +12,7 @@ mod proofs;
 pub(crate) mod protection;
 mod scan;
 mod ssh;
+pub(super) mod stores;
 mod transit;
 
 pub(super) use ssh::log_in_once;

@@ -382,6 +382,7 @@ impl State {
     ) -> Result<&Arc<Secret>, Rejection> {
         let secret = self.environment(environment)?.secret(path)?;
         secret.readable(None)?;
+        super::areas::stores::check_not_pulled(self, environment, path)?;
         let home = self.rotation.of(environment);
         home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
         let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;

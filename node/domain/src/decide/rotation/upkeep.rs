@@ -85,6 +85,7 @@ impl<'a> Bench<'a> {
 
     fn begin(&self, schedule: &(Target, u64), beginning: &Beginning, failure: &str) -> Result<Vec<Event>, Rejection> {
         self.check_newest(beginning.from)?;
+        crate::decide::areas::stores::check_not_pulled(self.state, self.environment, &self.secret.path)?;
         let home = self.state.rotation.of(self.environment);
         if home.runs.contains_key(&self.secret.id) {
             return Err(Rejection::Exists { what: "rotation of".into(), name: self.secret.path.to_string() });

@@ -115,6 +115,9 @@ fn of_operation(operation: Operation) -> Needs {
         O::UserCreate | O::UserPassword | O::MachineCreate | O::PipelinePut | O::CertRolePut | O::IssuerPut | O::ClusterAddLearner | O::SealRekey
         | O::SshAuthorityPut | O::PkiCreate | O::PkiImport => Needs::Both,
 
+        // Each sends values to a place where they stay readable.
+        O::StorePut | O::RoutePut => Needs::Both,
+
         // Secrets and their rotation.
         O::SecretPut | O::SecretPatch | O::SecretRead | O::SecretSetMetadata | O::SecretList | O::SecretSearch | O::SecretHistory
         | O::SecretRollback | O::SecretDelete | O::SecretUndelete | O::SecretDestroy | O::SecretCopy | O::SecretMove
@@ -136,6 +139,7 @@ fn of_operation(operation: Operation) -> Needs {
         | O::RotationStatus | O::CredsRoleList | O::LeaseList | O::TransitRead | O::TransitList | O::EntityRead | O::GroupRead
         | O::PkiRead | O::PkiList | O::PkiCrl | O::SshAuthorityRead | O::SshRoleRead | O::SshRoleList | O::SshPasswordList
         | O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList | O::BreakGlassReport
+        | O::StoreList | O::RouteList | O::RouteStatus | O::RouteCopies | O::RouteCheck | O::RouteRotate
         | O::ApprovalList | O::PipelineList | O::PipelineRunList | O::PipelineRunRead => Needs::Nothing,
         O::DetectionList | O::DetectionReplay | O::CanaryList | O::ProtectionList => Needs::Nothing,
 

@@ -1,0 +1,184 @@
+//! The state of stores, and how events change it.
+
+use super::{Home, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, StoresUpkeep};
+use crate::areas::Area;
+use crate::ids::EnvironmentName;
+use crate::record::{At, Digest};
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+use std::sync::{Arc, LazyLock};
+
+/// The stores, routes and copies of all environments.
+#[derive(Clone, Debug, Default)]
+pub struct Stores {
+    /// Invariant: each has a store.
+    homes: OrdMap<EnvironmentName, Home>,
+}
+
+/// One row of the state. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum StoresRow {
+    Store(EnvironmentName, Arc<Store>),
+    Route(EnvironmentName, Arc<Route>),
+    Copy(EnvironmentName, Arc<StoreCopy>),
+}
+
+impl Stores {
+    /// What one environment has.
+    #[must_use]
+    pub fn of(&self, environment: &EnvironmentName) -> &Home {
+        static EMPTY: LazyLock<Home> = LazyLock::new(Home::default);
+        self.homes.get(environment).unwrap_or(&EMPTY)
+    }
+
+    /// The environments that have a store.
+    pub fn homes(&self) -> impl Iterator<Item = (&EnvironmentName, &Home)> {
+        self.homes.iter()
+    }
+
+    /// Whether the cluster has no store.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.homes.is_empty()
+    }
+
+    /// Pauses every store, after a restore.
+    pub(crate) fn pause_all(&mut self, digest: &mut Digest) {
+        for (environment, home) in &self.homes.clone() {
+            for store in home.stores.values() {
+                let paused = Store { is_paused: true, outage: None, ..Store::clone(store) };
+                self.put(StoresRow::Store(environment.clone(), Arc::new(paused)), digest);
+            }
+        }
+    }
+
+    fn put(&mut self, row: StoresRow, digest: &mut Digest) {
+        digest.add(Self::ROWS, &row);
+        if let Some(old) = self.replace(row) {
+            digest.subtract(Self::ROWS, &old);
+        }
+    }
+
+    /// Stores a row, and returns the one that it replaces.
+    fn replace(&mut self, row: StoresRow) -> Option<StoresRow> {
+        let (StoresRow::Store(environment, _) | StoresRow::Route(environment, _) | StoresRow::Copy(environment, _)) = &row;
+        let home = self.homes.entry(environment.clone()).or_insert_with(|| Home::new(environment));
+        match row {
+            StoresRow::Store(environment, store) => {
+                home.copies.entry(store.name.clone()).or_default();
+                home.stores.insert(store.name.clone(), store).map(|old| StoresRow::Store(environment, old))
+            }
+            StoresRow::Route(environment, route) => {
+                home.routes.insert(route.name.clone(), route).map(|old| StoresRow::Route(environment, old))
+            }
+            StoresRow::Copy(environment, copy) => {
+                let key = (copy.store.clone(), copy.path.clone());
+                if copy.has_problem() {
+                    home.problems.insert(key);
+                } else {
+                    home.problems.remove(&key);
+                }
+                let copies = home.copies.entry(copy.store.clone()).or_default();
+                copies.insert(copy.path.clone(), copy).map(|old| StoresRow::Copy(environment, old))
+            }
+        }
+    }
+
+    fn drop_copy(&mut self, environment: &EnvironmentName, copy: &StoreCopy, digest: &mut Digest) -> Result<(), &'static str> {
+        let home = self.homes.get_mut(environment).ok_or("its environment has no store")?;
+        let old = home.copies.get_mut(&copy.store).and_then(|copies| copies.remove(&copy.path));
+        home.problems.remove(&(copy.store.clone(), copy.path.clone()));
+        digest.subtract(Self::ROWS, &StoresRow::Copy(environment.clone(), old.ok_or("its copy does not exist")?));
+        Ok(())
+    }
+
+    fn drop_store(&mut self, environment: &EnvironmentName, store: &Store, digest: &mut Digest) -> Result<(), &'static str> {
+        let home = self.homes.get_mut(environment).ok_or("its environment has no store")?;
+        let old = home.stores.remove(&store.name).ok_or("its store does not exist")?;
+        digest.subtract(Self::ROWS, &StoresRow::Store(environment.clone(), old));
+        if home.copies.remove(&store.name).is_some_and(|copies| !copies.is_empty()) {
+            return Err("its store still has copies");
+        }
+        if home.stores.is_empty() {
+            self.homes.remove(environment);
+        }
+        Ok(())
+    }
+
+    fn fold_route(
+        &mut self,
+        environment: &EnvironmentName,
+        (step, route): (RouteStep, &Arc<Route>),
+        digest: &mut Digest,
+    ) -> Result<(), &'static str> {
+        let is_gone = matches!(step, RouteStep::Deleted | RouteStep::Removed);
+        let before = self.of(environment).clone();
+        let stores = before.routes.get(&route.name).into_iter().flat_map(|old| old.stores());
+        for store in stores.filter(|store| is_gone || !route.has_copies_in(store)) {
+            for copy in before.copies_from(store, "").filter(|copy| copy.route == route.name) {
+                self.drop_copy(environment, copy, digest)?;
+            }
+        }
+        if !is_gone {
+            self.put(StoresRow::Route(environment.clone(), route.clone()), digest);
+            return Ok(());
+        }
+        let old = self.homes.get_mut(environment).and_then(|home| home.routes.remove(&route.name));
+        digest.subtract(Self::ROWS, &StoresRow::Route(environment.clone(), old.ok_or("its route does not exist")?));
+        Ok(())
+    }
+}
+
+impl Area for Stores {
+    type Command = StoresCommand;
+    type Upkeep = StoresUpkeep;
+    type Event = StoresEvent;
+    type Row = StoresRow;
+
+    const ROWS: u8 = 196;
+
+    fn fold(&mut self, event: &StoresEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let environment = event.environment();
+        match event {
+            StoresEvent::Store { step: StoreStep::Deleted, store, .. } => self.drop_store(environment, store, digest)?,
+            StoresEvent::Store { store, .. } => self.put(StoresRow::Store(environment.clone(), store.clone()), digest),
+            StoresEvent::Route { step, route, .. } => self.fold_route(environment, (*step, route), digest)?,
+            StoresEvent::Copy { step, copy, .. } if step.drops_row() => self.drop_copy(environment, copy, digest)?,
+            StoresEvent::Copy { copy, .. } => self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest),
+            StoresEvent::Sending { copies, .. } => {
+                copies.iter().for_each(|copy| self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest));
+            }
+        }
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = StoresRow> + '_ {
+        self.homes.iter().flat_map(|(environment, home)| {
+            let stores = home.stores.values().map(|store| StoresRow::Store(environment.clone(), store.clone()));
+            let routes = home.routes.values().map(|route| StoresRow::Route(environment.clone(), route.clone()));
+            stores.chain(routes).chain(home.all_copies().map(|copy| StoresRow::Copy(environment.clone(), copy.clone())))
+        })
+    }
+
+    fn take(&mut self, row: StoresRow) {
+        self.replace(row);
+    }
+
+    fn new_names<'a>(&self, event: &'a StoresEvent) -> Vec<&'a str> {
+        match event {
+            StoresEvent::Store { step: StoreStep::Put, store, .. } => {
+                store.options.values().map(String::as_str).chain([store.name.as_str()]).collect()
+            }
+            StoresEvent::Route { step: RouteStep::Put, route, .. } => {
+                let texts = [&route.prefix, &route.remote_prefix, &route.field].into_iter().chain(&route.tags);
+                texts.map(String::as_str).chain([route.name.as_str()]).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}

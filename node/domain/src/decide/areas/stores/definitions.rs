@@ -1,0 +1,196 @@
+//! Writing stores and routes. Their author chooses where values go, so they must be allowed to read all of those values.
+
+use super::{conflict, route_event, store_event};
+use crate::areas::stores::{
+    Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, RouteStep, Store, StoreStep, route_path, store_path,
+};
+use crate::decide::Desk;
+use crate::event::Event;
+use crate::ids::{EnvironmentName, IdentityName, SecretPath};
+use crate::limits;
+use crate::policy::Capability;
+use crate::rejection::Rejection;
+use std::sync::Arc;
+
+pub(super) fn put_store(desk: &Desk<'_>, environment: &EnvironmentName, store: &Store) -> Result<Vec<Event>, Rejection> {
+    let home = desk.state.areas.stores.of(environment);
+    store.check()?;
+    if store.node_identity {
+        let permit = desk.permit_system(Capability::Cluster, &store_path(store.name.as_str()));
+        permit.map_err(|rejection| rejection.because("; the node's identity is shared by all environments"))?;
+    }
+    // The credential will go to an address that the caller chose.
+    let read = store.credential.clone().map(|path| desk.read_one(environment.clone(), path, None, 0)).transpose()?;
+    permit_redirect(desk, environment, &store.name)?;
+    // A credential is never routed.
+    let is_new = |path: &&SecretPath| home.stores.values().all(|other| other.credential.as_ref() != Some(*path));
+    if let Some(path) = store.credential.as_ref().filter(is_new) {
+        home.routes
+            .values()
+            .filter(|route| route.contains(path))
+            .try_for_each(|route| permit_taking(desk, environment, route))?;
+    }
+    let old = home.stores.get(&store.name);
+    if old.is_none() && home.stores.len() >= limits::STORES_MAX {
+        return Err(Rejection::Limit(format!("{environment} has {} stores already: delete one", limits::STORES_MAX)));
+    }
+    let is_other_kind = old.is_some_and(|old| (old.kind, old.is_read_only()) != (store.kind, store.is_read_only()));
+    if let Some(route) = home.routes_of(&store.name).next().filter(|_| is_other_kind) {
+        let found = format!("in use by route {}", route.name);
+        return Err(conflict(format!("store {}", store.name), found, "unused to become another kind of store"));
+    }
+    let store = Store {
+        version: desk.seq(usize::from(read.is_some())).0,
+        updated: desk.context.stamp,
+        is_paused: old.is_some_and(|old| old.is_paused),
+        outage: old.and_then(|old| old.outage.clone()),
+        ..store.clone()
+    };
+    Ok(read.map(|(event, _)| event).into_iter().chain([store_event(environment, StoreStep::Put, store)]).collect())
+}
+
+/// Changing a store's address or credential redirects all of its routes.
+pub(super) fn permit_redirect(desk: &Desk<'_>, environment: &EnvironmentName, store: &IdentityName) -> Result<(), Rejection> {
+    desk.permit_governing(environment, &store_path(store.as_str()))?;
+    desk.state.areas.stores.of(environment).routes_of(store).try_for_each(|route| permit_covering(desk, environment, route))
+}
+
+pub(super) fn check_store(
+    desk: &Desk<'_>,
+    environment: &EnvironmentName,
+    name: &IdentityName,
+    passed: Option<u64>,
+) -> Result<Vec<Event>, Rejection> {
+    let store = known_store(desk, environment, name)?;
+    if !store.is_paused || passed != Some(store.version) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![store_event(environment, StoreStep::Resumed, Store { is_paused: false, ..Store::clone(store) })])
+}
+
+pub(super) fn delete_store(desk: &Desk<'_>, environment: &EnvironmentName, name: &IdentityName) -> Result<Vec<Event>, Rejection> {
+    let store = known_store(desk, environment, name)?;
+    match desk.state.areas.stores.of(environment).routes_of(name).next() {
+        Some(route) => Err(conflict(format!("store {name}"), format!("in use by route {}", route.name), "unused")),
+        None => Ok(vec![store_event(environment, StoreStep::Deleted, Store::clone(store))]),
+    }
+}
+
+pub(super) fn put_route(desk: &Desk<'_>, environment: &EnvironmentName, route: &Route) -> Result<Event, Rejection> {
+    let home = desk.state.areas.stores.of(environment);
+    route.check()?;
+    permit_covering(desk, environment, route)?;
+    for name in route.stores() {
+        desk.permit_governing(environment, &store_path(name.as_str()))?;
+        if known_store(desk, environment, name)?.is_read_only() && route.direction == Direction::Push {
+            return Err(Rejection::invalid(format!(
+                "store {name} is a database engine, which is read-only: pull from it instead"
+            )));
+        }
+    }
+    let (old, what) = (home.routes.get(&route.name), format!("route {}", route.name));
+    if old.is_none() && home.routes.len() >= limits::ROUTES_MAX {
+        return Err(Rejection::Limit(format!("{environment} has {} routes already: delete one", limits::ROUTES_MAX)));
+    }
+    if let Some(old) = old {
+        check_not_removing(old)?;
+        if old.direction != route.direction {
+            return Err(conflict(what, format!("a {} route", old.direction.word()), "deleted before its direction changes"));
+        }
+    }
+    if let Some(other) = home.routes.values().find(|other| other.name != route.name && is_duplicate(route, other)) {
+        return Err(conflict(what, format!("for the same secrets as route {}", other.name), "for another folder, type or tag"));
+    }
+    for other in home.routes.values().filter(|other| other.name != route.name && route.may_take_secrets_from(other)) {
+        permit_taking(desk, environment, other)?;
+    }
+    let version = desk.seq(0).0;
+    let mut status = old.map_or_else(RouteStatus::default, |old| old.status.clone());
+    status.scans.retain(|store, _| route.uses(store));
+    if route.direction == Direction::Pull {
+        status.scan_wanted = version;
+    }
+    Ok(route_event(environment, RouteStep::Put, Route { version, updated: desk.context.stamp, status, ..route.clone() }))
+}
+
+pub(super) fn change_route(
+    desk: &Desk<'_>,
+    environment: &EnvironmentName,
+    name: &IdentityName,
+    action: RouteAction,
+) -> Result<Event, Rejection> {
+    let known = desk.state.areas.stores.of(environment).routes.get(name);
+    let mut route = Route::clone(known.ok_or_else(|| Rejection::not_found("route", name))?);
+    let step = match action {
+        RouteAction::Delete => RouteStep::Deleted,
+        RouteAction::Pause => {
+            route.status.is_paused = true;
+            RouteStep::Paused
+        }
+        RouteAction::Resume => {
+            (route.status.is_paused, route.status.scan_wanted) = (false, desk.seq(0).0);
+            RouteStep::Resumed
+        }
+        RouteAction::Check if route.status.is_paused => {
+            return Err(conflict(
+                format!("route {name}"),
+                "paused",
+                format!("resumed first: run `holdfast route resume {name}`"),
+            ));
+        }
+        RouteAction::Check => {
+            check_not_removing(&route)?;
+            route.status.scan_wanted = desk.seq(0).0;
+            RouteStep::ScanRequested
+        }
+        RouteAction::Remove if route.direction == Direction::Pull => {
+            return Err(Rejection::invalid("a pull route never deletes anything: delete it without removing copies"));
+        }
+        RouteAction::Remove => {
+            permit_all(desk, environment, Capability::Delete, &route)?;
+            (route.status.is_paused, route.status.is_removing) = (false, true);
+            RouteStep::Removing
+        }
+    };
+    Ok(route_event(environment, step, route))
+}
+
+pub(super) fn permit_route(desk: &Desk<'_>, environment: &EnvironmentName, route: &IdentityName) -> Result<(), Rejection> {
+    desk.permit_governing(environment, &route_path(route.as_str()))
+}
+
+fn permit_taking(desk: &Desk<'_>, environment: &EnvironmentName, from: &Route) -> Result<(), Rejection> {
+    let permit = permit_route(desk, environment, &from.name);
+    permit.map_err(|rejection| rejection.because("; this would take secrets away from that route"))
+}
+
+/// A route acts in the name of its author, also on secrets that are created later.
+fn permit_covering(desk: &Desk<'_>, environment: &EnvironmentName, route: &Route) -> Result<(), Rejection> {
+    let needed: &[Capability] = match (route.direction, route.on_drift) {
+        (Direction::Pull, _) => &[Capability::Read, Capability::Create, Capability::Update],
+        (Direction::Push, OnDrift::Overwrite) => &[Capability::Read, Capability::Update],
+        (Direction::Push, OnDrift::Stop) => &[Capability::Read],
+    };
+    let to_remove = (route.on_delete == OnDelete::Remove).then_some(&Capability::Delete);
+    needed.iter().chain(to_remove).try_for_each(|capability| permit_all(desk, environment, *capability, route))
+}
+
+fn permit_all(desk: &Desk<'_>, environment: &EnvironmentName, capability: Capability, route: &Route) -> Result<(), Rejection> {
+    let permit = desk.state.authorize_all_under(&desk.asking(), capability, environment, &route.prefix);
+    permit.map(drop).map_err(|rejection| desk.sharpened(environment, &route.prefix, rejection))
+}
+
+fn known_store<'a>(desk: &Desk<'a>, environment: &EnvironmentName, name: &IdentityName) -> Result<&'a Arc<Store>, Rejection> {
+    desk.state.areas.stores.of(environment).stores.get(name).ok_or_else(|| Rejection::not_found("store", name))
+}
+
+fn check_not_removing(route: &Route) -> Result<(), Rejection> {
+    if route.status.is_removing { Err(conflict(format!("route {}", route.name), "being deleted", "active")) } else { Ok(()) }
+}
+
+/// Whether one of two routes could never have an effect.
+fn is_duplicate(one: &Route, other: &Route) -> bool {
+    let shares_store = one.stores().any(|store| other.uses(store));
+    let is_same_selection = (&one.prefix, one.kind, &one.tags) == (&other.prefix, other.kind, &other.tags);
+    is_same_selection && (shares_store || (one.direction, other.direction) == (Direction::Pull, Direction::Pull))
+}

@@ -1,0 +1,84 @@
+//! What routes forbid for ordinary reads and writes.
+//!
+//! The check of writes looks at the records that a request would write, so it covers every API.
+
+use super::conflict;
+use super::definitions::permit_redirect;
+use crate::decide::Desk;
+use crate::event::Event;
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
+use crate::rejection::Rejection;
+use crate::state::State;
+
+pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
+    let state = desk.state;
+    if state.areas.stores.is_empty() {
+        return Ok(());
+    }
+    for event in events {
+        match event {
+            Event::SecretVersionAdded { environment, path, .. } => check_arrival(desk, environment, path)?,
+            Event::SecretRenamed { environment, from, to, .. } => {
+                check_not_pulled(state, environment, from)?;
+                check_arrival(desk, environment, to)?;
+            }
+            // Older versions are Holdfast's own, and can be deleted.
+            Event::SecretVersionsDeleted { environment, path, versions, .. }
+            | Event::SecretVersionsDestroyed { environment, path, versions, .. }
+                if versions.contains(&state.environment(environment)?.secret(path)?.newest) =>
+            {
+                check_not_pulled(state, environment, path)?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a change of a secret whose one writer is its store.
+pub(in crate::decide) fn check_not_pulled(
+    state: &State,
+    environment: &EnvironmentName,
+    path: &SecretPath,
+) -> Result<(), Rejection> {
+    let Some((route, _)) = state.areas.stores.of(environment).pulled(path) else { return Ok(()) };
+    let found = format!("pulled from store {} by route {}", route.store, route.name);
+    Err(conflict(path, found, "changed in that store: `holdfast rotate now --by-store` asks the store to rotate it"))
+}
+
+/// Refuses a read of a pulled value that no store has confirmed for longer than its route allows.
+pub(in crate::decide) fn check_fresh(
+    state: &State,
+    environment: &EnvironmentName,
+    (path, version): (&SecretPath, u64),
+    now: Stamp,
+) -> Result<(), Rejection> {
+    let freshness = state.areas.stores.of(environment).freshness(path, now);
+    let Some(freshness) = freshness.filter(|freshness| freshness.is_expired) else { return Ok(()) };
+    let seconds = now.0.saturating_sub(freshness.confirmed.0) / 1_000_000;
+    let hint = format!(
+        ": store {} last confirmed it {seconds} s ago, which is longer than its route allows (`holdfast route status` shows why)",
+        freshness.store
+    );
+    Err(Rejection::NotReadable { path: path.to_string(), version, state: "stale".to_owned(), hint })
+}
+
+/// A new value at a path: the path must not belong to a store, and a new credential could lead to someone else's account.
+fn check_arrival(desk: &Desk<'_>, environment: &EnvironmentName, path: &SecretPath) -> Result<(), Rejection> {
+    let home = desk.state.areas.stores.of(environment);
+    check_not_pulled(desk.state, environment, path)?;
+    if let Some(route) =
+        home.pull_route(path).filter(|_| desk.state.environment(environment).is_ok_and(|own| own.secret(path).is_err()))
+    {
+        return Err(conflict(
+            path,
+            format!("in the folder of pull route {}", route.name),
+            format!("created in store {}", route.store),
+        ));
+    }
+    for store in home.stores.values().filter(|store| store.credential.as_ref() == Some(path)) {
+        let because = |rejection: Rejection| rejection.because(&format!("; {path} is the credential of store {}", store.name));
+        permit_redirect(desk, environment, &store.name).map_err(because)?;
+    }
+    Ok(())
+}

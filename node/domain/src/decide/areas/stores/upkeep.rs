@@ -1,0 +1,147 @@
+//! What the leader records about whole stores and routes: logins, circuit breakers, failover and scans.
+
+use super::{conflict, route_event, store_event, updates};
+use crate::areas::stores::{Direction, Home, Outage, Route, RouteStep, Scan, Store, StoreStep, StoresUpkeep};
+use crate::decide::{Answer, Context, Decided, alert};
+use crate::event::Event;
+use crate::guard::{AlertKind, Severity, with_manual};
+use crate::ids::{EnvironmentName, IdentityName, Stamp};
+use crate::limits;
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+use crate::state::State;
+
+pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &StoresUpkeep) -> Decided {
+    state.check_level(Operation::StorePut)?;
+    let events = match upkeep {
+        StoresUpkeep::LogIn { environment, store, version } => {
+            let store = current_store(state, environment, store, *version)?;
+            let path = store.credential.as_ref().ok_or_else(|| Rejection::not_found("credential of store", &store.name))?;
+            let secret = state.environment(environment)?.secret(path)?;
+            let (environment, version) = (environment.clone(), secret.readable(None)?.number);
+            vec![Event::SecretRead { environment, path: path.clone(), secret: secret.id, version }]
+        }
+        StoresUpkeep::SetBreaker { environment, store, version, error } => {
+            let outage = error.as_ref().map(|error| Outage { since: context.stamp, error: brief(error) });
+            set_breaker(state, environment, current_store(state, environment, store, *version)?, outage)?
+        }
+        StoresUpkeep::Update { environment, store, version, updates } => {
+            return updates::decide(
+                state,
+                context.stamp,
+                environment,
+                current_store(state, environment, store, *version)?,
+                updates,
+            );
+        }
+        StoresUpkeep::Scanned { environment, route, version, store, scan, is_complete } => {
+            let route = state.areas.stores.of(environment).routes.get(route).filter(|route| route.version == *version);
+            let route =
+                route.filter(|route| route.uses(store)).ok_or_else(|| conflict("the route", "changed", "as it was scanned"))?;
+            scanned(state, context.stamp, (environment, route, store), scan, *is_complete)
+        }
+        StoresUpkeep::Removed { environment, route: name } => {
+            let home = state.areas.stores.of(environment);
+            let has_copies = home.all_copies().any(|copy| copy.route == *name);
+            let route = home.routes.get(name).filter(|route| route.status.is_removing && !has_copies);
+            let route = route.ok_or_else(|| conflict(format!("route {name}"), "in use", "without copies"))?;
+            vec![route_event(environment, RouteStep::Removed, Route::clone(route))]
+        }
+    };
+    Ok((events, Answer::Done))
+}
+
+pub(super) fn brief(error: &str) -> String {
+    limits::cut(error.to_owned(), limits::STORE_ERROR_BYTES_MAX)
+}
+
+pub(super) fn store_alert(state: &State, severity: Severity, subject: &str, text: &str) -> Option<Event> {
+    alert(state, AlertKind::Store, severity, subject, with_manual(text, "operate/stores.md#alerts"))
+}
+
+fn current_store<'a>(
+    state: &'a State,
+    environment: &EnvironmentName,
+    name: &IdentityName,
+    version: u64,
+) -> Result<&'a Store, Rejection> {
+    state.keys.check_open(environment)?;
+    let store = state.areas.stores.of(environment).stores.get(name).filter(|store| store.version == version && !store.is_paused);
+    store.map(|store| &**store).ok_or_else(|| conflict(format!("store {name}"), "changed", "as the leader knew it"))
+}
+
+fn set_breaker(
+    state: &State,
+    environment: &EnvironmentName,
+    store: &Store,
+    outage: Option<Outage>,
+) -> Result<Vec<Event>, Rejection> {
+    let name = &store.name;
+    if outage.is_some() == store.outage.is_some() {
+        return Err(conflict(format!("the circuit breaker of store {name}"), "in that state already", "in the other one"));
+    }
+    let (step, severity, subject, text) = match &outage {
+        Some(Outage { error, .. }) => {
+            let text = format!("store {name} of {environment} is down, and its secrets are not synced: {error}");
+            (StoreStep::Down, Severity::Critical, format!("{environment}:stores/{name} down"), text)
+        }
+        None => (
+            StoreStep::Up,
+            Severity::Note,
+            format!("{environment}:stores/{name} up"),
+            format!("store {name} of {environment} works again"),
+        ),
+    };
+    let before = state.areas.stores.of(environment);
+    let changed = Store { outage, ..store.clone() };
+    let mut after = before.clone();
+    after.stores.insert(name.clone(), changed.clone().into());
+    let (mut events, mut alerts) = (vec![store_event(environment, step, changed)], Vec::new());
+    alerts.extend(store_alert(state, severity, &subject, &text));
+    for route in before.routes_of(name).filter(|route| before.active_store(route) != after.active_store(route)) {
+        let (event, raised) = switched(state, environment, &after, route);
+        events.extend(event);
+        alerts.extend(raised);
+    }
+    Ok(events.into_iter().chain(alerts).collect())
+}
+
+/// The record of a failover or a return, with its alert. A backup that fails too is no return.
+fn switched(state: &State, environment: &EnvironmentName, home: &Home, route: &Route) -> (Option<Event>, Option<Event>) {
+    let (name, active) = (&route.name, home.active_store(route));
+    if !home.is_available(active) {
+        return (None, None);
+    }
+    let (step, severity, verb) = if *active == route.store {
+        (RouteStep::Returned, Severity::Note, "has returned to")
+    } else {
+        (RouteStep::FailedOver, Severity::Warning, "has failed over to")
+    };
+    let mut route = route.clone();
+    if route.direction == Direction::Pull {
+        route.status.scan_wanted = state.revision.0 + 1;
+    }
+    let text = format!("route {name} of {environment} {verb} store {active}");
+    let raised = store_alert(state, severity, &format!("{environment}:routes/{name} at {active}"), &text);
+    (Some(route_event(environment, step, route)), raised)
+}
+
+fn scanned(
+    state: &State,
+    now: Stamp,
+    (environment, route, store): (&EnvironmentName, &Route, &IdentityName),
+    scan: &Scan,
+    is_complete: bool,
+) -> Vec<Event> {
+    let scan = Scan { begins: scan.begins.min(now), ends: now, error: brief(&scan.error), ..*scan };
+    let is_new_error = !scan.error.is_empty() && route.status.scans.get(store).is_none_or(|last| last.error.is_empty());
+    let text = format!("route {} of {environment} could not pull all secrets of store {store}: {}", route.name, scan.error);
+    let subject = format!("{environment}:routes/{} scan", route.name);
+    let raised = is_new_error.then(|| store_alert(state, Severity::Warning, &subject, &text)).flatten();
+    let mut route = route.clone();
+    if is_complete {
+        route.status.confirmed = route.status.confirmed.max(scan.begins);
+    }
+    route.status.scans.insert(store.clone(), scan);
+    std::iter::once(route_event(environment, RouteStep::Scanned, route)).chain(raised).collect()
+}
