@@ -15,6 +15,7 @@ mod proofs;
 mod protection;
 mod scan;
 mod ssh;
+mod stores;
 pub mod web;
 
 use axum::Router;
@@ -38,6 +39,7 @@ const FEATURES: &[Registration] = &[
     register::<posture::Posture>(),
     register::<protection::Protection>(),
     register::<proofs::Proofs>(),
+    register::<stores::Stores>(),
 ];
 
 /// The metrics of all features.

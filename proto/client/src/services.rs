@@ -12,6 +12,7 @@ mod protection;
 mod rotation;
 mod scan;
 mod ssh;
+mod stores;
 mod transit;
 
 pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
@@ -26,6 +27,7 @@ pub use protection::{Detection, Protection};
 pub use rotation::{Connections, Rotations, Schedules};
 pub use scan::Scan;
 pub use ssh::Ssh;
+pub use stores::{Routes, Stores};
 pub use transit::Transit;
 
 use proto::v1::{

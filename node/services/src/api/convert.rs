@@ -1,6 +1,6 @@
 //! Between the contract and the domain: parsing what came in, showing what goes out. Every text is checked here.
 
-pub(crate) use super::fields::check_fields;
+pub use super::fields::check_fields;
 use crate::request::Asked;
 use bytes::Bytes;
 use ipnet::IpNet;

@@ -10,6 +10,7 @@ use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
 use node_domain::areas::ssh::Part;
+use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
 use proto::v1;
 
@@ -22,6 +23,24 @@ convert::asked! {
 }
 
 convert::asked! { v1::CanaryRequest: path }
+convert::asked! {
+    v1::PutStoreRequest: name in STORES_FOLDER, v1::CheckStoreRequest: name in STORES_FOLDER, v1::DeleteStoreRequest: name in STORES_FOLDER,
+    v1::PutRouteRequest: name in ROUTES_FOLDER, v1::RouteRequest: name in ROUTES_FOLDER, v1::DeleteRouteRequest: name in ROUTES_FOLDER,
+    v1::RouteStatusRequest: name in ROUTES_FOLDER, v1::ListStoreCopiesRequest: prefix, v1::ResolveDriftRequest: path,
+    v1::RotateByStoreRequest: path,
+}
+
+impl Asked for v1::ListStoresRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
+
+impl Asked for v1::ListRoutesRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+}
 
 impl Asked for v1::SignSshKeyRequest {
     fn environment(&self) -> &str {

@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
 /// The text of a field is secret: a refusal names the field and never quotes it.
-pub(crate) fn check_fields(fields: &v1::Fields) -> Result<(), Rejection> {
+pub fn check_fields(fields: &v1::Fields) -> Result<(), Rejection> {
     if fields.json.len() > limits::VALUE_OBJECTS_MAX {
         return Err(Rejection::invalid(format!("the value has more than {} fields", limits::VALUE_OBJECTS_MAX)));
     }

@@ -109,7 +109,14 @@ impl ServiceContext {
         let home = view.state.environment(environment)?;
         let version =
             home.secret_by_id(secret).map(|secret| convert::show_version(view.state.areas().posture.expiry(), secret, &version));
-        Ok(v1::GetResponse { value: Some(value), version, index: index.0 })
+        let path = home.secret_by_id(secret).map(|secret| &secret.path);
+        let freshness = path.and_then(|path| view.state.areas().stores.of(environment).freshness(path, view.state.stamp()));
+        let source = freshness.map(|freshness| v1::StoreSource {
+            store: freshness.store.to_string(),
+            confirmed_at_ms: freshness.confirmed.as_ms(),
+            stale: freshness.is_stale,
+        });
+        Ok(v1::GetResponse { value: Some(value), version, index: index.0, source })
     }
 }
 

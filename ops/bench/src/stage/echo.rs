@@ -108,7 +108,7 @@ fn answer() -> v1::GetResponse {
         index: 100_000,
         ..v1::Version::default()
     };
-    v1::GetResponse { value: Some(value(&mut Dice::new(0))), version: Some(version), index: 100_000 }
+    v1::GetResponse { value: Some(value(&mut Dice::new(0))), version: Some(version), index: 100_000, source: None }
 }
 
 #[derive(Clone)]

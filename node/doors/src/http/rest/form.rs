@@ -89,6 +89,7 @@ mod tests {
             &["backdate_ms"],
             &["keep_ms"],
             &["window_ms", "learning_ms", "duration_ms", "escalate_after_ms"],
+            &["stale_max_ms", "lag_ms"],
             &["crl_ttl_ms", "backdated_ms"],
             &["review_within_ms", "hold_ms", "heartbeat_ms"],
         ]

@@ -1,0 +1,66 @@
+//! Creates the client of a store from its settings and its credential.
+
+use crate::feature::FeatureContext;
+use node_adapters::stores::{self, SecretStore, StoreContext, StoreLogin, StoreSettings};
+use node_core::engine::View;
+use node_domain::areas::stores::{Store, StoreKind};
+use node_domain::ids::EnvironmentName;
+use prost::Message;
+use proto::v1;
+use std::sync::Arc;
+use storage_crypto::secret_bytes::SecretBytes;
+
+pub(super) fn kind_of(store: &Store) -> stores::StoreKind {
+    match store.kind {
+        StoreKind::Vault => stores::StoreKind::Vault,
+        StoreKind::Aws => stores::StoreKind::Aws,
+        StoreKind::Azure => stores::StoreKind::Azure,
+        StoreKind::Gcp => stores::StoreKind::Gcp,
+    }
+}
+
+pub(super) fn settings(store: &Store) -> Result<StoreSettings, String> {
+    StoreSettings::parse(kind_of(store), &store.options).map_err(|error| error.to_string())
+}
+
+/// Nothing is sent yet. The caller sees to it that the use of the credential is on record before the first request.
+pub(super) async fn connect(
+    context: &FeatureContext,
+    view: &View,
+    environment: &EnvironmentName,
+    store: &Store,
+) -> Result<Arc<dyn SecretStore>, String> {
+    let login =
+        StoreLogin { credential: credential(context, view, environment, store).await?, node_identity: store.node_identity };
+    let clock = context.clock.clone();
+    let outgoing = StoreContext::new(context.services.outgoing.builder()?, Arc::new(move || clock.now().as_ms()));
+    stores::connect(&settings(store)?, login, outgoing).map_err(|error| error.to_string())
+}
+
+async fn credential(
+    context: &FeatureContext,
+    view: &View,
+    environment: &EnvironmentName,
+    store: &Store,
+) -> Result<Option<SecretBytes>, String> {
+    let Some(path) = &store.credential else { return Ok(None) };
+    let unusable = |why: node_domain::Rejection| format!("its credential cannot be used: {why}");
+    let secret = view.state.environment(environment).and_then(|home| home.secret(path)).map_err(unusable)?;
+    let version = secret.readable(None).map_err(unusable)?;
+    if secret.end_of(version).is_some_and(|end| end <= context.clock.now()) {
+        return Err(format!("its credential {path} has expired"));
+    }
+    let (_, plaintext) = context.services.opened(view, environment, secret.id, version).await.map_err(unusable)?;
+    Ok(Some(if version.seal.structured { json_object(&decode_fields(&plaintext)?) } else { plaintext }))
+}
+
+pub(super) fn decode_fields(plaintext: &SecretBytes) -> Result<v1::Fields, String> {
+    v1::Fields::decode(plaintext.expose()).map_err(|_| "the fields of the value cannot be decoded".to_owned())
+}
+
+/// The fields as one JSON object, each with its exact text.
+pub(super) fn json_object(fields: &v1::Fields) -> SecretBytes {
+    let members: Vec<_> =
+        fields.json.iter().map(|(name, json)| format!("{}:{json}", serde_json::Value::from(name.as_str()))).collect();
+    format!("{{{}}}", members.join(",")).into()
+}

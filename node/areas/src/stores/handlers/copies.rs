@@ -1,0 +1,83 @@
+//! Listing copies, and requests about one of them.
+
+use super::{RoutesService, command, show};
+use node_domain::Rejection;
+use node_domain::areas::stores::{CopyState, Keep, StoresCommand};
+use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
+use node_domain::operation::Operation;
+use node_services::api::convert;
+use node_services::request::{Call, Reply};
+use proto::v1;
+use std::sync::Arc;
+
+const PAGE_DEFAULT: usize = 1_000;
+const PAGE_MAX: usize = 10_000;
+
+impl RoutesService {
+    pub(super) async fn list_copies(&self, call: Call<v1::ListStoreCopiesRequest>) -> Reply<v1::ListStoreCopiesResponse> {
+        let (caller, message) = self.0.services.receive(call, Operation::RouteCopies);
+        let parsed = parse_listing(&message);
+        let list = parsed
+            .clone()
+            .map(|(environment, ..)| command(StoresCommand::ListCopies { environment, prefix: message.prefix.clone() }));
+        let done = self.0.services.submit(&caller, &message, list).await?;
+        let ((environment, wanted, limit), state) = (parsed?, &done.view.state);
+        let sight = state.sight(&caller.asking(&done.view, caller.token_of_answer(&done.view)?), &environment);
+        let (home, secrets) = (state.areas().stores.of(&environment), &state.environment(&environment)?.secrets);
+        // A cursor names the first copy of its page. No store has a slash in its name.
+        let (prefix, (first_store, first_path)) = (message.prefix.as_str(), message.cursor.split_once('/').unwrap_or_default());
+        let rows = home.stores.keys().filter(|store| store.as_str() >= first_store).flat_map(|store| {
+            let start = if store.as_str() == first_store { first_path.max(prefix) } else { prefix };
+            home.copies_from(store, start).take_while(move |copy| copy.path.as_str().starts_with(prefix))
+        });
+        let mut shown = rows.filter(|copy| {
+            let is_wanted = wanted.is_none_or(|wanted| home.state_of(copy, secrets.get(&copy.path).map(Arc::as_ref)) == wanted);
+            is_wanted && sight.shows(copy.path.as_str())
+        });
+        let copies = shown.by_ref().take(limit).map(|copy| show::copy(state, &environment, copy)).collect();
+        let next_cursor = shown.next().map(|copy| format!("{}/{}", copy.store, copy.path)).unwrap_or_default();
+        Ok(v1::ListStoreCopiesResponse { copies, next_cursor, index: done.index })
+    }
+
+    pub(super) async fn resolve(&self, call: Call<v1::ResolveDriftRequest>) -> Reply<v1::StoreCopy> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::RouteResolve);
+        let resolve = place(&message.environment, &message.path).and_then(|(environment, path)| {
+            let (store, keep) = (convert::optional(&message.store, IdentityName::parse)?, Keep::parse(&message.keep)?);
+            Ok(command(StoresCommand::Resolve { environment, path, store, keep }))
+        });
+        let done = self.0.services.submit(&caller, &message, resolve).await?;
+        let (environment, path) = place(&message.environment, &message.path)?;
+        let home = done.view.state.areas().stores.of(&environment);
+        let stores = home.stores.keys().filter(|store| message.store.is_empty() || store.as_str() == message.store);
+        // The leader may have settled it already, or dropped the row.
+        let copy = stores.filter_map(|store| home.copy(store, &path)).max_by_key(|copy| (copy.resolution.is_some(), copy.turn));
+        let gone = || v1::StoreCopy { path: message.path.clone(), store: message.store.clone(), ..Default::default() };
+        Ok(copy.map_or_else(gone, |copy| show::copy(&done.view.state, &environment, copy)))
+    }
+
+    pub(super) async fn rotate(&self, call: Call<v1::RotateByStoreRequest>) -> Reply<v1::StoreCopy> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::RouteRotate);
+        let (parsed, every_ms) = (place(&message.environment, &message.path), message.every_ms);
+        let rotate = parsed.clone().map(|(environment, path)| command(StoresCommand::Rotate { environment, path, every_ms }));
+        let done = self.0.services.submit(&caller, &message, rotate).await?;
+        let (environment, path) = parsed?;
+        let pulled = done.view.state.areas().stores.of(&environment).pulled(&path);
+        let (_, copy) = pulled.ok_or_else(|| Rejection::not_found("pulled secret", &path))?;
+        Ok(show::copy(&done.view.state, &environment, copy))
+    }
+}
+
+fn place(environment: &str, path: &str) -> Result<(EnvironmentName, SecretPath), Rejection> {
+    Ok((convert::environment(environment)?, convert::path(path)?))
+}
+
+fn parse_listing(message: &v1::ListStoreCopiesRequest) -> Result<(EnvironmentName, Option<CopyState>, usize), Rejection> {
+    let limit = if message.limit == 0 { PAGE_DEFAULT } else { message.limit as usize };
+    if limit > PAGE_MAX {
+        return Err(Rejection::invalid(format!("a page has at most {PAGE_MAX} copies")));
+    }
+    if !message.cursor.is_empty() && !message.cursor.contains('/') {
+        return Err(Rejection::invalid("the cursor must be next_cursor of the previous page"));
+    }
+    Ok((convert::environment(&message.environment)?, convert::optional(&message.state, CopyState::parse)?, limit))
+}

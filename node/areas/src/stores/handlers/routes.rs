@@ -1,0 +1,182 @@
+//! Writing, listing, changing and deleting routes, and their status.
+
+use super::{RoutesService, command, governs, names, show};
+use crate::stores::metrics::lag_ms;
+use node_core::status::Refused;
+use node_domain::areas::stores::{
+    CopyState, Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, StoresCommand, route_path,
+};
+use node_domain::folder::Folder;
+use node_domain::ids::{EnvironmentName, IdentityName, Stamp};
+use node_domain::operation::Operation;
+use node_domain::secret::SecretType;
+use node_domain::{Rejection, State, limits};
+use node_services::api::convert;
+use node_services::request::{Call, Done, Reply};
+use proto::v1;
+use std::sync::Arc;
+
+/// Drifted or failed secrets that the status of one route names.
+const PROBLEMS_MAX: usize = 100;
+
+impl RoutesService {
+    pub(super) async fn put(&self, call: Call<v1::PutRouteRequest>) -> Reply<v1::Route> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::RoutePut);
+        let put = parse(&message).map(|(environment, route)| {
+            command(StoresCommand::PutRoute { environment, route: Box::new(route), is_dry_run: false })
+        });
+        shown(&self.0.services.submit(&caller, &message, put).await?, &message.environment, &message.name)
+    }
+
+    pub(super) async fn check(&self, call: Call<v1::RouteRequest>) -> Reply<v1::Route> {
+        self.change(call, RouteAction::Check).await
+    }
+
+    pub(super) async fn pause(&self, call: Call<v1::RouteRequest>) -> Reply<v1::Route> {
+        self.change(call, RouteAction::Pause).await
+    }
+
+    pub(super) async fn resume(&self, call: Call<v1::RouteRequest>) -> Reply<v1::Route> {
+        self.change(call, RouteAction::Resume).await
+    }
+
+    async fn change(&self, call: Call<v1::RouteRequest>, action: RouteAction) -> Reply<v1::Route> {
+        let (caller, message) = self.0.services.receive_change(call, action.operation());
+        let change = names(&message.environment, &message.name)
+            .map(|(environment, name)| command(StoresCommand::ChangeRoute { environment, name, action }));
+        shown(&self.0.services.submit(&caller, &message, change).await?, &message.environment, &message.name)
+    }
+
+    pub(super) async fn delete(&self, call: Call<v1::DeleteRouteRequest>) -> Reply<v1::DeleteRouteResponse> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::RouteDelete);
+        let action = if message.remove_copies { RouteAction::Remove } else { RouteAction::Delete };
+        let delete = names(&message.environment, &message.name)
+            .map(|(environment, name)| command(StoresCommand::ChangeRoute { environment, name, action }));
+        let done = self.0.services.submit(&caller, &message, delete).await?;
+        Ok(v1::DeleteRouteResponse { index: done.index, removing: message.remove_copies })
+    }
+
+    pub(super) async fn list(&self, call: Call<v1::ListRoutesRequest>) -> Reply<v1::ListRoutesResponse> {
+        let (caller, message) = self.0.services.receive(call, Operation::RouteList);
+        let list =
+            convert::environment(&message.environment).map(|environment| command(StoresCommand::ListRoutes { environment }));
+        let done = self.0.services.submit(&caller, &message, list).await?;
+        let environment = convert::environment(&message.environment)?;
+        let routes = done.view.state.areas().stores.of(&environment).routes.values();
+        let routes = routes.filter(|route| governs(&caller, &done, &environment, &route_path(route.name.as_str())));
+        Ok(v1::ListRoutesResponse {
+            routes: routes.map(|route| show::route(&environment, route, done.index)).collect(),
+            index: done.index,
+        })
+    }
+
+    pub(super) async fn status(&self, call: Call<v1::RouteStatusRequest>) -> Reply<v1::RouteStatusResponse> {
+        let (caller, message) = self.0.services.receive(call, Operation::RouteStatus);
+        let parsed = convert::environment(&message.environment)
+            .and_then(|environment| Ok((environment, convert::optional(&message.name, IdentityName::parse)?)));
+        let status = parsed.clone().map(|(environment, _)| command(StoresCommand::RouteStatus { environment }));
+        let done = self.0.services.submit(&caller, &message, status).await?;
+        let (environment, name) = parsed?;
+        let is_shown = |route: &&Arc<Route>| {
+            name.as_ref().is_none_or(|name| *name == route.name)
+                && governs(&caller, &done, &environment, &route_path(route.name.as_str()))
+        };
+        let routes: Vec<_> = done.view.state.areas().stores.of(&environment).routes.values().filter(is_shown).cloned().collect();
+        if let Some(name) = name.filter(|_| routes.is_empty()) {
+            return Err(Rejection::not_found("route", name).into());
+        }
+        let Done { index, view, .. } = done;
+        let counted = raft::offload(move || {
+            routes.iter().map(|route| status_of(&view.state, &environment, route, index)).collect::<Result<Vec<_>, _>>()
+        });
+        let routes = counted.await.map_err(|error| Refused::fault("count the secrets of a route", &error))??;
+        Ok(v1::RouteStatusResponse { routes, index })
+    }
+}
+
+fn shown(done: &Done, environment: &str, name: &str) -> Reply<v1::Route> {
+    let (environment, name) = names(environment, name)?;
+    let route =
+        done.view.state.areas().stores.of(&environment).routes.get(&name).ok_or_else(|| Rejection::not_found("route", &name))?;
+    Ok(show::route(&environment, route, done.index))
+}
+
+fn status_of(state: &State, environment: &EnvironmentName, route: &Route, index: u64) -> Result<v1::RouteStatus, Rejection> {
+    let (home, secrets) = (state.areas().stores.of(environment), &state.environment(environment)?.secrets);
+    let (active, mut stores) = (home.active_store(route), Vec::new());
+    for store in route.stores().filter_map(|name| home.stores.get(name)) {
+        let (progress, scan) = (home.progress(route, &store.name, secrets), route.status.scans.get(&store.name));
+        let error = store.outage.as_ref().map(|outage| &outage.error).or(scan.map(|scan| &scan.error));
+        let breaker = if store.outage.is_some() { "open" } else { "closed" };
+        stores.push(v1::RouteStoreStatus {
+            store: store.name.to_string(),
+            breaker: if store.is_paused { "paused" } else { breaker }.to_owned(),
+            last_error: error.cloned().unwrap_or_default(),
+            synced: progress.count(CopyState::Synced),
+            pending: progress.count(CopyState::Pending),
+            drifted: progress.count(CopyState::Drift),
+            failed: progress.count(CopyState::Failed),
+            kept: progress.count(CopyState::Kept),
+            lag_ms: lag_ms(route, &progress, state.stamp()),
+            scanned_at_ms: scan.map_or(0, |scan| scan.begins.as_ms()),
+            scanned_index: scan.map_or(0, |scan| scan.index),
+        });
+    }
+    let scan = route.status.scans.get(active);
+    let is_unscanned = route.direction == Direction::Pull && scan.is_none_or(|scan| scan.index < route.version);
+    let states = [
+        (route.status.is_removing, "removing"),
+        (route.status.is_paused || home.stores.get(&route.store).is_some_and(|store| store.is_paused), "paused"),
+        (!home.is_available(active), "down"),
+        (stores.iter().any(|store| store.drifted > 0), "drift"),
+        (stores.iter().any(|store| store.failed > 0) || scan.is_some_and(|scan| !scan.error.is_empty()), "failed"),
+        (*active != route.store, "failed-over"),
+        (stores.iter().any(|store| store.pending > 0) || is_unscanned, "syncing"),
+    ];
+    let problems = home.problems().filter(|copy| copy.route == route.name).take(PROBLEMS_MAX);
+    Ok(v1::RouteStatus {
+        route: Some(show::route(environment, route, index)),
+        state: states.into_iter().find(|(applies, _)| *applies).map_or("in-sync", |(_, word)| word).to_owned(),
+        active_store: active.to_string(),
+        stores,
+        problems: problems.map(|copy| show::copy(state, environment, copy)).collect(),
+    })
+}
+
+pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, Route), Rejection> {
+    let (environment, name) = names(&message.environment, &message.name)?;
+    let (direction, store, every_ms) = match (message.to.as_str(), message.from.as_str()) {
+        (to, "") if !to.is_empty() => (Direction::Push, to, limits::PUSH_SCAN_MS_DEFAULT),
+        ("", from) if !from.is_empty() => (Direction::Pull, from, limits::PULL_SCAN_MS_DEFAULT),
+        _ => return Err(Rejection::invalid("a route needs either a store to push to, or one to pull from")),
+    };
+    let prefix = String::from(Folder::parse(&message.prefix)?);
+    let remote_prefix = match message.remote_prefix.as_str() {
+        "" => prefix.clone(),
+        show::NO_PREFIX => String::new(),
+        text => text.to_owned(),
+    };
+    convert::check_count("tags", message.tags.len(), limits::TAGS_MAX)?;
+    let mut tags = message.tags.clone();
+    tags.sort();
+    tags.dedup();
+    let route = Route {
+        name,
+        direction,
+        store: IdentityName::parse(store)?,
+        backup: convert::optional(&message.backup, IdentityName::parse)?,
+        prefix,
+        kind: convert::optional(&message.r#type, SecretType::parse)?,
+        tags,
+        remote_prefix,
+        field: message.field.clone(),
+        every_ms: if message.every_ms == 0 { every_ms } else { message.every_ms },
+        stale_max_ms: message.stale_max_ms,
+        on_drift: convert::optional(&message.on_drift, OnDrift::parse)?.unwrap_or(OnDrift::Stop),
+        on_delete: convert::optional(&message.on_delete, OnDelete::parse)?.unwrap_or(OnDelete::Keep),
+        version: 0,
+        updated: Stamp(0),
+        status: RouteStatus::default(),
+    };
+    Ok((environment, route))
+}

@@ -1,0 +1,90 @@
+//! Stores, routes and copies as the contract shows them.
+
+use crate::stores::client;
+use node_domain::State;
+use node_domain::areas::stores::{Home, Route, Store, StoreCopy};
+use node_domain::ids::EnvironmentName;
+use proto::v1;
+use std::sync::Arc;
+
+pub(super) const ENDPOINT: &str = "endpoint";
+/// Stands for an empty remote prefix, because an empty field means the default.
+pub(super) const NO_PREFIX: &str = "/";
+
+fn text(optional: Option<&impl ToString>) -> String {
+    optional.map(ToString::to_string).unwrap_or_default()
+}
+
+pub(super) fn store(environment: &EnvironmentName, home: &Home, store: &Store) -> v1::Store {
+    let mut options = store.options.clone();
+    v1::Store {
+        environment: environment.to_string(),
+        name: store.name.to_string(),
+        kind: store.kind.word().to_owned(),
+        endpoint: options.remove(ENDPOINT).unwrap_or_default(),
+        credential: text(store.credential.as_ref()),
+        node_identity: store.node_identity,
+        options,
+        address: client::settings(store).map(|settings| settings.address()).unwrap_or_default(),
+        breaker: if store.outage.is_some() { "open" } else { "closed" }.to_owned(),
+        opened_at_ms: store.outage.as_ref().map_or(0, |outage| outage.since.as_ms()),
+        last_error: text(store.outage.as_ref().map(|outage| &outage.error)),
+        paused: store.is_paused,
+        routes: home.routes_of(&store.name).map(|route| route.name.to_string()).collect(),
+        updated_at_ms: store.updated.as_ms(),
+    }
+}
+
+pub(super) fn route(environment: &EnvironmentName, route: &Route, index: u64) -> v1::Route {
+    let state = match (route.status.is_paused, route.status.is_removing) {
+        (true, _) => "paused",
+        (false, true) => "removing",
+        (false, false) => "active",
+    };
+    v1::Route {
+        environment: environment.to_string(),
+        name: route.name.to_string(),
+        direction: route.direction.word().to_owned(),
+        store: route.store.to_string(),
+        backup: text(route.backup.as_ref()),
+        prefix: route.prefix.clone(),
+        r#type: route.kind.map_or("", |kind| kind.word()).to_owned(),
+        tags: route.tags.clone(),
+        remote_prefix: if route.remote_prefix.is_empty() { NO_PREFIX.to_owned() } else { route.remote_prefix.clone() },
+        field: route.field.clone(),
+        every_ms: route.every_ms,
+        stale_max_ms: route.stale_max_ms,
+        on_drift: route.on_drift.word().to_owned(),
+        on_delete: route.on_delete.word().to_owned(),
+        state: state.to_owned(),
+        updated_at_ms: route.updated.as_ms(),
+        index,
+    }
+}
+
+pub(super) fn copy(state: &State, environment: &EnvironmentName, copy: &StoreCopy) -> v1::StoreCopy {
+    let home = state.areas().stores.of(environment);
+    let secret = state.environment(environment).ok().and_then(|own| own.secrets.get(&copy.path));
+    let is_pulled = home.pulled(&copy.path).is_some_and(|(route, _)| route.name == copy.route);
+    let freshness = home.freshness(&copy.path, state.stamp()).filter(|_| is_pulled);
+    v1::StoreCopy {
+        path: copy.path.to_string(),
+        store: copy.store.to_string(),
+        route: copy.route.to_string(),
+        direction: home.routes.get(&copy.route).map_or("", |route| route.direction.word()).to_owned(),
+        remote_name: copy.name.clone(),
+        state: home.state_of(copy, secret.map(Arc::as_ref)).word().to_owned(),
+        version: copy.version,
+        remote_version: text(copy.remote.as_ref()),
+        synced_at_ms: copy.synced.as_ms(),
+        drift: copy.drift.as_ref().map_or("", |drift| drift.kind.word()).to_owned(),
+        detail: copy.drift.as_ref().map_or_else(|| copy.error.clone(), |drift| format!("it {}", drift.kind.explanation())),
+        resolving: copy.resolution.map_or("", |keep| keep.word()).to_owned(),
+        error: copy.error.clone(),
+        rotating: copy.rotation.is_wanted || copy.rotation.started.is_some(),
+        rotate_every_ms: copy.rotation.every_ms,
+        rotation_error: text(copy.rotation.failure.as_ref().map(|(_, why)| why)),
+        confirmed_at_ms: freshness.as_ref().map_or(0, |freshness| freshness.confirmed.as_ms()),
+        stale: freshness.is_some_and(|freshness| freshness.is_stale),
+    }
+}

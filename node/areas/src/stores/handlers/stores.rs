@@ -1,0 +1,153 @@
+//! Writing, listing, checking and deleting stores.
+
+use super::{STORE_TIMEOUT, StoresService, command, governs, names, show};
+use crate::stores::client;
+use futures::future::try_join_all;
+use node_adapters::stores::{self, Access};
+use node_core::engine::View;
+use node_domain::Rejection;
+use node_domain::areas::stores::{Direction, Home, OnDelete, Store, StoreKind, StoresCommand, store_path};
+use node_domain::ids::{EnvironmentName, Stamp};
+use node_domain::limits;
+use node_domain::operation::Operation;
+use node_services::api::convert;
+use node_services::request::{Call, Caller, Reply};
+use proto::v1;
+
+impl StoresService {
+    pub(super) async fn put(&self, call: Call<v1::PutStoreRequest>) -> Reply<v1::Store> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::StorePut);
+        let put = self.validated(&caller, &message).await;
+        let done = self.0.services.submit(&caller, &message, put).await?;
+        let (environment, name) = names(&message.environment, &message.name)?;
+        let home = done.view.state.areas().stores.of(&environment);
+        Ok(show::store(&environment, home, home.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?))
+    }
+
+    /// A credential with the wrong fields is refused now, rather than reported as an outage later. Only a caller who may read it is told.
+    async fn validated(&self, caller: &Caller, message: &v1::PutStoreRequest) -> Result<node_domain::Command, Rejection> {
+        caller.admitted()?;
+        let (environment, store) = parse(message)?;
+        let put = command(StoresCommand::PutStore { environment: environment.clone(), store: Box::new(store.clone()) });
+        self.0.services.risen(Operation::StorePut.level()).await;
+        let view = self.0.services.view();
+        if self.0.services.foresee(caller, &put).is_none() {
+            client::connect(&self.0, &view, &environment, &store).await.map_err(Rejection::invalid)?;
+        }
+        Ok(put)
+    }
+
+    pub(super) async fn list(&self, call: Call<v1::ListStoresRequest>) -> Reply<v1::ListStoresResponse> {
+        let (caller, message) = self.0.services.receive(call, Operation::StoreList);
+        let list =
+            convert::environment(&message.environment).map(|environment| command(StoresCommand::ListStores { environment }));
+        let done = self.0.services.submit(&caller, &message, list).await?;
+        let environment = convert::environment(&message.environment)?;
+        let home = done.view.state.areas().stores.of(&environment);
+        let shown = home.stores.values().filter(|store| governs(&caller, &done, &environment, &store_path(store.name.as_str())));
+        Ok(v1::ListStoresResponse {
+            stores: shown.map(|store| show::store(&environment, home, store)).collect(),
+            index: done.index,
+        })
+    }
+
+    pub(super) async fn delete(&self, call: Call<v1::DeleteStoreRequest>) -> Reply<v1::DeleteStoreResponse> {
+        let (caller, message) = self.0.services.receive_change(call, Operation::StoreDelete);
+        let delete = names(&message.environment, &message.name)
+            .map(|(environment, name)| command(StoresCommand::DeleteStore { environment, name }));
+        Ok(v1::DeleteStoreResponse { index: self.0.services.submit(&caller, &message, delete).await?.index })
+    }
+
+    pub(super) async fn check(&self, call: Call<v1::CheckStoreRequest>) -> Reply<v1::CheckStoreResponse> {
+        let (caller, message) = self.0.services.receive(call, Operation::StoreCheck);
+        let check = |passed| {
+            if message.prefix.len() > limits::PATH_BYTES_MAX {
+                return Err(Rejection::invalid(format!("a prefix is at most {} bytes", limits::PATH_BYTES_MAX)));
+            }
+            names(&message.environment, &message.name)
+                .map(|(environment, name)| command(StoresCommand::CheckStore { environment, name, passed }))
+        };
+        let done = self.0.services.submit(&caller, &message, check(None)).await?;
+        let (environment, name) = names(&message.environment, &message.name)?;
+        let home = done.view.state.areas().stores.of(&environment);
+        let store = home.stores.get(&name).ok_or_else(|| Rejection::not_found("store", &name))?;
+        let (needs, settings) = (needs(home, store, &message.prefix), client::settings(store).map_err(Rejection::invalid)?);
+        let describe = |(route, prefix, access): &(String, String, Access)| v1::StoreAccess {
+            route: route.clone(),
+            remote_prefix: prefix.clone(),
+            policy: settings.policy(*access, prefix),
+            ..Default::default()
+        };
+        let mut answer =
+            v1::CheckStoreResponse { access: needs.iter().map(describe).collect(), index: done.index, ..Default::default() };
+        match self.permissions(&done.view, &environment, store, &needs).await {
+            Ok(found) => {
+                for (access, found) in answer.access.iter_mut().zip(found) {
+                    (access.missing, access.unverified) = (found.missing, found.unverified);
+                }
+                answer.ok = answer.access.iter().all(|access| access.missing.is_empty());
+            }
+            Err(why) => answer.error = why,
+        }
+        if answer.ok && store.is_paused {
+            answer.index = self.0.services.submit(&caller.again(), &message, check(Some(store.version))).await?.index;
+            answer.resumed = true;
+        }
+        Ok(answer)
+    }
+
+    async fn permissions(
+        &self,
+        view: &View,
+        environment: &EnvironmentName,
+        store: &Store,
+        needs: &[(String, String, Access)],
+    ) -> Result<Vec<stores::Permissions>, String> {
+        let client = client::connect(&self.0, view, environment, store).await?;
+        let checks: Vec<_> = needs.iter().map(|(_, prefix, access)| client.check(*access, prefix)).collect();
+        let answers = tokio::time::timeout(STORE_TIMEOUT, try_join_all(checks)).await;
+        answers.map_err(|_| "the store did not answer in time".to_owned())?.map_err(|error| error.to_string())
+    }
+}
+
+/// Route, remote prefix and access of each part of the store that is to be checked.
+fn needs(home: &Home, store: &Store, prefix: &str) -> Vec<(String, String, Access)> {
+    let kind = client::kind_of(store);
+    let of_routes = home.routes_of(&store.name).filter(|_| prefix.is_empty()).map(|route| {
+        let is_scheduled =
+            || home.copies_from(&store.name, "").any(|copy| copy.route == route.name && copy.rotation.every_ms > 0);
+        let write = route.direction == Direction::Push;
+        let access = Access {
+            write,
+            delete: route.on_delete == OnDelete::Remove || route.status.is_removing,
+            rotate: !write && is_scheduled(),
+        };
+        (route.name.to_string(), kind.remote_prefix(&route.remote_prefix), access)
+    });
+    let mut needs: Vec<_> = of_routes.collect();
+    if needs.is_empty() {
+        let access = Access { write: !store.is_read_only(), delete: false, rotate: store.is_read_only() };
+        needs.push((String::new(), kind.remote_prefix(prefix), access));
+    }
+    needs
+}
+
+fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Rejection> {
+    let (environment, name) = names(&message.environment, &message.name)?;
+    let kind = match message.kind.parse::<stores::StoreKind>() {
+        Ok(stores::StoreKind::Vault) => StoreKind::Vault,
+        Ok(stores::StoreKind::Aws) => StoreKind::Aws,
+        Ok(stores::StoreKind::Azure) => StoreKind::Azure,
+        Ok(stores::StoreKind::Gcp) => StoreKind::Gcp,
+        Err(_) => StoreKind::parse(&message.kind)?,
+    };
+    let mut options = message.options.clone();
+    if !message.endpoint.is_empty() && options.insert(show::ENDPOINT.to_owned(), message.endpoint.clone()).is_some() {
+        return Err(Rejection::invalid("the endpoint is given twice: as a field, and as an option"));
+    }
+    let (credential, node_identity) = (convert::optional(&message.credential, convert::path)?, message.node_identity);
+    let store =
+        Store { name, kind, options, credential, node_identity, version: 0, updated: Stamp(0), is_paused: false, outage: None };
+    client::settings(&store).map_err(Rejection::invalid)?;
+    Ok((environment, store))
+}

@@ -1,0 +1,119 @@
+//! One task for one secret, with all that it needs.
+
+use super::Leader;
+use super::link::{Link, error};
+use super::planner::{Planned, Task};
+use super::value::Plain;
+use node_adapters::stores::{ErrorKind, StoreError};
+use node_core::engine::View;
+use node_core::engine::rules::Candidate;
+use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, Route, StoreCopy};
+use node_domain::ids::EnvironmentName;
+use node_domain::limits;
+use node_domain::sealed::Sealed;
+use node_domain::secret::Secret;
+use std::sync::Arc;
+
+/// What is to be recorded after a task, if anything.
+pub(super) type Outcome = Result<Option<CopyUpdate>, StoreError>;
+
+pub(super) struct Job {
+    pub(super) leader: Arc<Leader>,
+    /// The state that it was planned on.
+    pub(super) view: Arc<View>,
+    pub(super) environment: EnvironmentName,
+    pub(super) link: Arc<Link>,
+    pub(super) route: Arc<Route>,
+    pub(super) copy: StoreCopy,
+    pub(super) secret: Option<Arc<Secret>>,
+    pub(super) task: Task,
+    pub(super) listed_name: Option<String>,
+    /// The scan that waits for it.
+    pub(super) scan: Option<u64>,
+    /// Failed attempts in a row before this one.
+    pub(super) failures: u32,
+}
+
+/// A failure of this one secret.
+pub(super) fn invalid(why: impl ToString) -> StoreError {
+    error(ErrorKind::Invalid, why.to_string())
+}
+
+/// The store's answers do not fit together yet, as happens while it lags. The task is repeated.
+pub(super) fn unsettled() -> StoreError {
+    error(ErrorKind::Unavailable, "the store gives conflicting answers about its current version")
+}
+
+impl Job {
+    pub(super) fn new(
+        leader: Arc<Leader>,
+        (view, environment): (Arc<View>, EnvironmentName),
+        link: Arc<Link>,
+        Planned { route, copy, secret, task, listed_name }: Planned,
+        (scan, failures): (Option<u64>, u32),
+    ) -> Job {
+        Job { leader, view, environment, link, route, copy, secret, task, listed_name, scan, failures }
+    }
+
+    pub(super) fn update(&self, step: CopyStep, copy: StoreCopy) -> CopyUpdate {
+        CopyUpdate { step, copy, newest: self.secret.as_ref().map_or(0, |secret| secret.newest), values: Vec::new() }
+    }
+
+    /// The row without its error, as a task that has worked leaves it.
+    pub(super) fn row(&self) -> StoreCopy {
+        StoreCopy { error: String::new(), ..self.copy.clone() }
+    }
+
+    /// Records the row unless it is what the state has.
+    pub(super) fn if_changed(&self, step: CopyStep, copy: StoreCopy) -> Option<CopyUpdate> {
+        (copy != self.copy).then(|| self.update(step, copy))
+    }
+
+    /// Stops the secret. Displaced versions that were found before stay known.
+    pub(super) fn drifted(&self, mut copy: StoreCopy, kind: DriftKind, remote: Option<String>) -> Option<CopyUpdate> {
+        let displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
+        self.if_changed(CopyStep::Drifted, StoreCopy { drift: Some(Drift { kind, remote, displaced }), ..copy })
+    }
+
+    /// Notes in a row that the store has the secret's newest version.
+    pub(super) fn set_current(&self, copy: &mut StoreCopy) {
+        if let Some(secret) = &self.secret {
+            (copy.secret, copy.version) = (secret.id, secret.newest);
+        }
+    }
+
+    /// The newest value in Holdfast, as it is stored and decrypted. `None` if there is none.
+    pub(super) async fn local(&self) -> Result<Option<(Sealed, Plain)>, StoreError> {
+        let Some((id, version)) = self.secret.as_ref().and_then(|secret| Some((secret.id, secret.live()?))) else {
+            return Ok(None);
+        };
+        let (sealed, bytes) =
+            self.leader.context.services.opened(&self.view, &self.environment, id, version).await.map_err(invalid)?;
+        Ok(Some((sealed, Plain { bytes, is_structured: version.seal.structured })))
+    }
+
+    /// Encrypts a value of the store. One that readers are to get must obey the value rules.
+    pub(super) fn seal(&self, plain: &Plain, is_for_readers: bool) -> Result<Sealed, StoreError> {
+        if plain.bytes.len() > limits::VALUE_BYTES_MAX {
+            return Err(invalid(format!("the value has {} bytes; the limit is {}", plain.bytes.len(), limits::VALUE_BYTES_MAX)));
+        }
+        let (services, view) = (&self.leader.context.services, self.leader.view());
+        let (plaintext, structured) = (plain.bytes.expose(), plain.is_structured);
+        let about = &view.state.environment(&self.environment).map_err(invalid)?.about;
+        let mut sealed = services.sealing.seal(about, plaintext, structured).map_err(invalid)?;
+        let kind = self.secret.as_ref().map(|secret| secret.about.kind).unwrap_or_default();
+        let candidate = Candidate { environment: &self.environment, path: &self.copy.path, kind, plaintext, structured };
+        sealed.checked = is_for_readers.then(|| services.rules.check(&view.state.guard().rules, &candidate)).flatten();
+        match sealed.checked.as_ref().and_then(|checked| checked.broken.as_ref()) {
+            Some((rule, why)) => Err(invalid(format!("rule {rule} refuses the store's value: {why}"))),
+            None => Ok(sealed),
+        }
+    }
+
+    /// A keyed hash that recognizes a value of this path without keeping it.
+    pub(super) fn digest(&self, bytes: &[u8]) -> u64 {
+        let input: [&[u8]; 6] =
+            [b"store-copy\0", self.environment.as_str().as_bytes(), b"\0", self.copy.path.as_str().as_bytes(), b"\0", bytes];
+        self.leader.context.services.sealing.fingerprint(&zeroize::Zeroizing::new(input.concat()))
+    }
+}

@@ -1,0 +1,195 @@
+//! One direction of one store. It follows the changes of the state, so a million secrets cost nothing while nobody writes to them.
+
+use super::batch::{self, Finished};
+use super::job::Job;
+use super::planner::Planner;
+use super::queue::{Priority, Queue};
+use super::scans::{Listing, Scans};
+use super::{Leader, StoreKey};
+use node_core::engine::View;
+use node_domain::areas::stores::{Direction, Home, Route, StoresUpkeep};
+use node_domain::ids::{IdentityName, SecretPath};
+use node_domain::limits;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// How often pauses and scans are looked at.
+const TICK: Duration = Duration::from_millis(100);
+/// The shortest time between two looks at the state. Every read moves the revision.
+const FOLLOW_PAUSE: Duration = Duration::from_millis(25);
+/// Batches at a time: while one waits for its record, the others keep the store busy. One more is reserved for urgent changes.
+const BATCHES_MAX: usize = 3;
+/// A batch is full when its values have this size.
+const BATCH_BYTES_MAX: usize = 4 << 20;
+
+/// What a lane's work depends on, besides secrets and copies: the versions and states of all stores and routes of the environment.
+type Setup = Vec<(u64, bool, bool)>;
+
+pub(super) struct Lane {
+    leader: Arc<Leader>,
+    key: StoreKey,
+    direction: Direction,
+    /// The state that `queue` is up to date with.
+    followed: Option<(Arc<View>, Setup)>,
+    /// The links that were usable last time, by address. Another one ends all pauses.
+    links: Vec<usize>,
+    queue: Queue,
+    planner: Planner,
+    scans: Scans,
+    batches: JoinSet<Vec<Finished>>,
+    listings: JoinSet<Listing>,
+}
+
+impl Lane {
+    pub(super) fn new(leader: Arc<Leader>, key: StoreKey, direction: Direction) -> Lane {
+        let (queue, planner, scans) = (Queue::default(), Planner::default(), Scans::default());
+        let (batches, listings) = (JoinSet::new(), JoinSet::new());
+        Lane { leader, key, direction, followed: None, links: Vec::new(), queue, planner, scans, batches, listings }
+    }
+
+    pub(super) async fn run(mut self) {
+        let mut revision = self.leader.context.services.conduit.published().watch();
+        loop {
+            revision.mark_unchanged();
+            let has_routes = self.step(self.leader.view()).await;
+            let changed = async {
+                let _ = revision.changed().await;
+                tokio::time::sleep(FOLLOW_PAUSE).await;
+            };
+            tokio::select! {
+                Some(finished) = self.batches.join_next() => {
+                    for finished in finished.expect("a batch does not panic") {
+                        self.scans.checked(&finished.path, finished.scan);
+                        self.queue.finish(finished.path, finished.needs_retry);
+                    }
+                }
+                Some(listing) = self.listings.join_next() => {
+                    let (view, listing) = (self.leader.view(), listing.expect("a listing does not panic"));
+                    let home = view.state.areas().stores.of(&self.key.0);
+                    self.scans.listed(home, listing).into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
+                }
+                () = changed, if has_routes => {}
+                () = tokio::time::sleep(TICK) => {}
+            }
+        }
+    }
+
+    /// Starts what can be started. Returns whether the lane has any route.
+    async fn step(&mut self, view: Arc<View>) -> bool {
+        let home = view.state.areas().stores.of(&self.key.0);
+        let is_own = |route: &&Arc<Route>| route.direction == self.direction && route.has_copies_in(&self.key.1);
+        let routes: Vec<Arc<Route>> = home.routes.values().filter(is_own).cloned().collect();
+        if routes.is_empty() {
+            self.followed = None;
+            return false;
+        }
+        self.follow(&view, &routes).await;
+        let links: Vec<_> = routes.iter().map(|route| self.leader.link(&view, &self.key.0, self.source(home, route))).collect();
+        let addresses: Vec<usize> = links.iter().flatten().map(|link| Arc::as_ptr(link).addr()).collect();
+        let is_same = std::mem::replace(&mut self.links, addresses) == self.links;
+        self.queue.end_pauses(is_same.then(Instant::now));
+        self.scans.retain(&routes, &links);
+        for (route, link) in routes.iter().zip(links) {
+            if let Some(link) = link.filter(|_| !route.status.is_paused && !route.status.is_removing) {
+                let paths = self.scans.start_if_due(&view, &self.key.0, (route, &link), self.leader.now(), &mut self.listings);
+                paths.into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
+            }
+        }
+        while !self.links.is_empty() && self.batches.len() <= BATCHES_MAX && self.start_batch(&view) {}
+        for scanned in self.scans.complete(&self.key.0) {
+            self.leader.record(scanned).await;
+        }
+        // The lane of the first store speaks for the route.
+        for route in
+            routes.iter().filter(|route| route.status.is_removing && route.store == self.key.1 && self.batches.is_empty())
+        {
+            if !home.all_copies().any(|copy| copy.route == route.name) {
+                self.leader.record(StoresUpkeep::Removed { environment: self.key.0.clone(), route: route.name.clone() }).await;
+            }
+        }
+        true
+    }
+
+    /// The store that the lane talks to for a route.
+    fn source<'a>(&'a self, home: &Home, route: &'a Route) -> &'a IdentityName {
+        if self.direction == Direction::Pull { home.active_store(route) } else { &self.key.1 }
+    }
+
+    /// Queues what has changed since the last look.
+    async fn follow(&mut self, view: &Arc<View>, routes: &[Arc<Route>]) {
+        let (environment, store) = &self.key;
+        let home = view.state.areas().stores.of(environment);
+        let of_routes = home.routes.values().map(|route| (route.version, route.status.is_paused, route.status.is_removing));
+        let setup: Setup = home.stores.values().map(|store| (store.version, store.is_paused, false)).chain(of_routes).collect();
+        let Some((before, _)) = self.followed.replace((view.clone(), setup.clone())).filter(|(_, known)| *known == setup) else {
+            let (view, key, routes) = (view.clone(), self.key.clone(), routes.to_vec());
+            let (paths, planner) =
+                raft::offload(move || everything(&view, &key, &routes)).await.expect("listing paths does not panic");
+            self.planner = planner;
+            return paths.into_iter().for_each(|path| self.queue.wake(path, Priority::Bulk));
+        };
+        for path in home.copies_changed_since(before.state.areas().stores.of(environment), store) {
+            let old = before.state.areas().stores.of(environment).copy(store, &path);
+            // Only a request sets these, or clears the error while they are set.
+            let is_requested = home.copy(store, &path).is_some_and(|new| {
+                let is_resolving = new.resolution.is_some() && new.error.is_empty();
+                is_resolving || (new.rotation.is_wanted && old.is_none_or(|old| !old.rotation.is_wanted))
+            });
+            if is_requested { self.queue.wake(path, Priority::Urgent) } else { self.queue.add(path, Priority::Bulk) }
+        }
+        if let (Ok(old), Ok(new), Direction::Push) =
+            (before.state.environment(environment), view.state.environment(environment), self.direction)
+        {
+            for secret in new.changed_since(old).filter(|secret| routes.iter().any(|route| route.contains(&secret.path))) {
+                self.queue.wake(secret.path.clone(), Priority::Urgent);
+            }
+        }
+    }
+
+    /// Returns whether there was work.
+    fn start_batch(&mut self, view: &Arc<View>) -> bool {
+        let (environment, name) = &self.key;
+        let home = view.state.areas().stores.of(environment);
+        let Some(store) = home.stores.get(name) else { return false };
+        let least = if self.batches.len() == BATCHES_MAX { Priority::Urgent } else { Priority::Bulk };
+        let (mut jobs, mut bytes, now) = (Vec::new(), 0, self.leader.now());
+        while jobs.len() < limits::COPY_UPDATES_MAX
+            && bytes < BATCH_BYTES_MAX
+            && let Some((path, failures)) = self.queue.take(least)
+        {
+            let scanned = self.scans.waiting_for(&path);
+            let planned = self.planner.plan(&view.state, (environment, store, self.direction), &path, scanned.as_ref(), now);
+            let scan = scanned.map(|scanned| scanned.id);
+            let Some(planned) = planned else {
+                self.scans.checked(&path, scan);
+                self.queue.finish(path, false);
+                continue;
+            };
+            let Some(link) = self.leader.link(view, environment, self.source(home, &planned.route)) else {
+                self.queue.finish(path, true);
+                continue;
+            };
+            bytes += planned.secret.as_ref().and_then(|secret| secret.live()).map_or(0, |live| live.seal.size_bytes as usize);
+            jobs.push(Job::new(self.leader.clone(), (view.clone(), environment.clone()), link, planned, (scan, failures)));
+        }
+        let has_work = !jobs.is_empty();
+        if has_work {
+            self.batches.spawn(batch::run(store.clone(), jobs));
+        }
+        has_work
+    }
+}
+
+/// All paths that the routes have or should have a copy of, and a planner that knows which names are taken.
+fn everything(view: &View, (environment, store): &StoreKey, routes: &[Arc<Route>]) -> (Vec<SecretPath>, Planner) {
+    let home = view.state.areas().stores.of(environment);
+    let copies = || home.copies_from(store, "").filter(|copy| routes.iter().any(|route| route.name == copy.route));
+    let mut paths: Vec<SecretPath> = copies().map(|copy| copy.path.clone()).collect();
+    if let Ok(own) = view.state.environment(environment) {
+        paths
+            .extend(routes.iter().flat_map(|route| home.pushed_by(route, store, &own.secrets)).map(|secret| secret.path.clone()));
+    }
+    (paths, Planner::knowing(copies()))
+}

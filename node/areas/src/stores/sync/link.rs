@@ -1,0 +1,164 @@
+//! The connection to one store. It bounds concurrency, slows down when throttled, and repeats calls that failed in passing.
+
+use crate::stores::client::kind_of;
+use node_adapters::stores::{ErrorKind, Reply, Secret, SecretStore, StoreError, StoreKind, Version};
+use node_domain::areas::stores::Store;
+use node_domain::ids::EnvironmentName;
+use parking_lot::Mutex;
+use raft::Replica;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::Instant;
+
+/// Calls to one store at a time.
+pub(super) const CALLS_MAX: usize = 16;
+/// Attempts of a call that fails while the store answers its probes.
+const FAILURES_MAX: u32 = 3;
+/// Attempts of a call that is throttled.
+const THROTTLES_MAX: u32 = 8;
+/// The first pause after throttling, where the store names none. It doubles with each attempt.
+const THROTTLE_PAUSE: Duration = Duration::from_millis(100);
+const THROTTLE_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// How often a call looks whether the probe has ended that it waits for.
+const PROBE_WAIT: Duration = Duration::from_millis(20);
+/// A leader that a quorum has answered within this time is the only one.
+const CONFIRMED: Duration = Duration::from_secs(1);
+
+pub(super) struct Link {
+    pub(super) store: Arc<Store>,
+    pub(super) kind: StoreKind,
+    pub(super) client: Arc<dyn SecretStore>,
+    /// Wakes the monitor when a call has failed.
+    pub(super) alarm: Notify,
+    environment: EnvironmentName,
+    replica: Replica,
+    calls: Semaphore,
+    /// A call has failed, and no probe has succeeded since. Calls wait.
+    is_suspect: AtomicBool,
+    /// The breaker is open, or this link was replaced. Calls fail at once.
+    is_down: AtomicBool,
+    throttled_until: Mutex<Instant>,
+    leads_until: Mutex<Instant>,
+}
+
+pub(super) fn error(kind: ErrorKind, message: impl Into<String>) -> StoreError {
+    StoreError { kind, message: message.into(), retry_after: None }
+}
+
+/// Whether an error may be about the whole store rather than one secret.
+pub(super) fn is_outage(error: &StoreError) -> bool {
+    use ErrorKind as K;
+    matches!(error.kind, K::Unavailable | K::UnknownOutcome | K::Unauthenticated | K::Misconfigured)
+}
+
+impl Link {
+    pub(super) fn new(environment: EnvironmentName, store: Arc<Store>, client: Arc<dyn SecretStore>, replica: Replica) -> Link {
+        Link {
+            kind: kind_of(&store),
+            client,
+            alarm: Notify::new(),
+            environment,
+            replica,
+            calls: Semaphore::new(CALLS_MAX),
+            is_suspect: AtomicBool::new(false),
+            is_down: AtomicBool::new(store.outage.is_some()),
+            throttled_until: Mutex::new(Instant::now()),
+            leads_until: Mutex::new(Instant::now()),
+            store,
+        }
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.is_down.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_suspect(&self) -> bool {
+        self.is_suspect.load(Ordering::Relaxed)
+    }
+
+    /// The verdict of the monitor, which ends the suspicion either way.
+    pub(super) fn set_down(&self, is_down: bool) {
+        self.is_down.store(is_down, Ordering::Relaxed);
+        self.is_suspect.store(false, Ordering::Relaxed);
+    }
+
+    /// The current version, without its value.
+    pub(super) async fn current(&self, name: &str) -> Result<Option<Version>, StoreError> {
+        Ok(self.call(|| self.client.describe(name)).await?.current)
+    }
+
+    pub(super) async fn read(&self, name: &str, version: Option<&str>) -> Result<Option<Secret>, StoreError> {
+        self.call(|| self.client.read(name, version)).await
+    }
+
+    /// A call that changes nothing.
+    pub(super) async fn call<'a, T>(&self, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
+        self.repeat(false, request).await
+    }
+
+    /// A call that changes something. It is sent only while no other node can lead.
+    pub(super) async fn change<'a, T>(&self, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
+        self.repeat(true, request).await
+    }
+
+    async fn repeat<'a, T>(&self, is_change: bool, request: impl Fn() -> Reply<'a, T>) -> Result<T, StoreError> {
+        let _permit = self.calls.acquire().await;
+        let (mut failures, mut throttles) = (0, 0);
+        loop {
+            self.ready(is_change).await?;
+            let error = match request().await {
+                Ok(answer) => {
+                    self.count("ok");
+                    return Ok(answer);
+                }
+                Err(error) => error,
+            };
+            self.count(error.kind.as_str());
+            if error.kind == ErrorKind::Throttled {
+                let pause = error.retry_after.unwrap_or(THROTTLE_PAUSE * (1 << throttles)).min(THROTTLE_PAUSE_MAX);
+                let mut until = self.throttled_until.lock();
+                (*until, throttles) = ((*until).max(Instant::now() + pause), throttles + 1);
+            } else if is_outage(&error) {
+                self.is_suspect.store(true, Ordering::Relaxed);
+                self.alarm.notify_one();
+                failures += 1;
+            } else {
+                return Err(error);
+            }
+            if failures == FAILURES_MAX || throttles == THROTTLES_MAX {
+                // The caller tells an outage from one bad secret by the verdict.
+                self.ready(false).await?;
+                return Err(error);
+            }
+        }
+    }
+
+    async fn ready(&self, is_change: bool) -> Result<(), StoreError> {
+        let until = *self.throttled_until.lock();
+        if until > Instant::now() {
+            tokio::time::sleep_until(until).await;
+        }
+        while !self.is_down() && (self.is_suspect() || (is_change && !self.leads().await)) {
+            tokio::time::sleep(PROBE_WAIT).await;
+        }
+        if self.is_down() { Err(error(ErrorKind::Unavailable, "the store is down")) } else { Ok(()) }
+    }
+
+    async fn leads(&self) -> bool {
+        let (now, until) = (Instant::now(), *self.leads_until.lock());
+        if now < until {
+            return self.replica.leads();
+        }
+        let Some(left) = self.replica.silence().await.and_then(|silence| CONFIRMED.checked_sub(silence)) else { return false };
+        *self.leads_until.lock() = now + left;
+        self.replica.leads()
+    }
+
+    pub(super) fn count(&self, outcome: &'static str) {
+        let (environment, store) = (self.environment.to_string(), self.store.name.to_string());
+        ::metrics::counter!("holdfast_store_calls_total", "environment" => environment, "store" => store, "outcome" => outcome)
+            .increment(1);
+    }
+}

@@ -1,0 +1,150 @@
+//! The leader's work: it keeps the copies in step with their secrets.
+//!
+//! Each store that has a route gets a [monitor](monitor) and two [lanes](lane), one for each direction. All that matters is in the state, so
+//! a new leader needs no handover: a send whose outcome is not recorded is repeated as the same conditional write.
+//!
+//! | file | does |
+//! |---|---|
+//! | `monitor` | connects, probes, and opens and closes the circuit breaker |
+//! | `link` | limits and repeats the calls to one store |
+//! | `lane`, `queue`, `scans` | follow the state, and find the secrets that need attention |
+//! | `planner` | chooses the task for one secret |
+//! | `batch`, `job` | run tasks, with one record before and one after each batch |
+//! | `push`, `pull`, `resolve` | the tasks |
+//! | `value` | converts and compares values |
+
+mod batch;
+mod job;
+mod lane;
+mod link;
+mod monitor;
+mod planner;
+mod pull;
+mod push;
+mod queue;
+mod resolve;
+mod scans;
+mod value;
+
+pub(super) use planner::collision;
+pub(super) use scans::pulled_path;
+
+use crate::feature::FeatureContext;
+use lane::Lane;
+use link::Link;
+use node_core::engine::View;
+use node_domain::Answer;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::stores::{Direction, StoresUpkeep};
+use node_domain::command::{Command, Upkeep};
+use node_domain::ids::{EnvironmentName, IdentityName, Stamp};
+use parking_lot::Mutex;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{AbortHandle, JoinSet};
+
+/// How long a record may take to commit.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
+/// The shortest time between two looks at the list of stores. Every read moves the revision.
+const SUPERVISION_PAUSE: Duration = Duration::from_millis(100);
+
+/// A store, by environment and name.
+type StoreKey = (EnvironmentName, IdentityName);
+
+/// What the tasks of one term share.
+struct Leader {
+    context: FeatureContext,
+    links: Mutex<HashMap<StoreKey, Arc<Link>>>,
+}
+
+/// Works for as long as the node runs.
+pub(super) async fn run(context: FeatureContext) {
+    let mut role = context.replica.watch_role();
+    loop {
+        let leads = role.borrow_and_update().leads();
+        tokio::select! {
+            () = supervise(&context), if leads => {}
+            changed = role.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Starts and stops the tasks of each store. Dropping it ends them all.
+async fn supervise(context: &FeatureContext) {
+    let mut revision = context.services.conduit.published().watch();
+    let leader = Arc::new(Leader { context: context.clone(), links: Mutex::default() });
+    let (mut tasks, mut running) = (JoinSet::new(), HashMap::<StoreKey, AbortHandle>::new());
+    loop {
+        revision.mark_unchanged();
+        let wanted = stores_in_use(&leader.view());
+        running.retain(|key, task| {
+            let stays = wanted.contains(key) && !task.is_finished();
+            if !stays {
+                task.abort();
+                leader.disconnect(key);
+            }
+            stays
+        });
+        for key in wanted {
+            running.entry(key.clone()).or_insert_with(|| tasks.spawn(serve(leader.clone(), key)));
+        }
+        tokio::select! {
+            _ = revision.changed() => {}
+            Some(Err(error)) = tasks.join_next() => if error.is_panic() {
+                tracing::error!("the sync with a store has panicked; it will be restarted");
+            },
+        }
+        tokio::time::sleep(SUPERVISION_PAUSE).await;
+    }
+}
+
+fn stores_in_use(view: &View) -> BTreeSet<StoreKey> {
+    let open = view.state.areas().stores.homes().filter(|(environment, _)| view.state.keys().check_open(environment).is_ok());
+    let of_routes = open.flat_map(|(environment, home)| {
+        home.routes.values().flat_map(|route| route.stores()).map(move |store| (environment.clone(), store.clone()))
+    });
+    of_routes.collect()
+}
+
+async fn serve(leader: Arc<Leader>, key: StoreKey) {
+    // The previous leader may have recorded outcomes that are not applied here yet.
+    while leader.context.replica.read_barrier().await.is_err() {
+        tokio::time::sleep(SUPERVISION_PAUSE).await;
+    }
+    let lane = |direction| Lane::new(leader.clone(), key.clone(), direction).run();
+    tokio::join!(monitor::run(leader.clone(), key.clone()), lane(Direction::Push), lane(Direction::Pull));
+}
+
+impl Leader {
+    fn view(&self) -> Arc<View> {
+        self.context.services.view()
+    }
+
+    fn now(&self) -> Stamp {
+        self.context.clock.now()
+    }
+
+    /// The link to a store, if the store can be used now with the settings that it has in `view`.
+    fn link(&self, view: &View, environment: &EnvironmentName, name: &IdentityName) -> Option<Arc<Link>> {
+        let store = view.state.areas().stores.of(environment).stores.get(name).filter(|store| store.is_available())?;
+        let link = self.links.lock().get(&(environment.clone(), name.clone())).cloned()?;
+        (link.store.version == store.version && !link.is_down()).then_some(link)
+    }
+
+    /// Ends the calls that wait for this store.
+    fn disconnect(&self, key: &StoreKey) {
+        if let Some(link) = self.links.lock().remove(key) {
+            link.set_down(true);
+        }
+    }
+
+    /// Has the cluster record something, if this node still leads. `None` if that failed; the caller plans again later.
+    async fn record(&self, upkeep: StoresUpkeep) -> Option<(Answer, Arc<View>)> {
+        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Stores(upkeep))));
+        let submitted = self.context.services.submit_here("sync", command, RECORD_TIMEOUT).await;
+        let (decided, view) = submitted.inspect_err(|lost| tracing::debug!(%lost, "a step of a sync was not recorded")).ok()?;
+        let answer = decided.answer.inspect_err(|rejection| tracing::debug!(%rejection, "a step of a sync was outdated")).ok()?;
+        Some((answer, view))
+    }
+}

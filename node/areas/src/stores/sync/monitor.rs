@@ -1,0 +1,147 @@
+//! The circuit breaker of one store.
+//!
+//! Only probes open it. A call that fails asks for a probe, so one secret that always fails cannot stop the others.
+
+use super::link::{Link, error, is_outage};
+use super::{Leader, StoreKey};
+use crate::stores::client;
+use node_adapters::stores::{ErrorKind, StoreError};
+use node_core::engine::View;
+use node_domain::areas::stores::{Home, Store, StoresUpkeep};
+use node_domain::ids::SecretId;
+use std::sync::Arc;
+use std::time::Duration;
+use storage_crypto::entropy::random;
+use tokio::time::Instant;
+
+const TICK: Duration = Duration::from_millis(100);
+/// A store that has or is a backup is probed this often, so that a failover does not wait for the next scan.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+/// So many failed probes in a row open the breaker. Two do if they took `FAILING_MAX`, as timeouts do.
+const FAILURES_MAX: u32 = 5;
+const FAILING_MAX: Duration = Duration::from_secs(8);
+/// The pause after the first failed probe. It doubles with each further one.
+const BACKOFF_MIN: Duration = Duration::from_millis(200);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// A probe asks for the metadata of this name, which need not exist.
+const PROBE_NAME: &str = "holdfast-probe";
+
+/// The version of a store's settings, and that of its credential.
+type Settings = (u64, Option<(SecretId, u64)>);
+
+struct Monitor {
+    leader: Arc<Leader>,
+    key: StoreKey,
+    /// What `link` was made from.
+    settings: Option<Settings>,
+    link: Option<Arc<Link>>,
+    /// The newest request for a scan. Another one is worth a probe.
+    scan_wanted: u64,
+    /// Failed probes in a row, and when the first began.
+    failures: Option<(u32, Instant)>,
+    next_probe: Instant,
+}
+
+pub(super) async fn run(leader: Arc<Leader>, key: StoreKey) {
+    let mut monitor =
+        Monitor { leader, key, settings: None, link: None, scan_wanted: 0, failures: None, next_probe: Instant::now() };
+    loop {
+        monitor.step().await;
+        match &monitor.link {
+            Some(link) => drop(tokio::time::timeout(TICK, link.alarm.notified()).await),
+            None => tokio::time::sleep(TICK).await,
+        }
+    }
+}
+
+impl Monitor {
+    async fn step(&mut self) {
+        let view = self.leader.view();
+        let home = view.state.areas().stores.of(&self.key.0);
+        let Some(store) = home.stores.get(&self.key.1).filter(|store| !store.is_paused) else { return self.reset(None) };
+        let credential = store.credential.as_ref().and_then(|path| view.state.environment(&self.key.0).ok()?.secrets.get(path));
+        let settings = (store.version, credential.and_then(|secret| Some((secret.id, secret.live()?.number))));
+        if self.settings != Some(settings) {
+            self.reset(Some(settings));
+        }
+        let active = || home.routes_of(&store.name).filter(|route| !route.status.is_paused);
+        let (scan_wanted, has_backup) =
+            (active().map(|route| route.status.scan_wanted).max(), active().any(|route| route.backup.is_some()));
+        let Some(scan_wanted) = scan_wanted.or(self.link.as_ref().filter(|link| link.is_suspect()).map(|_| 0)) else { return };
+        let is_failing =
+            store.outage.is_some() || self.failures.is_some() || self.link.as_ref().is_none_or(|link| link.is_down());
+        let is_alarmed = !is_failing && self.link.as_ref().is_some_and(|link| link.is_suspect());
+        let is_requested = std::mem::replace(&mut self.scan_wanted, scan_wanted) < scan_wanted && is_failing;
+        if is_alarmed || is_requested || ((is_failing || has_backup) && Instant::now() >= self.next_probe) {
+            let began = Instant::now();
+            match self.probe(&view, home, store).await {
+                Ok(()) => self.succeeded(store).await,
+                Err(error) => self.failed(store, &error, began).await,
+            }
+        }
+    }
+
+    fn reset(&mut self, settings: Option<Settings>) {
+        self.leader.disconnect(&self.key);
+        (self.settings, self.link, self.failures, self.next_probe) = (settings, None, None, Instant::now());
+    }
+
+    async fn connect(&mut self, view: &View, store: &Arc<Store>) -> Result<Arc<Link>, StoreError> {
+        let (context, environment) = (&self.leader.context, self.key.0.clone());
+        let client =
+            client::connect(context, view, &environment, store).await.map_err(|why| error(ErrorKind::Misconfigured, why))?;
+        let login = StoresUpkeep::LogIn { environment: environment.clone(), store: store.name.clone(), version: store.version };
+        if store.credential.is_some() && self.leader.record(login).await.is_none() {
+            return Err(error(ErrorKind::Unavailable, "the use of its credential could not be recorded"));
+        }
+        let link = Arc::new(Link::new(environment, store.clone(), client, context.replica.clone()));
+        self.leader.links.lock().insert(self.key.clone(), link.clone());
+        self.link = Some(link.clone());
+        Ok(link)
+    }
+
+    /// A store that denies or throttles the probe has answered.
+    async fn probe(&mut self, view: &View, home: &Home, store: &Arc<Store>) -> Result<(), StoreError> {
+        let link = match self.link.clone() {
+            Some(link) => link,
+            None => self.connect(view, store).await?,
+        };
+        // A least-privilege policy covers the names of the routes only.
+        let prefix = home.routes_of(&store.name).next().map_or("", |route| route.remote_prefix.as_str());
+        let name = link.kind.remote_name(&format!("{prefix}{PROBE_NAME}")).unwrap_or_else(|_| PROBE_NAME.to_owned());
+        let answer = tokio::time::timeout(PROBE_TIMEOUT, link.client.describe(&name)).await;
+        let answer = answer.unwrap_or_else(|_| Err(error(ErrorKind::Unavailable, "it did not answer in time")));
+        link.count(answer.as_ref().map_or_else(|error| error.kind.as_str(), |_| "ok"));
+        answer.err().filter(is_outage).map_or(Ok(()), Err)
+    }
+
+    async fn succeeded(&mut self, store: &Store) {
+        (self.failures, self.next_probe) = (None, Instant::now() + HEARTBEAT);
+        if store.outage.is_none() || self.set_breaker(store, None).await {
+            self.link.iter().for_each(|link| link.set_down(false));
+        }
+    }
+
+    async fn failed(&mut self, store: &Store, error: &StoreError, began: Instant) {
+        let (count, since) = self.failures.map_or((1, began), |(count, since)| (count.saturating_add(1), since));
+        self.failures = Some((count, since));
+        // Up to a quarter shorter, so that many stores behind one outage are not probed at the same moment.
+        let [jitter]: [u8; 1] = random(self.leader.context.services.sealing.entropy());
+        let pause = (BACKOFF_MIN * (1 << count.min(16))).min(BACKOFF_MAX * 2) / 2;
+        self.next_probe = Instant::now() + pause - pause * u32::from(jitter) / 1024;
+        let is_lasting = matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::Misconfigured);
+        if is_lasting || count >= FAILURES_MAX || (count >= 2 && since.elapsed() >= FAILING_MAX) {
+            self.link.iter().for_each(|link| link.set_down(true));
+            if store.outage.is_none() {
+                tracing::warn!(environment = %self.key.0, store = %store.name, %error, "an external store is down");
+                self.set_breaker(store, Some(error.to_string())).await;
+            }
+        }
+    }
+
+    async fn set_breaker(&self, store: &Store, error: Option<String>) -> bool {
+        let (environment, name) = self.key.clone();
+        self.leader.record(StoresUpkeep::SetBreaker { environment, store: name, version: store.version, error }).await.is_some()
+    }
+}

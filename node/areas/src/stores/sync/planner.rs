@@ -1,0 +1,220 @@
+//! Chooses the task for one secret from the state alone. Nothing is decrypted or sent here.
+
+use super::scans::Scanned;
+use crate::stores::client::kind_of;
+use node_domain::State;
+use node_domain::areas::stores::{Direction, DriftKind, Home, Keep, OnDelete, OnDrift, Route, Store, StoreCopy};
+use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
+use node_domain::secret::Secret;
+use node_domain::state::Environment;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// AWS keeps 100 versions and deletes none that is younger than a day. So after this many writes in a day, they are paced.
+const DAILY_BURST: u32 = 50;
+const PACE_MS: u64 = 30 * 60 * 1000;
+pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Task {
+    Send,
+    /// Compare the store's version with the row.
+    Inspect,
+    Remove,
+    Pull,
+    Resolve(Keep),
+    /// Record the row as it is planned.
+    Note,
+    /// Drop the row.
+    Release,
+    Fail(String),
+    /// A send is due, but not yet. A scan inspects the secret meanwhile.
+    Wait,
+}
+
+pub(super) struct Planned {
+    pub(super) route: Arc<Route>,
+    /// The row to start from.
+    pub(super) copy: StoreCopy,
+    pub(super) secret: Option<Arc<Secret>>,
+    pub(super) task: Task,
+    /// The name under which a scan has listed it.
+    pub(super) listed_name: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Planner {
+    /// Which path each name in the store belongs to. Several paths can have one name there.
+    claims: HashMap<String, SecretPath>,
+}
+
+/// One secret in one store, as one state has it.
+struct Subject<'a> {
+    state: &'a State,
+    environment: &'a Environment,
+    home: &'a Home,
+    store: &'a Store,
+    path: &'a SecretPath,
+    old: Option<&'a StoreCopy>,
+    secret: Option<&'a Secret>,
+    now: Stamp,
+}
+
+type Choice<'a> = Option<(&'a Arc<Route>, StoreCopy, Task)>;
+
+impl Planner {
+    pub(super) fn knowing<'a>(copies: impl Iterator<Item = &'a Arc<StoreCopy>>) -> Planner {
+        let written = copies.filter(|copy| copy.remote.is_some() || copy.intent != 0);
+        Planner { claims: written.map(|copy| (copy.name.clone(), copy.path.clone())).collect() }
+    }
+
+    /// `None` if there is nothing to do.
+    pub(super) fn plan(
+        &mut self,
+        state: &State,
+        (name, store, direction): (&EnvironmentName, &Store, Direction),
+        path: &SecretPath,
+        scanned: Option<&Scanned>,
+        now: Stamp,
+    ) -> Option<Planned> {
+        let (environment, home) = (state.environment(name).ok()?, state.areas().stores.of(name));
+        let (old, secret) = (home.copy(&store.name, path).map(Arc::as_ref), environment.secrets.get(path));
+        let subject = Subject { state, environment, home, store, path, old, secret: secret.map(Arc::as_ref), now };
+        let (route, copy, task) = match direction {
+            Direction::Push => self.push(&subject, scanned.is_some())?,
+            Direction::Pull => pull(&subject, scanned)?,
+        };
+        let listed_name = scanned.and_then(|scanned| scanned.listed_name.clone());
+        Some(Planned { route: route.clone(), copy, secret: secret.cloned(), task, listed_name })
+    }
+
+    fn push<'a>(&mut self, subject: &Subject<'a>, is_scanned: bool) -> Choice<'a> {
+        let Subject { home, store, path, old, .. } = *subject;
+        let Some((secret, route)) = subject.secret.and_then(|secret| Some((secret, home.push_route(&store.name, secret)?)))
+        else {
+            return self.leftover(subject);
+        };
+        let target = route.target(path);
+        let named = kind_of(store).remote_name(&target).map_err(|error| error.to_string());
+        let name = named.clone().unwrap_or_else(|_| target.clone());
+        let copy = match old.filter(|old| old.name == name) {
+            Some(old) => {
+                let version = if old.field == route.field { old.version } else { 0 };
+                StoreCopy { route: route.name.clone(), target, field: route.field.clone(), version, ..old.clone() }
+            }
+            None if subject.old_route().is_some_and(|old| old.status.is_removing) => return self.leftover(subject),
+            None => StoreCopy { turn: old.map_or(0, |old| old.turn), ..StoreCopy::new(route, &store.name, path, name) },
+        };
+        let task = if old.is_some_and(|old| (&old.route, &old.target) != (&copy.route, &copy.target)) {
+            Task::Note
+        } else if route.status.is_paused {
+            return None;
+        } else if let Err(why) = named.and_then(|name| self.claim(subject, name)) {
+            Task::Fail(why)
+        } else {
+            push_task(subject, (route, secret), &copy, is_scanned)?
+        };
+        Some((route, copy, task))
+    }
+
+    /// A row whose secret is deleted, or no longer pushed to this store.
+    fn leftover<'a>(&self, subject: &Subject<'a>) -> Choice<'a> {
+        let route = subject.old_route().filter(|route| route.direction == Direction::Push && !route.status.is_paused)?;
+        let (old, is_deleted) = (subject.old?, subject.secret.and_then(Secret::live).is_none());
+        let is_taken_over = self.claims.get(&old.name).is_some_and(|owner| owner != subject.path);
+        let task = if is_taken_over || (old.remote.is_none() && old.intent == 0) {
+            Task::Release
+        } else if route.status.is_removing || (is_deleted && route.on_delete == OnDelete::Remove) {
+            Task::Remove
+        } else if old.has_problem() {
+            // It is no longer compared. What someone else has changed must still never be deleted.
+            let is_created = old.is_created && old.drift.is_none();
+            return Some((
+                route,
+                StoreCopy { drift: None, resolution: None, error: String::new(), is_created, ..old.clone() },
+                Task::Note,
+            ));
+        } else {
+            return None;
+        };
+        Some((route, old.clone(), task))
+    }
+
+    fn claim(&mut self, subject: &Subject<'_>, name: String) -> Result<(), String> {
+        let still_has_it = |owner: &&SecretPath| {
+            let route =
+                subject.environment.secrets.get(*owner).and_then(|secret| subject.home.push_route(&subject.store.name, secret));
+            route.is_some_and(|route| kind_of(subject.store).remote_name(&route.target(owner)).is_ok_and(|own| own == name))
+        };
+        if let Some(owner) = self.claims.get(&name).filter(|owner| *owner != subject.path).filter(still_has_it) {
+            return Err(collision(&name, owner));
+        }
+        self.claims.insert(name, subject.path.clone());
+        Ok(())
+    }
+}
+
+pub(in crate::stores) fn collision(name: &str, owner: &SecretPath) -> String {
+    format!("its name in the store, {name}, collides with that of {owner}: rename one of them")
+}
+
+impl<'a> Subject<'a> {
+    fn old_route(&self) -> Option<&'a Arc<Route>> {
+        self.home.routes.get(&self.old?.route)
+    }
+
+    fn is_paced(&self, copy: &StoreCopy, secret: &Secret) -> bool {
+        let (since, count) = copy.writes;
+        let run = self.state.rotation().of(&self.environment.about.name).runs.get(&secret.id);
+        !kind_of(self.store).min_write_interval().is_zero()
+            && count >= DAILY_BURST
+            && self.now < since.plus_ms(DAY_MS).min(copy.synced.plus_ms(PACE_MS))
+            && !run.is_some_and(|run| run.is_emergency())
+    }
+}
+
+fn push_task(subject: &Subject<'_>, (route, secret): (&Route, &Secret), copy: &StoreCopy, is_scanned: bool) -> Option<Task> {
+    if let Some(drift) = &copy.drift {
+        // Two clusters would overwrite each other for ever.
+        let automatic = (route.on_drift == OnDrift::Overwrite && drift.kind != DriftKind::Owned).then_some(Keep::Ours);
+        return copy.resolution.or(automatic).map(Task::Resolve).or(is_scanned.then_some(Task::Inspect));
+    }
+    if copy.is_current(route, secret) {
+        return (is_scanned || !copy.is_marked || !copy.error.is_empty()).then_some(Task::Inspect);
+    }
+    if secret.live().and_then(|live| secret.end_of(live)).is_some_and(|end| end <= subject.now) {
+        return Some(Task::Fail("its newest version has expired".to_owned()));
+    }
+    Some(if subject.is_paced(copy, secret) { Task::Wait } else { Task::Send })
+}
+
+fn pull<'a>(subject: &Subject<'a>, scanned: Option<&Scanned>) -> Choice<'a> {
+    let Subject { home, store, path, .. } = *subject;
+    let route = home.pull_route(path).filter(|route| route.store == store.name);
+    let old = subject.old.filter(|old| route.is_some_and(|route| old.route == route.name && old.target == route.target(path)));
+    let listed = scanned.and_then(|scanned| scanned.listed_name.clone());
+    let (route, copy) = match (route, old, listed) {
+        (Some(route), Some(old), _) => (route, old.clone()),
+        (Some(route), None, Some(listed)) => {
+            let is_own_name = *home.active_store(route) == store.name;
+            let name = if is_own_name { listed } else { kind_of(store).remote_name(&route.target(path)).ok()? };
+            (route, StoreCopy { turn: subject.old.map_or(0, |old| old.turn), ..StoreCopy::new(route, &store.name, path, name) })
+        }
+        _ => {
+            return Some((
+                subject.old_route().filter(|route| route.direction == Direction::Pull)?,
+                subject.old?.clone(),
+                Task::Release,
+            ));
+        }
+    };
+    let is_first_store = *home.active_store(route) == store.name;
+    let is_rotating = is_first_store && copy.drift.is_none() && (copy.rotation.is_wanted || copy.rotation.started.is_some());
+    let task = match copy.resolution {
+        _ if route.status.is_paused => return None,
+        Some(keep) if is_first_store => Task::Resolve(keep),
+        _ if scanned.is_some() || is_rotating || copy.resolution.is_some() => Task::Pull,
+        _ => return None,
+    };
+    Some((route, copy, task))
+}

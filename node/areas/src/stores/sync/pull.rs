@@ -1,0 +1,148 @@
+//! Pulling one secret from its store or from the backup, and having the store rotate it.
+
+use super::job::{Job, Outcome, invalid, unsettled};
+use super::link::is_outage;
+use super::value::Plain;
+use node_adapters::stores::{ErrorKind, Secret, StoreError, Version};
+use node_domain::areas::stores::{CopyStep, CopyUpdate, DriftKind, OnDrift, StoreCopy};
+use node_domain::limits;
+
+/// A rotation has failed if the store has no new version after this long.
+const ROTATION_MS_MAX: u64 = 15 * 60 * 1000;
+/// A scheduled rotation that has failed is tried again after this long, or after its interval if that is shorter.
+const ROTATION_RETRY_MS: u64 = 60 * 60 * 1000;
+
+pub(super) async fn pull(job: &Job) -> Outcome {
+    if job.link.store.name != job.route.store {
+        return from_backup(job).await;
+    }
+    let (link, old, copy) = (&job.link, &job.copy, job.row());
+    let Some(current) = link.current(&old.name).await? else {
+        return Ok(match old.version {
+            0 if old.turn == 0 => None,
+            0 => Some(job.update(CopyStep::Released, copy)),
+            _ => job.drifted(copy, DriftKind::Deleted, None),
+        });
+    };
+    let id = Some(&current.id);
+    let is_stopped = old.drift.as_ref().is_some_and(|drift| drift.remote.as_ref() == id);
+    if is_stopped && job.route.on_drift == OnDrift::Stop {
+        return Ok(job.if_changed(CopyStep::Drifted, copy));
+    }
+    if id == old.remote.as_ref() && !old.is_from_backup {
+        return match job.if_changed(CopyStep::Confirmed, StoreCopy { drift: None, ..copy }) {
+            None => rotate(job, &current).await,
+            recovered => Ok(recovered),
+        };
+    }
+    let found = link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?;
+    let (plain, is_same) = compare(job, &found).await?;
+    let has_local = job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
+    // Not even `overwrite` takes readers back to the value from before the outage.
+    if !is_same && id == old.remote.as_ref() {
+        return Ok(job.drifted(copy, DriftKind::Behind, Some(current.id)));
+    }
+    if !is_same && has_local && old.version == 0 && job.route.on_drift == OnDrift::Stop {
+        return Ok(job.drifted(copy, DriftKind::Exists, Some(current.id)));
+    }
+    let mut copy = StoreCopy { remote: Some(current.id), remote_created_ms: current.created_ms, is_from_backup: false, ..copy };
+    if copy.rotation.started.take().is_some() {
+        copy.rotation.failure = None;
+    }
+    let mut update = take(job, copy, &plain, is_same)?;
+    if !is_same && has_local && old.version == 0 {
+        update.step = CopyStep::Resolved;
+    }
+    Ok(Some(update))
+}
+
+/// The backup may lag, so a value that is older than what Holdfast has is refused, and readers are told that theirs is unconfirmed.
+async fn from_backup(job: &Job) -> Outcome {
+    let (link, old) = (&job.link, &job.copy);
+    let name = job.listed_name.clone().map_or_else(|| link.kind.remote_name(&old.target), Ok)?;
+    let unconfirmed = |why: &str| StoreCopy { error: format!("the backup store {} {why}", link.store.name), ..old.clone() };
+    if old.drift.is_some() {
+        return Ok(None);
+    }
+    let Some(current) = link.current(&name).await? else {
+        return Ok(job.if_changed(CopyStep::Failed, unconfirmed("does not have it")).filter(|_| old.version > 0));
+    };
+    if Some(&current.id) == old.other_remote.as_ref() {
+        return Ok(None);
+    }
+    let found = link.read(&name, Some(&current.id)).await?.ok_or_else(unsettled)?;
+    let (plain, is_same) = compare(job, &found).await?;
+    let is_older =
+        old.digests.contains(&digest(job, &plain)) || (current.created_ms != 0 && current.created_ms < old.remote_created_ms);
+    let is_foreign = old.version == 0 && job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
+    if !is_same && (is_older || is_foreign) {
+        let why =
+            if is_older { "has an older value, which is not used" } else { "has another value than Holdfast, which is not used" };
+        return Ok(Some(job.update(CopyStep::Failed, StoreCopy { other_remote: Some(current.id), ..unconfirmed(why) })));
+    }
+    let copy = StoreCopy { other_remote: Some(current.id), is_from_backup: old.is_from_backup || !is_same, ..job.row() };
+    take(job, copy, &plain, is_same).map(Some)
+}
+
+pub(super) fn digest(job: &Job, plain: &Plain) -> u64 {
+    job.digest(plain.bytes.expose())
+}
+
+/// The store's value as Holdfast would keep it, and whether the newest version has it already.
+async fn compare(job: &Job, found: &Secret) -> Result<(Plain, bool), StoreError> {
+    let plain = Plain::parse(&found.value);
+    // After `keep ours` the two sides differ on purpose, until the store's value changes.
+    let is_known = job.copy.version > 0 && digest(job, &plain) == job.copy.digest;
+    let is_same = is_known || job.local().await?.is_some_and(|(_, local)| local.is_rendered_as(job.link.kind, "", &found.value));
+    Ok((plain, is_same))
+}
+
+/// The value is current from now on. It becomes a version unless the newest one has it.
+fn take(job: &Job, mut copy: StoreCopy, plain: &Plain, is_same: bool) -> Result<CopyUpdate, StoreError> {
+    let superseded = std::mem::replace(&mut copy.digest, digest(job, plain));
+    copy.drift = None;
+    copy.resolution = None;
+    if copy.version > 0 && superseded != copy.digest {
+        copy.remember(superseded);
+    }
+    // The last verdict on the backup's value was about another current value.
+    if !is_same && !copy.is_from_backup {
+        copy.other_remote = None;
+    }
+    if is_same {
+        job.set_current(&mut copy);
+        return Ok(job.update(CopyStep::Confirmed, copy));
+    }
+    Ok(CopyUpdate { values: vec![job.seal(plain, true)?], ..job.update(CopyStep::Pulled, copy) })
+}
+
+/// The next step of a rotation by the store, whose current version is the one that Holdfast has.
+async fn rotate(job: &Job, current: &Version) -> Outcome {
+    let (link, old, now) = (&job.link, &job.copy, job.leader.now());
+    let Some((record, started)) = old.rotation.started else {
+        return Ok((old.rotation.is_wanted || is_due(job)).then(|| job.update(CopyStep::RotationStarted, job.row())));
+    };
+    let token = format!("rotate-{}-{record}", job.view.state.epoch());
+    let error = if now > started.plus_ms(ROTATION_MS_MAX) {
+        invalid(format!("it has no new version after {} minutes", ROTATION_MS_MAX / 60_000))
+    } else {
+        match link.change(|| link.client.rotate(&old.name, &current.id, &token)).await {
+            Ok(()) => return Ok(None),
+            Err(error) if is_outage(&error) || error.kind == ErrorKind::Throttled => return Err(error),
+            Err(error) => error,
+        }
+    };
+    let mut copy = job.row();
+    (copy.rotation.started, copy.rotation.failure) =
+        (None, Some((now, limits::cut(error.to_string(), limits::STORE_ERROR_BYTES_MAX))));
+    Ok(Some(job.update(CopyStep::RotationFailed, copy)))
+}
+
+/// A schedule counts from the newest version.
+fn is_due(job: &Job) -> bool {
+    let (rotation, now) = (&job.copy.rotation, job.leader.now());
+    let newest = job.secret.as_ref().and_then(|secret| secret.live());
+    rotation.every_ms > 0
+        && newest.is_some_and(|newest| now >= newest.created.plus_ms(rotation.every_ms))
+        && rotation.failure.as_ref().is_none_or(|(at, _)| now >= at.plus_ms(rotation.every_ms.min(ROTATION_RETRY_MS)))
+}

@@ -1,0 +1,129 @@
+//! The paths that a lane has to look at. Each is worked on by one task at a time, and waits after a failure.
+
+use node_domain::ids::SecretPath;
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The pause after the first failure. It doubles with each further one.
+const BACKOFF_MIN: Duration = Duration::from_millis(500);
+const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// What someone waits for goes before the bulk of a first sync or a scan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Priority {
+    Bulk,
+    Urgent,
+}
+
+#[derive(Default)]
+pub(super) struct Queue {
+    /// By priority.
+    order: [VecDeque<SecretPath>; 2],
+    /// Invariant: the contents of `order`.
+    queued: HashSet<(Priority, SecretPath)>,
+    /// Paths that a task works on, with the priority at which they have come up again meanwhile.
+    busy: HashMap<SecretPath, Option<Priority>>,
+    /// Failures in a row, and the end of the pause if there is one.
+    retries: HashMap<SecretPath, (u32, Option<Instant>)>,
+    /// Invariant: the pauses of `retries`.
+    pauses: BTreeSet<(Instant, SecretPath)>,
+}
+
+impl Queue {
+    /// A path that pauses is looked at when its pause ends.
+    pub(super) fn add(&mut self, path: SecretPath, priority: Priority) {
+        if self.queued.insert((priority, path.clone())) {
+            self.order[priority as usize].push_back(path);
+        }
+    }
+
+    /// As `add`, and ends its pause: something has changed that may help.
+    pub(super) fn wake(&mut self, path: SecretPath, priority: Priority) {
+        if let Some(until) = self.retries.get_mut(&path).and_then(|(_, until)| until.take()) {
+            self.pauses.remove(&(until, path.clone()));
+        }
+        self.add(path, priority);
+    }
+
+    /// Ends the pauses that are over at `now`; without it, all of them, with their failures.
+    pub(super) fn end_pauses(&mut self, now: Option<Instant>) {
+        while let Some((_, path)) = self.pauses.first().filter(|(until, _)| now.is_none_or(|now| *until <= now)).cloned() {
+            self.wake(path, Priority::Bulk);
+        }
+        if now.is_none() {
+            self.retries.clear();
+        }
+    }
+
+    /// The next path of at least this priority, with its failures in a row. The caller must `finish` it.
+    pub(super) fn take(&mut self, least: Priority) -> Option<(SecretPath, u32)> {
+        for priority in [Priority::Urgent, Priority::Bulk].into_iter().filter(|priority| *priority >= least) {
+            while let Some(path) = self.order[priority as usize].pop_front() {
+                self.queued.remove(&(priority, path.clone()));
+                let (failures, pause) = self.retries.get(&path).copied().unwrap_or_default();
+                if let Some(again) = self.busy.get_mut(&path) {
+                    *again = (*again).max(Some(priority));
+                } else if pause.is_none() {
+                    self.busy.insert(path.clone(), None);
+                    return Some((path, failures));
+                }
+            }
+        }
+        None
+    }
+
+    pub(super) fn finish(&mut self, path: SecretPath, needs_retry: bool) {
+        let again = self.busy.remove(&path).flatten();
+        if needs_retry {
+            let (failures, pause) = self.retries.entry(path.clone()).or_default();
+            let until = Instant::now() + (BACKOFF_MIN * (1 << (*failures).min(16))).min(BACKOFF_MAX);
+            (*failures, *pause) = (failures.saturating_add(1), Some(until));
+            self.pauses.insert((until, path.clone()));
+        } else {
+            self.retries.remove(&path);
+        }
+        match again {
+            Some(Priority::Urgent) => self.wake(path, Priority::Urgent),
+            Some(Priority::Bulk) => self.add(path, Priority::Bulk),
+            None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn path(text: &str) -> SecretPath {
+        SecretPath::parse(text).unwrap()
+    }
+
+    #[test]
+    fn a_change_overtakes_the_bulk_and_waits_for_the_task_that_has_its_path() {
+        let mut queue = Queue::default();
+        ["a", "b"].into_iter().for_each(|text| queue.add(path(text), Priority::Bulk));
+        queue.add(path("z"), Priority::Urgent);
+        assert_eq!(queue.take(Priority::Bulk), Some((path("z"), 0)));
+        queue.add(path("z"), Priority::Urgent);
+        assert_eq!(queue.take(Priority::Urgent), None);
+        queue.finish(path("z"), false);
+        assert_eq!(queue.take(Priority::Bulk), Some((path("z"), 0)));
+        assert_eq!(queue.take(Priority::Bulk), Some((path("a"), 0)));
+    }
+
+    #[test]
+    fn a_failed_path_pauses_until_its_time_or_until_it_is_woken() {
+        let mut queue = Queue::default();
+        queue.add(path("a"), Priority::Bulk);
+        queue.take(Priority::Bulk);
+        queue.finish(path("a"), true);
+        queue.add(path("a"), Priority::Bulk);
+        assert_eq!(queue.take(Priority::Bulk), None);
+        queue.end_pauses(Some(Instant::now() + BACKOFF_MAX));
+        assert_eq!(queue.take(Priority::Bulk), Some((path("a"), 1)));
+        queue.finish(path("a"), true);
+        queue.wake(path("a"), Priority::Urgent);
+        assert_eq!(queue.take(Priority::Urgent), Some((path("a"), 2)));
+    }
+}

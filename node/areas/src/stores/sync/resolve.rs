@@ -1,0 +1,66 @@
+//! Settles drift. The store is only read: the losing values become versions first, and a push overwrites the store afterwards.
+
+use super::job::{Job, Outcome, invalid};
+use super::value::Plain;
+use super::{pull, push};
+use node_adapters::stores::{Secret, StoreError};
+use node_domain::areas::stores::{CopyStep, CopyUpdate, Direction, DriftKind, Keep, StoreCopy};
+use node_domain::sealed::Sealed;
+use storage_crypto::secret_bytes::SecretBytes;
+
+pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
+    let (old, is_pull) = (&job.copy, job.route.direction == Direction::Pull);
+    let current = job.link.read(&old.name, None).await?;
+    let foreign = foreign_values(job, current.as_ref()).await?;
+    let mut copy = StoreCopy { drift: None, resolution: None, ..job.row() };
+    let was_deleted = old.drift.as_ref().is_some_and(|drift| drift.kind == DriftKind::Deleted);
+    match (keep, current.is_none() && foreign.is_empty()) {
+        (Keep::Theirs, true) if was_deleted => return Ok(Some(job.update(CopyStep::DeletionAccepted, copy))),
+        // Someone chose a value, not a deletion.
+        (Keep::Theirs, true) => return Ok(job.drifted(copy, DriftKind::Deleted, None)),
+        (Keep::Ours, true) if is_pull => return Ok(Some(job.update(CopyStep::Released, copy))),
+        _ => {}
+    }
+    let values = new_versions(job, &foreign, keep).await?;
+    copy.digest = current.as_ref().map_or(0, |current| {
+        if is_pull { pull::digest(job, &Plain::parse(&current.value)) } else { push::digest(job, &current.value) }
+    });
+    copy.remote_created_ms = current.as_ref().map_or(0, |current| current.version.created_ms);
+    (copy.remote, copy.other_remote) = (current.map(|current| current.version.id), None);
+    (copy.version, copy.intent, copy.is_from_backup) = (0, 0, false);
+    copy.is_marked &= copy.remote.is_some();
+    if is_pull {
+        job.set_current(&mut copy);
+    }
+    Ok(Some(CopyUpdate { values, ..job.update(CopyStep::Resolved, copy) }))
+}
+
+/// The values in the store that Holdfast did not write, oldest first.
+async fn foreign_values(job: &Job, current: Option<&Secret>) -> Result<Vec<SecretBytes>, StoreError> {
+    let (old, mut values) = (&job.copy, Vec::new());
+    for id in old.drift.iter().flat_map(|drift| &drift.displaced) {
+        values.extend(job.link.read(&old.name, Some(id)).await?.map(|found| found.value));
+    }
+    let is_foreign =
+        |current: &&Secret| job.route.direction == Direction::Pull || Some(&current.version.id) != old.remote.as_ref();
+    values.extend(current.filter(is_foreign).map(|current| SecretBytes::from(current.value.expose().to_vec())));
+    Ok(values)
+}
+
+/// The versions to add, with the winner last. Ours is added again, so that readers never get a value that has lost.
+async fn new_versions(job: &Job, foreign: &[SecretBytes], keep: Keep) -> Result<Vec<Sealed>, StoreError> {
+    let (ours, local) = job.local().await?.ok_or_else(|| invalid("it has no value in Holdfast"))?;
+    let is_ours = |value: &SecretBytes| local.is_rendered_as(job.link.kind, &job.route.field, value);
+    let winner = foreign.last().filter(|last| keep == Keep::Theirs && !is_ours(last));
+    let losers = &foreign[..foreign.len() - usize::from(winner.is_some())];
+    let mut values = Vec::new();
+    for value in losers.iter().filter(|value| !is_ours(value)) {
+        values.push(job.seal(&local.with_remote(&job.route.field, value), false)?);
+    }
+    match winner {
+        Some(value) => values.push(job.seal(&local.with_remote(&job.route.field, value), true)?),
+        None if !values.is_empty() => values.push(ours),
+        None => {}
+    }
+    Ok(values)
+}
