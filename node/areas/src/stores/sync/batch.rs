@@ -4,7 +4,7 @@ use super::job::{Job, Outcome, invalid};
 use super::link::{CALLS_MAX, is_outage};
 use super::planner::Task;
 use super::push::{Outgoing, Prepared};
-use super::{pull, push, resolve};
+use super::{inspect, pull, push, resolve};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_adapters::stores::ErrorKind;
@@ -99,7 +99,7 @@ async fn perform(at: usize, job: &Job, next: Next, is_small: bool) -> (usize, Op
         (Next::Done(outcome), _) => *outcome,
         (Next::Send(outgoing), _) => push::send(job, &outgoing, is_small || job.scan.is_some()).await,
         (Next::Run, Task::Wait) if job.scan.is_none() => Ok(None),
-        (Next::Run, Task::Inspect | Task::Wait | Task::Send) => push::inspect(job).await,
+        (Next::Run, Task::Inspect | Task::Wait | Task::Send) => inspect::inspect(job, job.copy.intent != 0).await,
         (Next::Run, Task::Remove) => push::remove(job).await,
         (Next::Run, Task::Pull) => pull::pull(job).await,
         (Next::Run, Task::Resolve(keep)) => resolve::resolve(job, *keep).await,

@@ -4,15 +4,19 @@ use super::Leader;
 use super::link::{Link, error};
 use super::planner::{Planned, Task};
 use super::value::Plain;
-use node_adapters::stores::{ErrorKind, StoreError};
+use node_adapters::stores::{ErrorKind, StoreError, StoreKind};
 use node_core::engine::View;
 use node_core::engine::rules::Candidate;
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, Route, StoreCopy};
 use node_domain::ids::EnvironmentName;
 use node_domain::limits;
 use node_domain::sealed::Sealed;
-use node_domain::secret::Secret;
+use node_domain::secret::{Secret, VersionState};
 use std::sync::Arc;
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// For this long after a change, a store that reports the previous version is lagging, and has not been rolled back.
+const LAG_MS_MAX: u64 = 60_000;
 
 /// What is to be recorded after a task, if anything.
 pub(super) type Outcome = Result<Option<CopyUpdate>, StoreError>;
@@ -75,6 +79,11 @@ impl Job {
         self.if_changed(CopyStep::Drifted, StoreCopy { drift: Some(Drift { kind, remote, displaced }), ..copy })
     }
 
+    /// Whether the store may still report the state from before the last change. AWS is eventually consistent.
+    pub(super) fn may_lag(&self) -> bool {
+        self.link.kind == StoreKind::Aws && self.leader.now() < self.copy.synced.plus_ms(LAG_MS_MAX)
+    }
+
     /// Notes in a row that the store has the secret's newest version.
     pub(super) fn set_current(&self, copy: &mut StoreCopy) {
         if let Some(secret) = &self.secret {
@@ -90,6 +99,23 @@ impl Job {
         let (sealed, bytes) =
             self.leader.context.services.opened(&self.view, &self.environment, id, version).await.map_err(invalid)?;
         Ok(Some((sealed, Plain { bytes, is_structured: version.seal.structured })))
+    }
+
+    /// Whether any readable version of the secret has this value of the store.
+    pub(super) async fn has_version_with(&self, remote: &SecretBytes) -> bool {
+        let Some(secret) = &self.secret else { return false };
+        for version in secret.versions.iter().rev().filter(|version| version.state == VersionState::Live) {
+            if let Ok((_, bytes)) = self.leader.context.services.opened(&self.view, &self.environment, secret.id, version).await
+                && (Plain { bytes, is_structured: version.seal.structured }).is_rendered_as(
+                    self.link.kind,
+                    &self.copy.field,
+                    remote,
+                )
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Encrypts a value of the store. One that readers are to get must obey the value rules.

@@ -10,10 +10,11 @@
 //! | `lane`, `queue`, `scans` | follow the state, and find the secrets that need attention |
 //! | `planner` | chooses the task for one secret |
 //! | `batch`, `job` | run tasks, with one record before and one after each batch |
-//! | `push`, `pull`, `resolve` | the tasks |
+//! | `push`, `inspect`, `pull`, `resolve` | the tasks |
 //! | `value` | converts and compares values |
 
 mod batch;
+mod inspect;
 mod job;
 mod lane;
 mod link;

@@ -37,6 +37,13 @@ pub(super) async fn pull(job: &Job) -> Outcome {
     }
     let found = link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?;
     let (plain, is_same) = compare(job, &found).await?;
+    if !is_same
+        && job.may_lag()
+        && found.version.created_ms < old.remote_created_ms
+        && old.digests.last() == Some(&digest(job, &plain))
+    {
+        return Ok(None);
+    }
     let has_local = job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
     // Not even `overwrite` takes readers back to the value from before the outage.
     if !is_same && id == old.remote.as_ref() {

@@ -1,18 +1,12 @@
-//! Sending, inspecting and removing the copy of one secret.
-//!
-//! Every write is conditional on the version that the row names. When the store has another one, its value says whose it is.
+//! Sending and removing the copy of one secret. Every write is conditional on the version that the row names.
 
+use super::inspect::{digest, examine, foreign_among, inspect, moved_to, owner_mark};
 use super::job::{Job, Outcome, invalid, unsettled};
 use super::planner::DAY_MS;
-use super::value::canonical;
-use node_adapters::stores::{ErrorKind, Secret, StoreError, StoreKind, Version, Write};
-use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, StoreCopy};
-use node_domain::limits;
+use node_adapters::stores::{ErrorKind, Secret, StoreError, StoreKind, Write};
+use node_domain::areas::stores::{CopyStep, CopyUpdate, StoreCopy};
 use std::sync::atomic::{AtomicU32, Ordering};
 use storage_crypto::secret_bytes::SecretBytes;
-
-/// For this long after a write, a store that reports the version before it is lagging, and has not been rolled back.
-const LAG_MS_MAX: u64 = 60_000;
 
 /// A value in the form in which it is sent.
 pub(super) struct Outgoing {
@@ -27,10 +21,6 @@ pub(super) enum Prepared {
     Send(CopyUpdate, Outgoing),
     /// The store has this value already.
     Unchanged(CopyUpdate),
-}
-
-pub(super) fn digest(job: &Job, value: &SecretBytes) -> u64 {
-    job.digest(canonical(job.link.kind, value).as_ref().unwrap_or(value).expose())
 }
 
 pub(super) async fn prepare(job: &Job) -> Result<Prepared, StoreError> {
@@ -60,17 +50,24 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
         attempts.fetch_add(1, Ordering::Relaxed);
         link.client.write(&write)
     };
-    let written = match link.change(attempt).await {
+    let written = link.change(attempt).await;
+    let is_repeated = attempts.load(Ordering::Relaxed) > 1;
+    let may_have_landed = outgoing.is_retry || is_repeated;
+    let written = match written {
         Ok(written) => written,
-        Err(error) if error.kind == ErrorKind::Conflict => return inspect(job).await?.ok_or_else(unsettled).map(Some),
+        Err(error) if error.kind == ErrorKind::Conflict => {
+            return inspect(job, may_have_landed).await?.ok_or_else(unsettled).map(Some);
+        }
         Err(error) => return Err(error),
     };
-    let is_repeated = attempts.load(Ordering::Relaxed) > 1;
-    // It was there before the first attempt, so it is someone else's, and may have their mark.
-    if written.is_repeat && old.remote.is_none() && !outgoing.is_retry && !is_repeated {
-        let mut copy = job.row();
-        copy.forget(outgoing.digest);
-        return examine(job, copy, Secret { version: written.version, value: outgoing.value.expose().to_vec().into() }).await;
+    // These two stores keep no token. The equal secret may be someone else's, so it is adopted, and never deleted.
+    if written.is_repeat && old.remote.is_none() && matches!(link.kind, StoreKind::Vault | StoreKind::Gcp) {
+        return examine(
+            job,
+            Secret { version: written.version, value: outgoing.value.expose().to_vec().into() },
+            may_have_landed,
+        )
+        .await;
     }
     let mut copy =
         StoreCopy { is_marked: old.is_marked || (old.remote.is_none() && owner.is_some() && !written.is_repeat), ..job.row() };
@@ -89,101 +86,6 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     Ok(Some(moved_to(job, copy, (written.version, outgoing.digest), displaced)))
 }
 
-/// Compares the store's current version with the row. It reads a value only if that version is unknown.
-pub(super) async fn inspect(job: &Job) -> Outcome {
-    let (link, old, mut copy) = (&job.link, &job.copy, job.row());
-    let Some(current) = link.current(&old.name).await? else {
-        let was_there = old.remote.is_some() || old.drift.is_some();
-        return Ok(match &old.remote {
-            Some(_) => job.drifted(copy, DriftKind::Deleted, None),
-            // What stood in the way is gone.
-            None if was_there => job.if_changed(CopyStep::Confirmed, StoreCopy { drift: None, ..copy }),
-            None => None,
-        });
-    };
-    let id = Some(&current.id);
-    if id == old.remote.as_ref() {
-        copy.drift = copy.drift.filter(|drift| !drift.displaced.is_empty());
-        mark(job, &mut copy).await?;
-        return Ok(job.if_changed(CopyStep::Confirmed, if old.intent == 0 { copy } else { old.clone() }));
-    }
-    if old.drift.as_ref().is_some_and(|drift| drift.remote.as_ref() == id) {
-        return Ok(job.if_changed(CopyStep::Drifted, copy));
-    }
-    // Vault is consistent, and moving AWS's label back is how people roll back there. Google alone lags this way.
-    if id == old.other_remote.as_ref() && link.kind == StoreKind::Gcp && job.leader.now() < old.synced.plus_ms(LAG_MS_MAX) {
-        return if old.is_marked && old.error.is_empty() { Ok(None) } else { Err(unsettled()) };
-    }
-    examine(job, copy, link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?).await
-}
-
-/// Finds out whose an unknown version is. One that has a value of ours is adopted, and any other is drift.
-async fn examine(job: &Job, mut copy: StoreCopy, found: Secret) -> Outcome {
-    let (link, old, digest) = (&job.link, &job.copy, digest(job, &found.value));
-    let local = job.local().await?;
-    let is_newest = local.is_some_and(|(_, plain)| plain.is_rendered_as(link.kind, &job.route.field, &found.value));
-    let was_sent = copy.digests.contains(&digest);
-    if old.remote.is_none() {
-        let owner = link.call(|| link.client.owner(&old.name)).await?;
-        if owner.is_some_and(|owner| owner.starts_with("holdfast/") && !owner.starts_with(&owner_prefix(job))) {
-            return Ok(job.drifted(copy, DriftKind::Owned, Some(found.version.id)));
-        }
-    }
-    if !is_newest && !was_sent && (old.remote.is_none() || digest != old.digest) {
-        let kind = if old.remote.is_some() { DriftKind::Edited } else { DriftKind::Exists };
-        return Ok(job.drifted(copy, kind, Some(found.version.id)));
-    }
-    let mut displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
-    // A write of ours arrived without a reply. Where writes are not conditional, it may have landed on a foreign one.
-    if let Some(known) = old.remote.as_ref().filter(|_| was_sent && matches!(link.kind, StoreKind::Azure | StoreKind::Gcp)) {
-        let versions = link.call(|| link.client.versions(&old.name)).await?;
-        let between = versions.into_iter().skip_while(|version| version.id != *known).skip(1);
-        displaced.extend(foreign_among(job, between.filter(|version| version.id != found.version.id).collect()).await);
-    }
-    copy.version = 0;
-    if is_newest {
-        job.set_current(&mut copy);
-    }
-    mark(job, &mut copy).await?;
-    Ok(Some(moved_to(job, copy, (found.version, digest), displaced)))
-}
-
-/// The row names another version of the store from now on.
-fn moved_to(job: &Job, mut copy: StoreCopy, (version, digest): (Version, u64), mut displaced: Vec<String>) -> CopyUpdate {
-    copy.other_remote = copy.remote.replace(version.id.clone());
-    (copy.remote_created_ms, copy.digest, copy.intent) = (version.created_ms, digest, 0);
-    if displaced.is_empty() {
-        return job.update(CopyStep::Confirmed, copy);
-    }
-    displaced.drain(..displaced.len().saturating_sub(limits::COPY_DISPLACED_MAX));
-    copy.drift = Some(Drift { kind: DriftKind::Displaced, remote: Some(version.id), displaced });
-    job.update(CopyStep::Drifted, copy)
-}
-
-/// The ids of the versions whose values we did not send. One that cannot be read now is taken to be foreign.
-async fn foreign_among(job: &Job, versions: Vec<Version>) -> Vec<String> {
-    let mut foreign = Vec::new();
-    for version in versions {
-        let found = job.link.read(&job.copy.name, Some(&version.id)).await;
-        if !found.is_ok_and(|found| found.is_some_and(|found| job.copy.digests.contains(&digest(job, &found.value)))) {
-            foreign.push(version.id);
-        }
-    }
-    foreign
-}
-
-/// The mark only informs others, so a store that refuses it is not asked again.
-async fn mark(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
-    let (link, owner) = (&job.link, owner_mark(job));
-    if !copy.is_marked {
-        match link.change(|| link.client.set_owner(&job.copy.name, &owner)).await {
-            Err(error) if !matches!(error.kind, ErrorKind::Denied | ErrorKind::Invalid) => return Err(error),
-            _ => copy.is_marked = true,
-        }
-    }
-    Ok(())
-}
-
 /// Deletes the copy if Holdfast created it and its current value is ours. Otherwise it stays, and is no longer tracked.
 pub(super) async fn remove(job: &Job) -> Outcome {
     let (link, old) = (&job.link, &job.copy);
@@ -191,8 +93,8 @@ pub(super) async fn remove(job: &Job) -> Outcome {
     let is_unchanged = Some(&current.id) == old.remote.as_ref() || foreign_among(job, vec![current.clone()]).await.is_empty();
     let why = if !is_unchanged || old.drift.is_some() {
         "someone has changed it in the store"
-    } else if !old.is_created && old.remote.is_some() {
-        "Holdfast did not create it"
+    } else if !old.is_created {
+        "Holdfast did not create it, or cannot be sure that it did"
     } else {
         link.change(|| link.client.delete(&old.name, &current.id)).await?;
         return Ok(Some(job.update(CopyStep::Removed, job.row())));
@@ -201,12 +103,4 @@ pub(super) async fn remove(job: &Job) -> Outcome {
         return Err(unsettled());
     }
     Ok(Some(job.update(CopyStep::Released, StoreCopy { error: why.to_owned(), ..job.row() })))
-}
-
-fn owner_prefix(job: &Job) -> String {
-    format!("holdfast/{}/{}/", storage_crypto::hex::encode(job.view.state.cluster()), job.environment)
-}
-
-fn owner_mark(job: &Job) -> String {
-    owner_prefix(job) + &job.route.name.as_str().replace('@', "_")
 }

@@ -2,7 +2,7 @@
 
 use super::job::{Job, Outcome, invalid};
 use super::value::Plain;
-use super::{pull, push};
+use super::{inspect, pull};
 use node_adapters::stores::{Secret, StoreError};
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Direction, DriftKind, Keep, StoreCopy};
 use node_domain::sealed::Sealed;
@@ -23,7 +23,7 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
     }
     let values = new_versions(job, &foreign, keep).await?;
     copy.digest = current.as_ref().map_or(0, |current| {
-        if is_pull { pull::digest(job, &Plain::parse(&current.value)) } else { push::digest(job, &current.value) }
+        if is_pull { pull::digest(job, &Plain::parse(&current.value)) } else { inspect::digest(job, &current.value) }
     });
     copy.remote_created_ms = current.as_ref().map_or(0, |current| current.version.created_ms);
     (copy.remote, copy.other_remote) = (current.map(|current| current.version.id), None);

@@ -1,0 +1,146 @@
+//! Comparing the copy of one secret with its row. When the store has an unknown version, its value says whose it is.
+
+use super::job::{Job, Outcome, unsettled};
+use super::value::canonical;
+use node_adapters::stores::{ErrorKind, Secret, StoreError, StoreKind, Version};
+use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, StoreCopy};
+use node_domain::limits;
+use std::time::Duration;
+use storage_crypto::secret_bytes::SecretBytes;
+
+/// A store that may lag is asked again after this long, before a new secret is reported as deleted.
+const SECOND_LOOK: Duration = Duration::from_secs(1);
+
+pub(super) fn digest(job: &Job, value: &SecretBytes) -> u64 {
+    job.digest(canonical(job.link.kind, value).as_ref().unwrap_or(value).expose())
+}
+
+/// Reads a value only if the current version is unknown. `may_have_landed`: a write of ours has had no reply.
+pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
+    let (link, old, mut copy) = (&job.link, &job.copy, job.row());
+    let mut current = link.current(&old.name).await?;
+    if current.is_none() && old.drift.is_none() && job.may_lag() {
+        tokio::time::sleep(SECOND_LOOK).await;
+        current = link.current(&old.name).await?;
+    }
+    let Some(current) = current else {
+        return Ok(match (&old.remote, &old.drift) {
+            (Some(_), _) => job.drifted(copy, DriftKind::Deleted, None),
+            // What stood in the way is gone.
+            (None, Some(_)) => Some(job.update(CopyStep::Confirmed, StoreCopy { drift: None, resolution: None, ..copy })),
+            (None, None) => None,
+        });
+    };
+    let id = Some(&current.id);
+    if id == old.remote.as_ref() {
+        copy.drift = copy.drift.filter(|drift| !drift.displaced.is_empty());
+        mark(job, &mut copy).await?;
+        return Ok(job.if_changed(CopyStep::Confirmed, copy));
+    }
+    if old.drift.as_ref().is_some_and(|drift| drift.remote.as_ref() == id) {
+        return Ok(job.if_changed(CopyStep::Drifted, copy));
+    }
+    if id == old.other_remote.as_ref() && job.may_lag() {
+        return if old.is_marked && old.error.is_empty() { Ok(None) } else { Err(unsettled()) };
+    }
+    examine(job, link.read(&old.name, Some(&current.id)).await?.ok_or_else(unsettled)?, may_have_landed).await
+}
+
+/// An unknown version that has a value of ours is adopted, and any other is drift.
+pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> Outcome {
+    let (link, old, mut copy, digest) = (&job.link, &job.copy, job.row(), digest(job, &found.value));
+    let is_newest = job.local().await?.is_some_and(|(_, plain)| plain.is_rendered_as(link.kind, &job.route.field, &found.value));
+    let was_sent = old.digests.contains(&digest);
+    let mut displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
+    if may_have_landed || (was_sent && old.intent == 0) {
+        let found = displaced_before(job, &found.version).await?;
+        displaced.extend(found.into_iter().filter(|id| old.drift.iter().all(|known| !known.displaced.contains(id))));
+    }
+    let owner = if old.remote.is_none() { link.call(|| link.client.owner(&old.name)).await? } else { None };
+    let kind = match &old.remote {
+        _ if owner.is_some_and(|owner| owner.starts_with("holdfast/") && !owner.starts_with(&owner_prefix(job))) => {
+            Some(DriftKind::Owned)
+        }
+        _ if is_newest || was_sent => None,
+        Some(_) => (digest != old.digest).then_some(DriftKind::Edited),
+        None => Some(DriftKind::Exists),
+    };
+    if let Some(kind) = kind {
+        copy.drift = Some(drift(kind, found.version.id, displaced));
+        return Ok(Some(job.update(CopyStep::Drifted, copy)));
+    }
+    copy.version = 0;
+    if is_newest {
+        job.set_current(&mut copy);
+    }
+    mark(job, &mut copy).await?;
+    Ok(Some(moved_to(job, copy, (found.version, digest), displaced)))
+}
+
+/// Where writes are not conditional, one of ours may have landed on a foreign version between the known one and `current`.
+async fn displaced_before(job: &Job, current: &Version) -> Result<Vec<String>, StoreError> {
+    let (link, old) = (&job.link, &job.copy);
+    if !matches!(link.kind, StoreKind::Azure | StoreKind::Gcp) {
+        return Ok(Vec::new());
+    }
+    let versions = link.call(|| link.client.versions(&old.name)).await?;
+    let known_at = versions.iter().position(|version| Some(&version.id) == old.remote.as_ref());
+    let known_ms = known_at.map_or(old.remote_created_ms, |at| versions[at].created_ms);
+    let may_be_later = |(at, version): &(usize, Version)| {
+        // Azure's times are whole seconds, so the order within the second of the known version is open.
+        let is_later = if link.kind == StoreKind::Azure { version.created_ms >= known_ms } else { Some(*at) > known_at };
+        is_later && ![old.remote.as_ref(), old.other_remote.as_ref(), Some(&current.id)].contains(&Some(&version.id))
+    };
+    Ok(foreign_among(job, versions.into_iter().enumerate().filter(may_be_later).map(|(_, version)| version).collect()).await)
+}
+
+fn drift(kind: DriftKind, remote: String, mut displaced: Vec<String>) -> Drift {
+    displaced.drain(..displaced.len().saturating_sub(limits::COPY_DISPLACED_MAX));
+    Drift { kind, remote: Some(remote), displaced }
+}
+
+/// The row names another version of the store from now on.
+pub(super) fn moved_to(job: &Job, mut copy: StoreCopy, (version, digest): (Version, u64), displaced: Vec<String>) -> CopyUpdate {
+    // After a resolution the previous version is a foreign one, which must never be retired.
+    copy.other_remote = copy.remote.replace(version.id.clone()).filter(|_| job.copy.version > 0);
+    (copy.remote_created_ms, copy.digest, copy.intent) = (version.created_ms, digest, 0);
+    if displaced.is_empty() {
+        return job.update(CopyStep::Confirmed, copy);
+    }
+    job.update(CopyStep::Drifted, StoreCopy { drift: Some(drift(DriftKind::Displaced, version.id, displaced)), ..copy })
+}
+
+/// The ids of the versions whose values Holdfast has neither sent nor kept. One that cannot be read now is taken to be foreign.
+pub(super) async fn foreign_among(job: &Job, versions: Vec<Version>) -> Vec<String> {
+    let mut foreign = Vec::new();
+    for version in versions {
+        let is_ours = match job.link.read(&job.copy.name, Some(&version.id)).await {
+            Ok(Some(found)) => job.copy.digests.contains(&digest(job, &found.value)) || job.has_version_with(&found.value).await,
+            Ok(None) | Err(_) => false,
+        };
+        if !is_ours {
+            foreign.push(version.id);
+        }
+    }
+    foreign
+}
+
+/// The mark only informs others, so a store that refuses it is not asked again.
+async fn mark(job: &Job, copy: &mut StoreCopy) -> Result<(), StoreError> {
+    let (link, owner) = (&job.link, owner_mark(job));
+    if !copy.is_marked {
+        match link.change(|| link.client.set_owner(&job.copy.name, &owner)).await {
+            Err(error) if !matches!(error.kind, ErrorKind::Denied | ErrorKind::Invalid) => return Err(error),
+            _ => copy.is_marked = true,
+        }
+    }
+    Ok(())
+}
+
+fn owner_prefix(job: &Job) -> String {
+    format!("holdfast/{}/{}/", storage_crypto::hex::encode(job.view.state.cluster()), job.environment)
+}
+
+pub(super) fn owner_mark(job: &Job) -> String {
+    owner_prefix(job) + &job.route.name.as_str().replace('@', "_")
+}
