@@ -32,12 +32,14 @@ pub(crate) mod promote;
 pub(crate) mod protect;
 pub(crate) mod role;
 pub(crate) mod rotate;
+pub(crate) mod route;
 pub(crate) mod rule;
 pub(crate) mod run;
 pub(crate) mod scan;
 pub(crate) mod secret;
 pub(crate) mod session;
 pub(crate) mod snapshot;
+pub(crate) mod store;
 pub(crate) mod template;
 pub(crate) mod token;
 pub(crate) mod transit;
@@ -176,6 +178,12 @@ pub(crate) enum Command {
     /// Announce planned maintenance to watchers and alert sinks.
     #[command(subcommand)]
     Maintenance(maintenance::Command),
+    /// Manage external secret stores: Vault, AWS, Azure and Google.
+    #[command(subcommand)]
+    Store(store::Command),
+    /// Push secrets to an external store, or pull them from it.
+    #[command(subcommand)]
+    Route(route::Command),
     /// Create dynamic database credentials.
     #[command(subcommand)]
     Creds(creds::Command),
@@ -248,6 +256,8 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Posture(command) => command.run(session).await,
         Command::Pdca(command) => command.run(session).await,
         Command::Maintenance(command) => command.run(session).await,
+        Command::Store(command) => command.run(session).await,
+        Command::Route(command) => command.run(session).await,
         Command::Creds(command) => command.run(session).await,
         Command::Lease(command) => command.run(session).await,
         Command::Transit(command) => command.run(session).await,

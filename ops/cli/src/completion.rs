@@ -47,7 +47,9 @@ fn argument_of(noun: &str, argument: Arg) -> Arg {
         ("transit", "prefix" | "name") => argument.add(ArgValueCompleter::new(keys)),
         ("lease", "prefix" | "lease") => argument.add(ArgValueCompleter::new(leases)),
         ("ls" | "secret" | "run" | "import" | "export" | "watch" | "audit" | "snapshot" | "promote", "prefix")
+        | ("route", "prefix")
         | ("rotate", "folder") => argument.add(ArgValueCompleter::new(folders)),
+        ("route", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
         ("rotate", "path" | "paths" | "target" | "ca") | ("connection", "admin") => argument.add(ArgValueCompleter::new(paths)),
         ("secret", "path" | "paths" | "from" | "to") | ("get" | "put" | "rm", "path" | "paths") | ("snapshot", "path") => {
             argument.add(ArgValueCompleter::new(paths))

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::emergency;
 use crate::{
-    commands::{confirm, located, pipeline::secrets_read, secrets},
+    commands::{confirm, located, pipeline::secrets_read, route, secrets},
     exit::{Doing, Exit, Failure},
     output::{table, time},
     settings::Session,
@@ -19,6 +19,7 @@ Examples:
   holdfast rotate now db/orders db/billing -e production
   holdfast rotate now --folder db --type password -e production
   holdfast rotate now --run 57
+  holdfast rotate now rds/main -e production --by-store
   holdfast rotate now --seen-by ci/build --since 3d -e production --emergency --reason 'the build server was broken into'
 
 In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
@@ -53,10 +54,16 @@ pub(crate) struct Now {
     /// The reason, which is recorded in the journal.
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
+    /// Ask the store that these secrets are pulled from to rotate them, and wait for the new values.
+    #[arg(long, conflicts_with_all = ["folder", "kind", "seen_by", "since", "run", "emergency", "reason"])]
+    by_store: bool,
 }
 
 impl Now {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.by_store {
+            return route::rotate_now(session, &self.paths).await;
+        }
         let client = session.client().await?;
         let request = self.request(session, &client).await?;
         let environment = request.environment.clone();

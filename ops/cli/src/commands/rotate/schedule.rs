@@ -9,7 +9,7 @@ use super::{
     when::{self, When},
 };
 use crate::{
-    commands::{located, within},
+    commands::{located, route, within},
     exit::{Doing, Exit, Failure},
     output::{table, time},
     settings::Session,
@@ -23,12 +23,20 @@ Examples:
   holdfast rotate schedule --type password -e production --every monthly --window 'sat,sun 22:00-04:00'
   holdfast rotate schedule web/tls -e production --before-expiry 30d --generate tls --ca web/ca --name www.example.com
   holdfast rotate schedule ci/once -e production --after-read 5m --strategy immediate
+  holdfast rotate schedule rds/main -e production --every monthly --by-store
 
 Strategies:
   immediate   the old value is revoked at once
   graceful    the old value stays valid until its readers have the new one. A database keeps one password per user, so there
               the old one stops working at once, and only the old version stays readable
   two-users   two users of the rotation target alternate, so that the old one works until its grace period ends";
+
+/// The store chooses the value and what becomes of the old one.
+#[rustfmt::skip]
+const NOT_BY_STORE: [&str; 20] = [
+    "kind", "cron", "before_expiry", "after_read", "time_zone", "window", "strategy", "grace_min", "grace_max", "connection", "user",
+    "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days",
+];
 
 /// Which secrets a schedule is about.
 #[derive(Args)]
@@ -88,12 +96,18 @@ pub(crate) struct Put {
     /// The second user for two-users (default: the first user's name followed by `_next`).
     #[arg(long, value_name = "NAME", requires = "connection")]
     second_user: Option<String>,
+    /// Have the store that the secret is pulled from rotate it. For one secret, with --every (monthly is 30 days) or --never.
+    #[arg(long, conflicts_with_all = NOT_BY_STORE)]
+    by_store: bool,
     #[command(flatten)]
     drawn: Drawn,
 }
 
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.by_store {
+            return route::schedule_rotation(session, &self.about.target.unwrap_or_default(), self.when.message()).await;
+        }
         let client = session.client().await?;
         let about = self.about.named(session, &client).await?;
         let ca = match &self.drawn.ca {

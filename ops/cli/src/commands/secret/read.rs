@@ -72,6 +72,7 @@ struct Found {
     plain: Plain,
     version: v1::Version,
     index: u64,
+    source: Option<v1::StoreSource>,
 }
 
 impl Found {
@@ -82,17 +83,29 @@ impl Found {
             plain: Plain::from(answer.value),
             version: answer.version.unwrap_or_default(),
             index: answer.index,
+            source: answer.source,
         }
     }
 
     fn document(&self) -> Node {
-        let facts = json!({
+        let mut facts = json!({
             "environment": self.environment,
             "path": self.path,
             "version": version_document(&self.version),
             "index": self.index,
         });
+        if let Some(source) = &self.source {
+            facts["source"] =
+                json!({ "store": source.store, "confirmed_at": time::utc(source.confirmed_at_ms), "stale": source.stale });
+        }
         Node::from(&facts).with("value", self.plain.node())
+    }
+
+    fn warn_if_stale(&self, session: &Session) {
+        if let Some(source) = self.source.as_ref().filter(|source| source.stale) {
+            let confirmed = time::relative(source.confirmed_at_ms);
+            session.out.warn(&format!("{} may be stale: store {} last confirmed it {confirmed}", self.path, source.store));
+        }
     }
 }
 
@@ -121,6 +134,7 @@ impl Get {
             return Err(Failure::usage(format!("{path} is a folder"), "a folder cannot be read as one secret", next));
         }
         let found = self.found(client, environment, path).await?;
+        found.warn_if_stale(session);
         if let Some(field) = &self.field {
             return print_field(session, &found, field);
         }
@@ -164,6 +178,7 @@ impl Get {
         }
         let (environment, paths) = one_place(session, client, &self.paths).await?;
         let results = read(client, &environment, &paths, self.version.unwrap_or(0)).await?;
+        results.iter().flatten().for_each(|found| found.warn_if_stale(session));
         let results: Vec<_> = paths.iter().zip(results).collect();
         if format == Format::Env {
             print_many_env(session, &results)?;
@@ -266,6 +281,9 @@ fn facts(out: &mut dyn Write, found: &Found, reveal: bool) -> io::Result<()> {
         ("created", format!("{} by {}", time::local(version.created_at_ms), version.created_by)),
         ("expires", time::local(version.expires_at_ms)),
     ];
+    let source =
+        |source: &v1::StoreSource| format!("store {}, confirmed {}", source.store, time::relative(source.confirmed_at_ms));
+    facts.extend(found.source.as_ref().map(|known| ("pulled from", source(known))));
     match &found.plain {
         Plain::Bytes(_) => facts.push(("value", shown(found.plain.readable()))),
         Plain::Fields(fields) => facts.extend(fields.iter().map(|(name, json)| (name.as_str(), shown(field_text(json))))),

@@ -1,0 +1,233 @@
+//! `holdfast route put`, `list` and `delete`.
+
+use clap::{ArgGroup, Args, builder::NonEmptyStringValueParser};
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use super::{status, wait::Wait};
+use crate::{
+    commands::{confirm, located, secrets},
+    exit::{Doing, Exit, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast route put apps -e production --prefix app/ --to bao
+  holdfast route put databases -e production --prefix app/ --type database --to aws-eu --backup bao --dry-run
+  holdfast route put rds -e production --prefix rds/ --from aws-eu --backup aws-us --every 1m --stale-max 24h
+  holdfast route put migration -e production --prefix shop/ --from aws-eu --remote-prefix prod/shop/ --once
+
+If several routes select a secret, the one with the longest folder applies, then the one with the most types and tags.";
+
+/// A route.
+#[derive(Args)]
+#[command(after_help = EXAMPLES, group(ArgGroup::new("direction").required(true).args(["to", "from"])))]
+pub(crate) struct Put {
+    /// Name of the route.
+    name: String,
+    /// Push secrets to this store.
+    #[arg(long, value_name = "STORE")]
+    to: Option<String>,
+    /// Pull secrets from this store. They cannot be written in Holdfast then.
+    #[arg(long, value_name = "STORE")]
+    from: Option<String>,
+    /// With --to: a second store that is always written too. With --from: the store that is read while the first is down.
+    #[arg(long, value_name = "STORE", value_parser = NonEmptyStringValueParser::new())]
+    backup: Option<String>,
+    /// The folder in Holdfast [default: the whole environment].
+    #[arg(long, value_name = "FOLDER", value_parser = NonEmptyStringValueParser::new())]
+    prefix: Option<String>,
+    /// Push only secrets of this type.
+    #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
+    kind: Option<String>,
+    /// Push only secrets that have all of these tags.
+    #[arg(long, value_delimiter = ',')]
+    tag: Vec<String>,
+    /// What names in the store start with, instead of the folder; / for nothing [default: the folder].
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    remote_prefix: Option<String>,
+    /// Push only this field of each value, instead of all fields as JSON.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    field: Option<String>,
+    /// The time between two scans [default: 5m with --to, 1m with --from].
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    every: Option<u64>,
+    /// Refuse reads of a pulled value that no store has confirmed for this long [default: never].
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
+    stale_max: Option<u64>,
+    /// On drift, stop that secret, or overwrite the losing side and keep its value as a version [default: stop].
+    #[arg(long, value_name = "ACTION", value_parser = ["stop", "overwrite"])]
+    on_drift: Option<String>,
+    /// Keep or remove the copy of a secret that is deleted in Holdfast [default: keep].
+    #[arg(long, value_name = "ACTION", value_parser = ["keep", "remove"])]
+    on_delete: Option<String>,
+    /// Show the plan, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Migrate: pull once, wait, and delete the route, so that the secrets become writable.
+    #[arg(long, conflicts_with_all = ["every", "stale_max", "backup"])]
+    once: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Put {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (name, client) = (self.name, session.client().await?);
+        let (environment, prefix) = located(session, &client, self.prefix.as_deref().unwrap_or_default()).await?;
+        let request = v1::PutRouteRequest {
+            environment,
+            name: name.clone(),
+            to: self.to.unwrap_or_default(),
+            from: self.from.unwrap_or_default(),
+            backup: self.backup.unwrap_or_default(),
+            prefix,
+            r#type: self.kind.unwrap_or_default(),
+            tags: self.tag,
+            remote_prefix: self.remote_prefix.unwrap_or_default(),
+            field: self.field.unwrap_or_default(),
+            every_ms: self.every.unwrap_or(0),
+            stale_max_ms: self.stale_max.unwrap_or(0),
+            on_drift: self.on_drift.unwrap_or_default(),
+            on_delete: self.on_delete.unwrap_or_default(),
+        };
+        if self.dry_run {
+            return show_plan(session, &client.routes().plan(request).await.doing(|| format!("plan route {name}"))?);
+        }
+        let route = client.routes().put(request).await.doing(|| format!("write route {name}"))?;
+        if self.once {
+            return migrate(session, &client, &route, self.wait).await;
+        }
+        let next = format!("`holdfast route check {name} -e {}` waits until it is in sync", route.environment);
+        session.out.done(&document(&route), &format!("wrote route {name}: {} {}; {next}", selection(&route), destination(&route)))
+    }
+}
+
+/// A route with problems stays, so that they can be resolved.
+async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wait) -> Result<(), Failure> {
+    let (environment, name) = (route.environment.clone(), route.name.clone());
+    let settled = status::scan(client, &environment, &name, wait).await?;
+    if let Err(failure) = status::verdict(&settled) {
+        status::print(session, std::slice::from_ref(&settled))?;
+        session.out.note(&format!("route {name} stays; settle this, and run the same command again"));
+        return Err(failure);
+    }
+    let request = v1::DeleteRouteRequest { environment, name: name.clone(), remove_copies: false };
+    let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
+    let count = settled.stores.first().map_or(0, |store| store.synced);
+    let sentence = format!("{} of store {} are in Holdfast, and can be written there", secrets(count as usize), route.store);
+    session.out.done(&json!({ "name": name, "store": route.store, "pulled": count, "index": done.index }), &sentence)
+}
+
+fn show_plan(session: &Session, plan: &v1::RoutePlan) -> Result<(), Failure> {
+    let of_item = |item: &v1::PlannedCopy| json!({ "path": item.path, "store": item.store, "remote_name": item.remote_name, "action": item.action, "note": item.note });
+    let items: Vec<_> = plan.items.iter().map(of_item).collect();
+    session.out.show(&json!({ "items": items, "counts": plan.counts, "warnings": plan.warnings }), |out| {
+        let row =
+            |item: &v1::PlannedCopy| [&item.action, &item.path, &item.store, &item.remote_name, &item.note].map(String::clone);
+        table::rows(out, &["ACTION", "PATH", "STORE", "NAME IN THE STORE", "NOTE"], plan.items.iter().map(row))
+    })?;
+    plan.warnings.iter().for_each(|warning| session.out.warn(warning));
+    let counts: String = plan.counts.iter().map(|(action, count)| format!("{count} {action}; ")).collect();
+    session.out.note(&format!("{counts}nothing was changed"));
+    if plan.counts.contains_key("compare") {
+        session.out.note("compare: it exists on both sides. Equal values are adopted, and different ones are reported as drift");
+    }
+    Ok(())
+}
+
+pub(super) async fn list(session: &Session) -> Result<(), Failure> {
+    let environment = session.environment()?;
+    let listed = session.client().await?.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
+    let routes = listed.doing(|| format!("list the routes of {environment}"))?.routes;
+    let row = |route: &v1::Route| {
+        let (names, every) = (route.remote_prefix.clone(), time::span(route.every_ms));
+        [route.name.clone(), selection(route), destination(route), names, every, route.on_drift.clone(), route.state.clone()]
+    };
+    let titles = ["ROUTE", "SECRETS", "STORES", "REMOTE PREFIX", "EVERY", "ON DRIFT", "STATE"];
+    let documents: Vec<_> = routes.iter().map(document).collect();
+    session.out.show(&json!({ "routes": documents }), |out| table::rows(out, &titles, routes.iter().map(row)))
+}
+
+/// A route to be deleted.
+#[derive(Args)]
+#[command(
+    after_help = "Examples:\n  holdfast route delete apps -e production\n  holdfast route delete apps -e production --remove-copies"
+)]
+pub(crate) struct Delete {
+    /// The route.
+    name: String,
+    /// First delete the copies that Holdfast created and nobody has changed.
+    #[arg(long)]
+    remove_copies: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+impl Delete {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (name, environment, client) = (self.name, session.environment()?, session.client().await?);
+        if self.remove_copies {
+            confirm(session, &format!("Services that read the copies of route {name} will no longer find them."))?;
+        }
+        let request =
+            v1::DeleteRouteRequest { environment: environment.clone(), name: name.clone(), remove_copies: self.remove_copies };
+        let done = client.routes().delete(request).await.doing(|| format!("delete route {name}"))?;
+        let poll = self.wait.start();
+        while done.removing
+            && let Some(status) = status::find(&client, &environment, &name).await?
+        {
+            let down = status
+                .stores
+                .iter()
+                .find(|store| store.breaker != "closed")
+                .map(|store| format!("store {} is not available", store.store));
+            let failed =
+                status.problems.iter().find(|copy| !copy.error.is_empty()).map(|copy| format!("{}: {}", copy.path, copy.error));
+            if let Some(why) = down.or(failed).filter(|_| poll.elapsed() > status::GRACE) {
+                let failure = Failure::new(Exit::Partial, format!("the copies of route {name} are not all removed"), why);
+                return Err(
+                    failure.next(format!("Holdfast keeps trying; `holdfast route delete {name}` leaves the rest in the store"))
+                );
+            }
+            poll.pause("the removal").await?;
+        }
+        session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted route {name}"))
+    }
+}
+
+fn selection(route: &v1::Route) -> String {
+    let kind = Some(&route.r#type).filter(|kind| !kind.is_empty()).map(|kind| format!("type {kind}"));
+    let parts =
+        std::iter::once(format!("{}*", route.prefix)).chain(kind).chain(route.tags.iter().map(|tag| format!("tag {tag}")));
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+fn destination(route: &v1::Route) -> String {
+    let backup = if route.backup.is_empty() { String::new() } else { format!(" (backup {})", route.backup) };
+    format!("{} {}{backup}", if route.direction == "pull" { "from" } else { "to" }, route.store)
+}
+
+pub(super) fn document(route: &v1::Route) -> Value {
+    json!({
+        "environment": route.environment,
+        "name": route.name,
+        "direction": route.direction,
+        "store": route.store,
+        "backup": route.backup,
+        "prefix": route.prefix,
+        "type": route.r#type,
+        "tags": route.tags,
+        "remote_prefix": route.remote_prefix,
+        "field": route.field,
+        "every_ms": route.every_ms,
+        "stale_max_ms": route.stale_max_ms,
+        "on_drift": route.on_drift,
+        "on_delete": route.on_delete,
+        "state": route.state,
+        "updated_at": time::utc(route.updated_at_ms),
+        "index": route.index,
+    })
+}

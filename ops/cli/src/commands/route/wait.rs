@@ -1,0 +1,55 @@
+//! Waiting for the leader, which does the work of a route in the background.
+
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::Instant;
+
+use crate::{
+    exit::{Exit, Failure},
+    output::time,
+};
+
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+const DEFAULT: Duration = Duration::from_secs(120);
+
+/// How long to wait.
+#[derive(Args, Clone, Copy, Default)]
+pub(crate) struct Wait {
+    /// How long to wait for the result. The work goes on afterwards [default: 2m].
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
+    wait: Option<Duration>,
+}
+
+/// Paces a loop that asks again and again.
+pub(super) struct Poll {
+    began: Instant,
+    limit: Duration,
+}
+
+impl Wait {
+    pub(super) fn start(self) -> Poll {
+        Poll { began: Instant::now(), limit: self.wait.unwrap_or(DEFAULT) }
+    }
+}
+
+impl Poll {
+    pub(super) fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    /// Pauses, the longer the more time has passed. `what` completes "error: … is not complete".
+    pub(super) async fn pause(&self, what: &str) -> Result<(), Failure> {
+        if self.elapsed() >= self.limit {
+            let failure = Failure::new(
+                Exit::Unavailable,
+                format!("{what} is not complete"),
+                "the time to wait is up, and the work goes on",
+            );
+            return Err(failure.next("`holdfast route status` shows the progress"));
+        }
+        tokio::time::sleep((self.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        Ok(())
+    }
+}

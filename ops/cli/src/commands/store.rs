@@ -1,0 +1,258 @@
+//! `holdfast store`: external secret stores.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use proto_client::v1;
+use serde_json::{Value, json};
+
+use crate::{
+    commands::within,
+    exit::{Doing, Exit, Failure},
+    input,
+    output::{mask, table, time},
+    settings::Session,
+};
+
+const EXAMPLES: &str = "\
+Examples:
+  holdfast store put bao -e production --kind vault --endpoint http://127.0.0.1:8200 --credential stores/bao
+  holdfast store put aws-eu -e production --kind aws --region eu-west-1 --credential stores/aws --kms-key alias/app
+  holdfast store put azure -e production --kind azure --endpoint https://shop.vault.azure.net --node-identity
+  holdfast store put google -e production --kind gcp --project shop --credential stores/google
+
+The credential is a secret of the same environment, with these fields:
+  vault   token; or role_id and secret_id; or jwt, with --role
+  aws     access_key_id and secret_access_key
+  azure   tenant_id, client_id and client_secret
+  gcp     those of a service account key";
+
+const CHECK_EXAMPLES: &str = "\
+Examples:
+  holdfast store check bao -e production
+  holdfast store check aws-eu -e production --prefix app/
+
+The exit code is 4 if a permission is missing, and 7 if the store cannot be reached or refuses the login.";
+
+/// External secret stores.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Add or replace a store. It is not contacted until it is checked or has a route.
+    Put(Box<Put>),
+    /// Log in, name the missing permissions, and print the least-privilege policy. Resumes a store after a restore.
+    #[command(after_help = CHECK_EXAMPLES)]
+    Check {
+        /// The store.
+        name: String,
+        /// Check names in the store that start with this [default: what its routes need].
+        #[arg(long, value_name = "TEXT")]
+        prefix: Option<String>,
+    },
+    /// List the stores of an environment.
+    #[command(after_help = "Examples:\n  holdfast store list -e production")]
+    List,
+    /// Delete a store that no route uses. Nothing in the store is changed.
+    #[command(after_help = "Examples:\n  holdfast store delete bao -e production")]
+    Delete {
+        /// The store.
+        name: String,
+    },
+}
+
+/// A store. An option that its kind does not have is refused.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Put {
+    /// Name of the store; the audit log records its reads as store/NAME.
+    name: String,
+    /// vault (also OpenBao), aws, azure or gcp.
+    #[arg(long)]
+    kind: String,
+    /// URL of the store. Required for Vault and Azure; for the others a private endpoint.
+    #[arg(long, value_name = "URL")]
+    endpoint: Option<String>,
+    /// The secret with which Holdfast logs in.
+    #[arg(long, value_name = "PATH", required_unless_present = "node_identity")]
+    credential: Option<String>,
+    /// Log in with the platform identity of the leading node. Requires the capability cluster.
+    #[arg(long)]
+    node_identity: bool,
+    /// AWS: the region. Google: the location of regional secrets.
+    #[arg(long)]
+    region: Option<String>,
+    /// AWS: the ARN of a role to assume. Vault: the Kubernetes role.
+    #[arg(long)]
+    role: Option<String>,
+    /// AWS: the external id that the role requires.
+    #[arg(long, value_name = "ID")]
+    external_id: Option<String>,
+    /// AWS and Google: the key that encrypts new secrets.
+    #[arg(long, value_name = "KEY")]
+    kms_key: Option<String>,
+    /// Vault: the mount of the secrets engine [default: secret].
+    #[arg(long, value_name = "PATH")]
+    mount: Option<String>,
+    /// Vault: the namespace.
+    #[arg(long)]
+    namespace: Option<String>,
+    /// Vault: kv, or database for static roles, which can only be pulled and rotated [default: kv].
+    #[arg(long)]
+    engine: Option<String>,
+    /// Vault: the mount of the auth method [default: approle or kubernetes].
+    #[arg(long, value_name = "PATH")]
+    auth_mount: Option<String>,
+    /// URL of the login service: AWS STS, Entra ID, or Google's token endpoint.
+    #[arg(long, value_name = "URL")]
+    auth_endpoint: Option<String>,
+    /// Azure: the tenant id.
+    #[arg(long, value_name = "ID")]
+    tenant: Option<String>,
+    /// Azure: the client id of the application or managed identity.
+    #[arg(long, value_name = "ID")]
+    client_id: Option<String>,
+    /// Google: the project [default: that of the service account key].
+    #[arg(long)]
+    project: Option<String>,
+    /// PEM file with the CA of the store's certificate.
+    #[arg(long, value_name = "FILE")]
+    ca_cert: Option<PathBuf>,
+    /// Allow plain HTTP to an address other than loopback. Values and credentials then travel unencrypted.
+    #[arg(long)]
+    allow_http: bool,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::Put(put) => put.run(session).await,
+            Command::Check { name, prefix } => check(session, name, prefix.unwrap_or_default()).await,
+            Command::List => list(session).await,
+            Command::Delete { name } => {
+                let request = v1::DeleteStoreRequest { environment: session.environment()?, name: name.clone() };
+                let done = session.client().await?.stores().delete(request).await.doing(|| format!("delete store {name}"))?;
+                session.out.done(&json!({ "name": name, "index": done.index }), &format!("deleted store {name}"))
+            }
+        }
+    }
+}
+
+impl Put {
+    async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (name, environment) = (self.name, session.environment()?);
+        let options = [
+            ("region", self.region),
+            ("role", self.role),
+            ("external-id", self.external_id),
+            ("kms-key", self.kms_key),
+            ("mount", self.mount),
+            ("namespace", self.namespace),
+            ("engine", self.engine),
+            ("auth-mount", self.auth_mount),
+            ("auth-endpoint", self.auth_endpoint),
+            ("tenant", self.tenant),
+            ("client-id", self.client_id),
+            ("project", self.project),
+            ("ca-cert", self.ca_cert.map(|file| input::pem_of(&file)).transpose()?.map(|pem| pem.to_string())),
+            ("allow-http", self.allow_http.then(|| "true".to_owned())),
+            // An empty one comes from an unset variable, and must not select the public cloud.
+            ("endpoint", self.endpoint),
+        ];
+        let options: BTreeMap<_, _> = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        let client = session.client().await?;
+        let credential = within(&client, &environment, &self.credential.unwrap_or_default()).await?;
+        let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
+        let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
+        let store = client.stores().put(request).await.doing(|| format!("write store {name}"))?;
+        let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
+        session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
+    }
+}
+
+async fn check(session: &Session, name: String, prefix: String) -> Result<(), Failure> {
+    let request = v1::CheckStoreRequest { environment: session.environment()?, name: name.clone(), prefix };
+    let answer = session.client().await?.stores().check(request).await.doing(|| format!("check store {name}"))?;
+    let of_access = |access: &v1::StoreAccess| {
+        json!({
+            "route": access.route,
+            "remote_prefix": access.remote_prefix,
+            "missing": access.missing,
+            "unverified": access.unverified,
+            "policy": access.policy,
+        })
+    };
+    let access: Vec<_> = answer.access.iter().map(of_access).collect();
+    let body = json!({ "name": name, "ok": answer.ok, "error": answer.error, "resumed": answer.resumed, "access": access, "index": answer.index });
+    session.out.show(&body, |out| check_report(out, &name, &answer))?;
+    if !answer.error.is_empty() {
+        let failure = Failure::new(Exit::Unavailable, format!("cannot use store {name}"), mask::harmless(&answer.error));
+        return Err(failure.next("check its endpoint and its credential: `holdfast store list` shows them"));
+    }
+    if !answer.ok {
+        let missing: Vec<&str> = answer.access.iter().flat_map(|access| &access.missing).map(String::as_str).collect();
+        let failure =
+            Failure::new(Exit::Denied, format!("store {name} denies what Holdfast needs"), mask::harmless(&missing.join(", ")));
+        return Err(failure.next("give its credential the policy above"));
+    }
+    Ok(())
+}
+
+fn check_report(out: &mut dyn Write, name: &str, answer: &v1::CheckStoreResponse) -> io::Result<()> {
+    if answer.ok {
+        writeln!(
+            out,
+            "store {name} accepts the login, and no permission is missing{}\n",
+            if answer.resumed { "; it is resumed" } else { "" }
+        )?;
+    }
+    for access in &answer.access {
+        let facts = [
+            ("route", access.route.clone()),
+            ("names", format!("{}*", access.remote_prefix)),
+            ("missing", access.missing.join(", ")),
+            ("not tested", access.unverified.join(", ")),
+        ];
+        table::facts(out, facts)?;
+        writeln!(out, "\nLeast-privilege policy:\n{}\n", mask::harmless_lines(access.policy.trim_end()))?;
+    }
+    Ok(())
+}
+
+async fn list(session: &Session) -> Result<(), Failure> {
+    let environment = session.environment()?;
+    let listed = session.client().await?.stores().list(v1::ListStoresRequest { environment: environment.clone() }).await;
+    let stores = listed.doing(|| format!("list the stores of {environment}"))?.stores;
+    let row = |store: &v1::Store| {
+        let login = if store.credential.is_empty() { "node identity".to_owned() } else { store.credential.clone() };
+        let state = match (store.paused, store.routes.is_empty(), store.breaker.as_str()) {
+            (true, ..) => "paused since a restore".to_owned(),
+            (false, true, _) => "unused".to_owned(),
+            (false, false, "open") => format!("down: {}", store.last_error),
+            (false, false, _) => "up".to_owned(),
+        };
+        [store.name.clone(), store.kind.clone(), store.address.clone(), login, store.routes.join(" "), state]
+    };
+    let (titles, documents) =
+        (["STORE", "KIND", "ADDRESS", "LOGIN", "ROUTES", "STATE"], stores.iter().map(document).collect::<Vec<_>>());
+    session.out.show(&json!({ "stores": documents }), |out| table::rows(out, &titles, stores.iter().map(row)))
+}
+
+fn document(store: &v1::Store) -> Value {
+    json!({
+        "environment": store.environment,
+        "name": store.name,
+        "kind": store.kind,
+        "endpoint": store.endpoint,
+        "credential": store.credential,
+        "node_identity": store.node_identity,
+        "options": store.options,
+        "address": store.address,
+        "breaker": store.breaker,
+        "opened_at": time::utc(store.opened_at_ms),
+        "last_error": store.last_error,
+        "paused": store.paused,
+        "routes": store.routes,
+        "updated_at": time::utc(store.updated_at_ms),
+    })
+}
