@@ -212,6 +212,11 @@ const ROOTS: &[Operation] = &[
     Operation::SnapshotRestore,
     Operation::SchedulePut,
     Operation::PipelinePut,
+    Operation::StorePut,
+    Operation::RoutePut,
+    Operation::RoutePlan,
+    Operation::RouteResolve,
+    Operation::RouteRotate,
     Operation::AuditStreamPut,
     Operation::PolicyReview,
 ];

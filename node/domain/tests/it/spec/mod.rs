@@ -37,6 +37,7 @@ pub(crate) mod rotation;
 mod scan;
 mod secrecy;
 pub(crate) mod ssh;
+mod stores;
 mod tokens;
 mod transactions;
 pub(crate) mod transit;
@@ -60,4 +61,5 @@ const AREAS: &[matrix::OfArea] = &[
     posture::of_operation,
     protection::of_operation,
     proofs::of_operation,
+    stores::of_operation,
 ];

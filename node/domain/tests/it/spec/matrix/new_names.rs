@@ -39,6 +39,8 @@ const NAMING: &[Operation] = &[
     Operation::BreakGlassProfilePut,
     Operation::ScanConsent,
     Operation::PipelinePut,
+    Operation::StorePut,
+    Operation::RoutePut,
     Operation::AuditStreamPut,
     Operation::SnapshotName,
 ];

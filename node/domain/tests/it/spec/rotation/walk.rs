@@ -406,6 +406,20 @@ fn the_other_user_goes_on_for_a_while_where_somebody_has_put_a_value_of_the_next
 }
 
 #[test]
+fn a_store_that_lacks_the_new_value_extends_the_grace_period_except_in_an_emergency() {
+    let grace = Position { phase: Phase::Grace, is_given_up: false, version: 2, candidate: None };
+    let mut run = Log { run: Some(grace), current: (("b", 1), 2), is_deleted: false }.run(true).unwrap();
+    let facts = Facts { newest: 2, is_read_by_all: true, is_missing_in_store: true, ..Facts::default() };
+    let mut ends = |grace_ms, facts: &Facts| {
+        run.beginning.grace_ms = grace_ms;
+        next(&run, facts, &Seen { is_quiet: true, ..Seen::default() }, Stamp(0).plus_ms(9000)) != Action::Rest
+    };
+    assert!(!ends((1000, 5000), &facts));
+    assert!(ends((0, 0), &facts) && ends((1000, 5000), &Facts { is_urgent: true, ..facts.clone() }));
+    assert!(ends((1000, 5000), &Facts { is_missing_in_store: false, ..facts }));
+}
+
+#[test]
 fn with_two_users_readers_can_log_in_at_every_moment() {
     walk(true, World::new(true, 3, 2, 0), |world| assert!(world.readers_log_in(), "{world:?}"));
 }

@@ -1,0 +1,257 @@
+//! External stores. `bao` and `aws` are stores, `apps` pushes `app/` to `bao`, and `rds` pulls `rds/` from `aws`.
+
+mod definitions;
+mod golden;
+mod pulling;
+mod pushing;
+
+use super::world::HOME;
+use super::*;
+use matrix::samples::Sample;
+use matrix::ways::{Takes, Way};
+use node_domain::Command;
+use node_domain::areas::stores::{
+    CopyStep, CopyUpdate, Direction, Drift, DriftKind, Home, Keep, OnDelete, OnDrift, Route, RouteAction, RouteStatus, Scan,
+    Store, StoreCopy, StoreKind, StoresCommand, StoresUpkeep,
+};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::ids::{IdentityName, Stamp};
+use node_domain::operation::Operation;
+
+const MINUTE_MS: u64 = 60_000;
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    use Operation as O;
+    let (environment, reading) = (environment(HOME), |reaches| vec![Way { reaches, takes: Takes::Right(Some(HOME), "read") }]);
+    let (request, ways) = match operation {
+        O::StorePut => {
+            (put_store(store("new", StoreKind::Vault)), reading("its credential, at an address that the caller chooses"))
+        }
+        O::RoutePut => (put_route(push("other", "other/", "bao")), reading("values of its folder, in a store")),
+        O::RouteResolve => {
+            (after([drifted("app/db")], resolve("app/db", Keep::Theirs)), reading("the store's value, as a version"))
+        }
+        O::RoutePlan => {
+            let plan = StoresCommand::PutRoute { environment, route: Box::new(apps()), is_dry_run: true };
+            (ask(plan), reading("names in the store, and whether a value fits there"))
+        }
+        O::StoreList => (ask(StoresCommand::ListStores { environment }), Vec::new()),
+        O::StoreCheck => (ask(StoresCommand::CheckStore { environment, name: name("bao"), passed: None }), Vec::new()),
+        O::StoreDelete => (after([done(change("apps", RouteAction::Delete))], delete_store("bao")), Vec::new()),
+        O::RouteList => (ask(StoresCommand::ListRoutes { environment }), Vec::new()),
+        O::RouteStatus => (ask(StoresCommand::RouteStatus { environment }), Vec::new()),
+        O::RouteCheck => (change("apps", RouteAction::Check), Vec::new()),
+        O::RoutePause => (change("apps", RouteAction::Pause), Vec::new()),
+        O::RouteResume => (change("apps", RouteAction::Resume), Vec::new()),
+        O::RouteDelete => (change("apps", RouteAction::Delete), Vec::new()),
+        O::RouteCopies => (ask(StoresCommand::ListCopies { environment, prefix: String::new() }), Vec::new()),
+        O::RouteRotate => (after([done(pull("rds/main"))], rotate("rds/main")), Vec::new()),
+        _ => return Some((of_leader(operation)?, Vec::new())),
+    };
+    Some((Sample::Asked(after([routes()], request)), ways))
+}
+
+fn of_leader(operation: Operation) -> Option<Sample> {
+    use Operation as O;
+    let itself = |request| Sample::Itself(after([routes()], request));
+    // These are recorded under the name of the store.
+    let by_store = |request| Sample::Beside(Box::new(given([routes()])), request);
+    let step = |step| by_store(after([synced("app/db")], update("bao", "app/db", step, |_, _| {})));
+    Some(match operation {
+        O::StoreDown | O::RouteFailover => itself(set_breaker("aws", true)),
+        O::StoreUp | O::RouteReturn => itself(after([done(set_breaker("aws", true))], set_breaker("aws", false))),
+        O::RouteScanned => itself(scanned("rds", "aws")),
+        O::RouteRemoved => itself(after([done(change("apps", RouteAction::Remove))], removed("apps"))),
+        O::SyncSend => step(CopyStep::Sending),
+        O::SyncConfirm => step(CopyStep::Confirmed),
+        O::SyncDrift => step(CopyStep::Drifted),
+        O::SyncFail => step(CopyStep::Failed),
+        O::SyncResolve => step(CopyStep::Resolved),
+        O::SyncRemove => step(CopyStep::Removed),
+        O::SyncPull => by_store(pull("rds/main")),
+        O::SyncRotate => {
+            by_store(after([done(pull("rds/main"))], update("aws", "rds/main", CopyStep::RotationStarted, |_, _| {})))
+        }
+        _ => return None,
+    })
+}
+
+/// These facts hold, and then this is asked.
+fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
+    Box::new(|world| {
+        facts.into_iter().for_each(|fact| fact(world));
+        request(world)
+    })
+}
+
+/// Both stores, both routes, and the secret `app/db`.
+fn routes() -> Fact {
+    Box::new(|world| {
+        world.establish_all([put("stores/login"), put("app/db")]);
+        world.establish_all([put_store(store("bao", StoreKind::Vault)), put_store(store("aws", StoreKind::Aws))]);
+        world.establish_all([put_store(store("spare", StoreKind::Aws)), put_route(apps()), put_route(rds())]);
+    })
+}
+
+fn name(text: &str) -> IdentityName {
+    IdentityName::parse(text).unwrap()
+}
+
+fn home(world: &World) -> &Home {
+    world.state.areas().stores.of(&environment(HOME))
+}
+
+fn store(called: &str, kind: StoreKind) -> Store {
+    let options = [("endpoint".to_owned(), "https://store.example.org".to_owned())].into();
+    let credential = Some(path("stores/login"));
+    Store {
+        name: name(called),
+        kind,
+        options,
+        credential,
+        node_identity: false,
+        version: 0,
+        updated: Stamp(0),
+        is_paused: false,
+        outage: None,
+    }
+}
+
+fn push(called: &str, prefix: &str, to: &str) -> Route {
+    Route {
+        name: name(called),
+        direction: Direction::Push,
+        store: name(to),
+        backup: None,
+        prefix: prefix.to_owned(),
+        kind: None,
+        tags: Vec::new(),
+        remote_prefix: prefix.to_owned(),
+        field: String::new(),
+        every_ms: MINUTE_MS,
+        stale_max_ms: 0,
+        on_drift: OnDrift::Stop,
+        on_delete: OnDelete::Keep,
+        version: 0,
+        updated: Stamp(0),
+        status: RouteStatus::default(),
+    }
+}
+
+fn apps() -> Route {
+    push("apps", "app/", "bao")
+}
+
+fn rds() -> Route {
+    Route { direction: Direction::Pull, backup: Some(name("spare")), stale_max_ms: 60 * MINUTE_MS, ..push("rds", "rds/", "aws") }
+}
+
+fn ask(command: StoresCommand) -> Request {
+    Box::new(|world| {
+        members::all_understand(Operation::StorePut.level())(world);
+        Command::Area(Box::new(AreaCommand::Stores(command)))
+    })
+}
+
+fn put_store(store: Store) -> Request {
+    ask(StoresCommand::PutStore { environment: environment(HOME), store: Box::new(store) })
+}
+
+fn delete_store(called: &str) -> Request {
+    ask(StoresCommand::DeleteStore { environment: environment(HOME), name: name(called) })
+}
+
+fn put_route(route: Route) -> Request {
+    ask(StoresCommand::PutRoute { environment: environment(HOME), route: Box::new(route), is_dry_run: false })
+}
+
+fn change(route: &str, action: RouteAction) -> Request {
+    ask(StoresCommand::ChangeRoute { environment: environment(HOME), name: name(route), action })
+}
+
+fn resolve(at: &str, keep: Keep) -> Request {
+    ask(StoresCommand::Resolve { environment: environment(HOME), path: path(at), store: None, keep })
+}
+
+fn rotate(at: &str) -> Request {
+    ask(StoresCommand::Rotate { environment: environment(HOME), path: path(at), every_ms: None })
+}
+
+fn upkeep(upkeep: StoresUpkeep) -> Command {
+    Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Stores(upkeep))))
+}
+
+fn set_breaker(store: &'static str, is_open: bool) -> Request {
+    Box::new(move |world| {
+        let (version, error) = (home(world).stores[store].version, is_open.then(|| "connection refused".to_owned()));
+        upkeep(StoresUpkeep::SetBreaker { environment: environment(HOME), store: name(store), version, error })
+    })
+}
+
+fn scanned(route: &'static str, store: &'static str) -> Request {
+    Box::new(move |world| {
+        let scan = Scan { index: world.state.revision().0, begins: world.now, ends: world.now, error: String::new() };
+        let (environment, version) = (environment(HOME), home(world).routes[route].version);
+        upkeep(StoresUpkeep::Scanned { environment, route: name(route), version, store: name(store), scan, is_complete: true })
+    })
+}
+
+fn removed(route: &'static str) -> Request {
+    Box::new(move |_| upkeep(StoresUpkeep::Removed { environment: environment(HOME), route: name(route) }))
+}
+
+/// The update that the leader would plan now for one secret.
+fn planned(world: &World, store: &str, at: &str, step: CopyStep) -> CopyUpdate {
+    let (route, known) =
+        (&home(world).routes[if store == "aws" { "rds" } else { "apps" }], home(world).copy(&name(store), &path(at)));
+    let copy =
+        known.map_or_else(|| StoreCopy::new(route, &name(store), &path(at), at.to_owned()), |known| StoreCopy::clone(known));
+    CopyUpdate { step, copy, newest: world.secret_in(HOME, at).map_or(0, |secret| secret.newest), values: Vec::new() }
+}
+
+fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
+    Box::new(move |world| {
+        upkeep(StoresUpkeep::Update {
+            environment: environment(HOME),
+            store: name(store),
+            version: home(world).stores[store].version,
+            updates,
+        })
+    })
+}
+
+fn update(
+    store: &'static str,
+    at: &'static str,
+    step: CopyStep,
+    change: impl FnOnce(&mut World, &mut CopyUpdate) + 'static,
+) -> Request {
+    Box::new(move |world| {
+        let mut update = planned(world, store, at, step);
+        change(world, &mut update);
+        submit(store, vec![update])(world)
+    })
+}
+
+/// `bao` has the newest version.
+fn synced(at: &'static str) -> Fact {
+    done(update("bao", at, CopyStep::Confirmed, move |world, update| {
+        let (secret, copy) = (world.secret(at), &mut update.copy);
+        (copy.secret, copy.version, copy.remote, copy.intent) = (secret.id, secret.newest, Some("1".to_owned()), 0);
+    }))
+}
+
+fn drifted(at: &'static str) -> Fact {
+    drifted_by(at, DriftKind::Edited)
+}
+
+fn drifted_by(at: &'static str, kind: DriftKind) -> Fact {
+    done(update("bao", at, CopyStep::Drifted, move |_, update| {
+        update.copy.drift = Some(Drift { kind, remote: None, displaced: Vec::new() })
+    }))
+}
+
+fn pull(at: &'static str) -> Request {
+    update("aws", at, CopyStep::Pulled, |world, update| update.values.push(world.seal("pulled")))
+}
