@@ -37,7 +37,7 @@ struct Gauges {
 
 /// Every node reports them, so an alert rule does not depend on which one leads.
 pub(super) async fn update_gauges(context: FeatureContext) {
-    let mut reported = Vec::new();
+    let mut reported: Vec<(String, String)> = Vec::new();
     loop {
         let (view, now, began) = (context.services.view(), context.clock.now(), Instant::now());
         let current = if view.state.areas().stores.is_empty() {

@@ -58,7 +58,7 @@ pub(super) async fn examine(job: &Job, found: Secret, may_have_landed: bool) -> 
     }
     let owner = if old.remote.is_none() { link.call(|| link.client.owner(&old.name)).await? } else { None };
     let kind = match &old.remote {
-        _ if owner.is_some_and(|owner| owner.starts_with("holdfast/") && !owner.starts_with(&owner_prefix(job))) => {
+        _ if owner.as_ref().is_some_and(|owner| owner.starts_with("holdfast/") && !owner.starts_with(&owner_prefix(job))) => {
             Some(DriftKind::Owned)
         }
         _ if is_newest || was_sent => None,

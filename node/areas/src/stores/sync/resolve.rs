@@ -38,7 +38,7 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
 /// The values in the store that Holdfast did not write, oldest first.
 async fn foreign_values(job: &Job, current: Option<&Secret>) -> Result<Vec<SecretBytes>, StoreError> {
     let (old, mut values) = (&job.copy, Vec::new());
-    for id in old.drift.iter().flat_map(|drift| &drift.displaced) {
+    for id in old.drift.as_ref().map_or(&[][..], |drift| &drift.displaced) {
         values.extend(job.link.read(&old.name, Some(id)).await?.map(|found| found.value));
     }
     let is_foreign =
