@@ -1,0 +1,90 @@
+"""What routes do whatever their store is: selection, permissions, staleness, migration and rotation's grace period."""
+
+import json
+
+from fixture import StoreCase
+from harness import until
+
+
+class Routes(StoreCase):
+    def setUp(self):
+        super().setUp()
+        self.remote = self.store("aws")
+
+    def test_a_dry_run_changes_nothing_and_the_route_then_selects_by_type_and_tag(self):
+        self.api.put("app/db", {"user": "shop", "password": "one"}, type="database", tags=["eu"])
+        self.api.put("app/us", {"password": "two"}, type="database")
+        self.api.put("app/key", "three", tags=["eu"])
+        flags = "--prefix app/ --type database --tag eu --field password --remote-prefix prod/ --to aws"
+        plan = self.json(f"holdfast route put apps {flags} --dry-run")
+        self.assertEqual([(item["remote_name"], item["action"]) for item in plan["items"]], [("prod/db", "create")])
+        self.assertEqual((self.json("holdfast route list")["routes"], self.remote.get("prod/db")), ([], None))
+        self.route("apps", flags)
+        self.assertEqual([self.remote.get(f"prod/{name}") for name in ("db", "us", "key")], ["one", None, None])
+        self.api.put("app/us", {"password": "four"}, tags=["eu"])
+        self.arrives(self.remote, "prod/us", "four")
+        reads = self.audit("--actor store/aws --operation secret.read --subject app/")
+        self.assertEqual(sorted(read["subject"] for read in reads), ["app/db", "app/us"])
+
+    def test_a_route_for_the_whole_environment_sends_no_credential(self):
+        self.api.put("key", "one")
+        self.route("all", "--to aws")
+        self.assertEqual(list(self.api.copies()), ["key"])
+
+    def test_a_route_needs_read_on_all_that_it_covers(self):
+        token = self.token("$APP:routes/*:governance", "$APP:stores/aws:governance", "$APP:app/web/*:read")
+        self.fails(4, "may not read", "holdfast route put apps --prefix app/ --to aws", HOLDFAST_TOKEN=token)
+        self.sh("holdfast route put web --prefix app/web/ --to aws", HOLDFAST_TOKEN=token)
+
+    def test_a_paused_route_sends_nothing_until_it_is_resumed(self):
+        self.route("apps", "--prefix app/ --to aws")
+        self.sh("holdfast route pause apps")
+        self.api.put("app/key", "one")
+        self.api.put("other/key", "two")
+        self.route("other", "--prefix other/ --to aws")
+        self.assertEqual((self.remote.get("app/key"), self.api.status("apps")["stores"][0]["pending"]), (None, 1))
+        self.sh("holdfast route resume apps")
+        self.arrives(self.remote, "app/key", "one")
+
+    def test_readers_are_warned_of_a_stale_value_and_refused_after_stale_max(self):
+        self.remote.put("rds/main", "one")
+        self.route("rds", "--prefix rds/ --from aws --every 1s")
+        self.assertEqual(self.json("holdfast get rds/main")["source"]["store"], "aws")
+        self.fails(6, "pulled from store aws", "echo two | holdfast put rds/main -")
+        self.remote.inject("error", count=1_000_000)
+        until("the breaker is open", lambda: self.api.status("rds")["state"] == "down")
+        self.assertEqual(self.fails(0, "may be stale", "holdfast get rds/main").stdout, "one")
+        self.assertIn("is down", self.attempt("holdfast cluster health").stdout)
+        self.sh("holdfast route put rds --prefix rds/ --from aws --every 1s --stale-max 2s")
+        until("reads are refused", lambda: "is stale" in self.attempt("holdfast get rds/main").stderr)
+        self.remote.clear()
+        self.sh("holdfast route put rds --prefix rds/ --from aws --every 1s --stale-max 1h")
+        until("the value is fresh", lambda: not self.json("holdfast get rds/main")["source"]["stale"])
+
+    def test_a_migration_stops_at_a_conflict_and_ends_with_writable_secrets(self):
+        self.remote.put("prod/db", json.dumps({"user": "shop"}))
+        self.remote.put("prod/key", "theirs")
+        self.api.put("shop/key", "ours")
+        migrate = "holdfast route put move --prefix shop/ --from aws --remote-prefix prod/ --once"
+        self.fails(6, "have drifted", migrate)
+        self.sh("holdfast route resolve shop/ --keep theirs")
+        self.assertEqual(self.json(migrate)["pulled"], 2)
+        self.assertEqual((self.api.get("shop/db"), self.api.history("shop/key")), ({"user": "shop"}, ["ours", "theirs"]))
+        self.api.put("shop/key", "new")
+        self.assertEqual(self.remote.get("prod/key"), "theirs")
+
+    def test_a_grace_period_lasts_until_the_store_has_the_new_value(self):
+        for path in ("app/key", "alone/key"):
+            self.api.put(path, "old", type="password")
+            self.sh(f"holdfast rotate schedule {path} --never --grace-min 1s --grace-max 1s")
+        self.route("apps", "--prefix app/ --to aws")
+        self.sh("holdfast route pause apps; holdfast rotate now app/key")
+        until("it is rotated", lambda: self.api.get("app/key") != "old")
+        # This one begins later, so its end shows that the first would have ended too.
+        self.sh("holdfast rotate now alone/key")
+        until("the other grace period has ended", lambda: self.api.get("alone/key", 1) is None)
+        self.assertEqual(self.api.get("app/key", 1), "old")
+        self.assertIn("store/aws", self.sh("holdfast rotate status -o json"))
+        self.sh("holdfast route resume apps")
+        until("the grace period has ended", lambda: self.api.get("app/key", 1) is None)
+        self.assertEqual(self.remote.get("app/key"), self.api.get("app/key"))
