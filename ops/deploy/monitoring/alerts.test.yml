@@ -400,6 +400,56 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{ labels: '{alertname="HoldfastAuditBackupFailing"}', value: 1 }]
+  - name: an external store that is down
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_store_breaker_open{job="holdfast",instance="node1",environment="production",store="aws"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastStoreDown"}', value: 1 }]
+  - name: drift in an external store
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_store_secrets{job="holdfast",instance="node1",environment="production",store="aws",state="drift"}', values: '2x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastStoreDrift"}', value: 1 }]
+  - name: secrets that cannot be synced
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_store_secrets{job="holdfast",instance="node1",environment="production",store="aws",state="failed"}', values: '2x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastStoreSecretsFailing"}', value: 1 }]
+  - name: an external store that is behind
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_store_lag_seconds{job="holdfast",instance="node1",environment="production",store="aws"}', values: '1000x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastStoreBehind"}', value: 1 }]
+  - name: external stores that need attention
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="stores"}', values: '1x60' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{ labels: '{alertname="HoldfastStoresUnhealthy"}', value: 1 }]
   - name: an overdue break-glass review
     interval: 1m
     input_series:

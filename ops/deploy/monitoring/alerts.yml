@@ -255,6 +255,41 @@ groups:
         annotations:
           summary: "Audit records of {{ $labels.job }} are not copied to the backup store, or cannot be read from it"
           manual: operate/alerts.md#audit-records-are-not-backed-up
+      - alert: HoldfastStoreDown
+        expr: max by (job, environment, store) (holdfast_store_breaker_open) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Store {{ $labels.store }} of {{ $labels.environment }} is down"
+          manual: operate/alerts.md#an-external-store-needs-attention
+      - alert: HoldfastStoreDrift
+        expr: max by (job, environment, store) (holdfast_store_secrets{state="drift"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} secrets of {{ $labels.environment }} have drifted in store {{ $labels.store }}"
+          manual: operate/alerts.md#an-external-store-needs-attention
+      - alert: HoldfastStoreSecretsFailing
+        expr: max by (job, environment, store) (holdfast_store_secrets{state="failed"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} secrets of {{ $labels.environment }} cannot be synced with store {{ $labels.store }}"
+          manual: operate/alerts.md#an-external-store-needs-attention
+      - alert: HoldfastStoreBehind
+        expr: max by (job, environment, store) (holdfast_store_lag_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Store {{ $labels.store }} of {{ $labels.environment }} is more than 15 minutes behind"
+          manual: operate/alerts.md#an-external-store-needs-attention
+      - alert: HoldfastStoresUnhealthy
+        expr: max by (job) (holdfast_indicator_status{indicator="stores"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The sync of {{ $labels.job }} with an external store needs attention"
+          manual: operate/alerts.md#an-external-store-needs-attention
       - alert: HoldfastBreakGlassReviewOverdue
         expr: max by (job) (holdfast_break_glass_reviews_overdue) > 0
         for: 5m
