@@ -2,8 +2,8 @@
 
 use crate::areas::AreaUpkeep;
 use crate::batch::Decision;
-use crate::decide::areas::{break_glass, protection};
 use crate::command::{Command, Upkeep};
+use crate::decide::areas::{break_glass, protection};
 use crate::decide::guard::notice::Recent;
 use crate::decide::{Answer, Context, FOUNDER, authenticate, decide_as, guard, identity, is_a_use, refusal};
 use crate::event::Event;
