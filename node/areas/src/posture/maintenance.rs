@@ -11,7 +11,7 @@ use node_services::request::{Call, Reply};
 use proto::v1;
 
 impl MaintenanceService {
-    pub(super) async fn announce(&self, call: Call<v1::AnnounceMaintenanceRequest>) -> Reply<v1::MaintenanceWindow> {
+    pub(super) async fn announce(&self, call: Call<v1::AnnounceMaintenanceRequest>) -> Reply<v1::PlannedMaintenance> {
         let services = self.0.services();
         let (caller, message) = services.receive_change(call, Operation::MaintenanceAnnounce);
         let starts =
@@ -33,14 +33,14 @@ impl MaintenanceService {
         Ok(v1::ListMaintenanceResponse { windows, index: done.index })
     }
 
-    pub(super) async fn cancel(&self, call: Call<v1::CancelMaintenanceRequest>) -> Reply<v1::MaintenanceWindow> {
+    pub(super) async fn cancel(&self, call: Call<v1::CancelMaintenanceRequest>) -> Reply<v1::PlannedMaintenance> {
         let (caller, message) = self.0.services().receive_change(call, Operation::MaintenanceCancel);
         let command = posture(PostureCommand::CancelMaintenance { id: message.id });
         find(&self.0.services().submit(&caller, &message, Ok(command)).await?.view.state, message.id)
     }
 }
 
-fn find(state: &State, id: u64) -> Reply<v1::MaintenanceWindow> {
+fn find(state: &State, id: u64) -> Reply<v1::PlannedMaintenance> {
     Ok(show_maintenance(state.areas().posture.window(id).ok_or_else(|| Rejection::not_found("planned maintenance", id))?))
 }
 

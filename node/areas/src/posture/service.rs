@@ -98,8 +98,8 @@ served! {
 
 served! {
     maintenance_server::Maintenance for MaintenanceService {
-        announce(v1::AnnounceMaintenanceRequest) -> v1::MaintenanceWindow;
+        announce(v1::AnnounceMaintenanceRequest) -> v1::PlannedMaintenance;
         list(v1::ListMaintenanceRequest) -> v1::ListMaintenanceResponse;
-        cancel(v1::CancelMaintenanceRequest) -> v1::MaintenanceWindow;
+        cancel(v1::CancelMaintenanceRequest) -> v1::PlannedMaintenance;
     }
 }

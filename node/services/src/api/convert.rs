@@ -294,8 +294,8 @@ pub fn show_end(expires: Option<Stamp>) -> u64 {
     expires.map_or(0, Stamp::as_ms)
 }
 
-pub fn show_maintenance(window: &MaintenanceWindow) -> v1::MaintenanceWindow {
-    v1::MaintenanceWindow {
+pub fn show_maintenance(window: &MaintenanceWindow) -> v1::PlannedMaintenance {
+    v1::PlannedMaintenance {
         id: window.id,
         text: window.text.clone(),
         starts_at_ms: window.starts.as_ms(),

@@ -127,7 +127,7 @@ impl Watch {
     }
 
     /// The announcements and cancellations of maintenance that are not in `announced` yet. A watcher whose access has ended gets none.
-    fn new_maintenance(&self, announced: &mut BTreeSet<(u64, bool)>) -> Vec<v1::MaintenanceWindow> {
+    fn new_maintenance(&self, announced: &mut BTreeSet<(u64, bool)>) -> Vec<v1::PlannedMaintenance> {
         let view = self.door.view();
         let current = || view.state.areas().posture.windows().filter(|window| window.ends > view.state.stamp());
         let before = std::mem::replace(announced, current().map(|window| (window.id, window.is_cancelled)).collect());

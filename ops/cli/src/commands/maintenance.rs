@@ -65,7 +65,7 @@ impl Command {
             Command::List => {
                 let listed = client.maintenance().list(v1::ListMaintenanceRequest {}).await;
                 let windows = listed.doing(|| "list planned maintenance".to_owned())?.windows;
-                let row = |window: &v1::MaintenanceWindow| {
+                let row = |window: &v1::PlannedMaintenance| {
                     [window.id.to_string(), time::local(window.starts_at_ms), time::local(window.ends_at_ms), window.text.clone()]
                 };
                 let answer = json!({ "windows": windows.iter().map(document).collect::<Vec<_>>() });
@@ -86,13 +86,13 @@ fn parse_start(text: &str) -> Result<u64, String> {
     time::parse_moment(text)
 }
 
-pub(super) fn sentence(window: &v1::MaintenanceWindow) -> String {
+pub(super) fn sentence(window: &v1::PlannedMaintenance) -> String {
     let (starts, ends) = (time::local(window.starts_at_ms), time::local(window.ends_at_ms));
     let verb = if window.cancelled { "cancelled" } else { "planned" };
     format!("maintenance {} from {starts} to {ends} is {verb}: {}", window.id, window.text)
 }
 
-fn document(window: &v1::MaintenanceWindow) -> Value {
+fn document(window: &v1::PlannedMaintenance) -> Value {
     json!({
         "id": window.id,
         "text": window.text,

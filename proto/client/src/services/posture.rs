@@ -62,11 +62,11 @@ service! {
     Maintenance as MaintenanceClient, raw maintenance;
     calls {
         /// Announces a window to alert sinks and watchers.
-        announce(AnnounceMaintenanceRequest) -> MaintenanceWindow;
+        announce(AnnounceMaintenanceRequest) -> PlannedMaintenance;
         /// Lists the windows that have not ended.
         list(ListMaintenanceRequest) -> ListMaintenanceResponse;
         /// Cancels a window.
-        cancel(CancelMaintenanceRequest) -> MaintenanceWindow;
+        cancel(CancelMaintenanceRequest) -> PlannedMaintenance;
     }
     streams {}
 }
