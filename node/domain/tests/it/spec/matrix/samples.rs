@@ -50,7 +50,7 @@ use Sample::{Asked as By, Beside, Itself, Offline, Open};
 /// An operation that stands nowhere here is asked of its area.
 macro_rules! samples {
     ($($operation:ident => $sample:expr,)*) => {
-        pub(super) fn sample(operation: Operation) -> Sample {
+        pub(crate) fn sample(operation: Operation) -> Sample {
             match operation { $(Operation::$operation => $sample,)* _ => of_area(operation).0 }
         }
     };
