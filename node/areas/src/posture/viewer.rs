@@ -1,6 +1,7 @@
 //! Who a report is for. It contains only what they may see.
 
 use node_core::engine::View;
+use node_domain::areas::protection::CANARIES_PATH;
 use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::policy::vault_settings::is_setting;
 use node_domain::policy::{Asking, Capability};
@@ -59,10 +60,13 @@ impl Viewer {
         let (state, name) = (self.state(), &home.about.name);
         let is_listed = self.may_list(name) && state.keys().sealed(name).is_none();
         let sight = self.asking().map(|asking| state.sight(&asking, name)).filter(|sight| !sight.shows_all(""));
+        // Canaries are meant to go unused. Leaving them out for everybody would show an intruder which they are.
+        let knows_canaries = self.may(Capability::Governance, None, CANARIES_PATH);
         home.secrets.values().take_while(move |_| is_listed).filter(move |secret| {
             let path = secret.path.as_str();
             secret.live().is_some()
                 && !is_setting(name, &secret.path)
+                && !(knows_canaries && state.areas().protection.is_canary(secret.id))
                 && sight.as_ref().is_none_or(|sight| sight.shows(path))
                 && state.check_open_at(name, path).is_ok()
         })

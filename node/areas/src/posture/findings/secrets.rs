@@ -66,8 +66,9 @@ fn check_environment(
     let (mut timings, rotation) = (Timings::new(state, environment, now), state.rotation().of(environment));
     // Holdfast uses these itself, without a read in the audit log.
     let administrators = rotation.connections.values().filter_map(|connection| connection.admin.as_ref());
-    let own: HashSet<_> =
-        administrators.chain(rotation.schedules.values().filter_map(|one| one.generator.authority.as_ref())).collect();
+    let authorities = rotation.schedules.values().filter_map(|schedule| schedule.generator.authority.as_ref());
+    let logins = state.areas().stores.of(environment).stores.values().filter_map(|store| store.credential.as_ref());
+    let own: HashSet<_> = administrators.chain(authorities).chain(logins).collect();
     for secret in viewer.secrets(home).filter(|secret| scope.owner.as_ref().is_none_or(|owner| *owner == secret.about.owner)) {
         let Some(version) = secret.live() else { continue };
         let (subject, may) =
@@ -76,7 +77,8 @@ fn check_environment(
         let exposed = exposures.get(&secret.id).filter(|_| may(Capability::Audit) || may(Capability::Update));
         survey.findings.extend(exposed.and_then(|versions| subject.exposed(versions)));
         survey.findings.extend(subject.stuck(now).or_else(|| subject.by_timing(timings.of(secret), now)));
-        if scope.wants(Kind::Unused) && secret.created < usage.since && !own.contains(&secret.path) && may(Capability::Audit) {
+        let could_be_unused = secret.created < usage.since && !own.contains(&secret.path) && !subject.is_synced();
+        if scope.wants(Kind::Unused) && could_be_unused && may(Capability::Audit) {
             match usage.was_read(secret.id) {
                 Ok(true) => {}
                 Ok(false) => {

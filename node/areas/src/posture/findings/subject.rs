@@ -32,8 +32,11 @@ impl Subject<'_> {
         format!("holdfast {verb} {place}{path} -e {environment}{flags}")
     }
 
-    /// The command that stores a value which a person provides.
+    /// The command that stores a value which a person provides, or asks the external store that owns the secret for one.
     pub(super) fn put(&self, flags: &str) -> String {
+        if self.is_pulled() {
+            return self.command("rotate now", " --by-store");
+        }
         self.command("put", &format!("{}{flags}", if self.version.seal.structured { " - --json" } else { "" }))
     }
 
@@ -42,7 +45,7 @@ impl Subject<'_> {
         let method = self.rotation().schedule_on_request(self.secret);
         let is_own = self.version.created_by.as_str() == FOUNDER || self.state.is_generated(self.environment, self.secret);
         let can_rotate = self.can_rotate() || method.is_some_and(|schedule| is_own || schedule.outside.is_some());
-        if can_rotate { self.command("rotate now", rotate_flags) } else { self.put("") }
+        if can_rotate && !self.is_pulled() { self.command("rotate now", rotate_flags) } else { self.put("") }
     }
 
     pub(super) fn exposed(&self, versions: &[(u64, String)]) -> Option<Finding> {
@@ -122,6 +125,16 @@ impl Subject<'_> {
         let (rotation, id) = (self.rotation(), &self.secret.id);
         let can_start = self.can_rotate() && !rotation.runs.contains_key(id) && !rotation.wishes.contains_key(id);
         Finding { task: can_start.then(|| (action, self.target())), ..finding }
+    }
+
+    /// Whether an external store has it too. Reads from there are not in the audit log.
+    pub(super) fn is_synced(&self) -> bool {
+        let stores = self.state.areas().stores.of(self.environment);
+        self.is_pulled() || stores.stores.keys().any(|store| stores.push_route(store, self.secret).is_some())
+    }
+
+    fn is_pulled(&self) -> bool {
+        self.state.areas().stores.of(self.environment).pulled(&self.secret.path).is_some()
     }
 
     fn can_rotate(&self) -> bool {

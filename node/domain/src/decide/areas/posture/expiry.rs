@@ -32,7 +32,9 @@ impl State {
     pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
         let (known, home) = (&self.areas.posture, self.rotation.of(environment));
         let (stage, _) = known.expiry().stage_of(secret, now)?;
-        let is_handled = home.runs.contains_key(&secret.id)
+        // A rotated canary would no longer match the copies that were planted.
+        let is_handled = self.areas.protection.is_canary(secret.id)
+            || home.runs.contains_key(&secret.id)
             || home.wishes.contains_key(&secret.id)
             || home.schedule(secret).is_some_and(|schedule| schedule.when != When::Never);
         if is_handled || is_setting(environment, &secret.path) || self.check_open_at(environment, secret.path.as_str()).is_err() {
@@ -52,7 +54,8 @@ impl State {
             Some(schedule) => schedule.when != When::Never,
             None => self.is_generated(environment, secret) && home.administered_by(&secret.path).next().is_none(),
         };
-        has_method && home.kept.get(&secret.id).is_none_or(|(version, _)| *version != secret.newest)
+        let is_pulled = self.areas.stores.of(environment).pulled(&secret.path).is_some();
+        has_method && !is_pulled && home.kept.get(&secret.id).is_none_or(|(version, _)| *version != secret.newest)
     }
 
     /// Whether the current value was generated, by `put --generate` or by a rotation of such a value.
