@@ -36,6 +36,9 @@ fn after(exit: Exit, noun: &str) -> String {
             "`holdfast break-glass profile list` shows who may request and approve; they must use their own `holdfast login`"
                 .to_owned()
         }
+        Exit::NotFound | Exit::Conflict if ["route", "store"].contains(&noun) => {
+            "`holdfast store list` and `holdfast route list` show what exists, and `route status` shows its state".to_owned()
+        }
         Exit::NotFound | Exit::Conflict if is_listed(noun) => format!("run `holdfast {noun} list` to see what exists"),
         Exit::NotFound | Exit::Conflict if noun == "rotate" => {
             "`holdfast rotate schedules` lists the schedules, and `rotate status` shows each secret's progress".to_owned()

@@ -23,6 +23,8 @@ const FOLLOW_PAUSE: Duration = Duration::from_millis(25);
 const BATCHES_MAX: usize = 3;
 /// A batch is full when its values have this size.
 const BATCH_BYTES_MAX: usize = 4 << 20;
+/// Paths that are planned without a pause. A new leader looks at all of them, on a thread that also serves requests.
+const LOOKS_MAX: usize = 4_096;
 
 /// What a lane's work depends on, besides secrets and copies: the versions and states of all stores and routes of the environment.
 type Setup = Vec<(u64, bool, bool)>;
@@ -155,7 +157,9 @@ impl Lane {
         let Some(store) = home.stores.get(name) else { return false };
         let least = if self.batches.len() == BATCHES_MAX { Priority::Urgent } else { Priority::Bulk };
         let (mut jobs, mut bytes, now) = (Vec::new(), 0, self.leader.now());
+        let mut looks = 0..LOOKS_MAX;
         while jobs.len() < limits::COPY_UPDATES_MAX
+            && looks.next().is_some()
             && bytes < BATCH_BYTES_MAX
             && let Some((path, failures)) = self.queue.take(least)
         {

@@ -3,7 +3,7 @@
 use super::scans::Scanned;
 use crate::stores::client::kind_of;
 use node_domain::State;
-use node_domain::areas::stores::{Direction, DriftKind, Home, Keep, OnDelete, OnDrift, Route, Store, StoreCopy};
+use node_domain::areas::stores::{Direction, Home, Keep, Route, Store, StoreCopy};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
@@ -120,11 +120,11 @@ impl Planner {
     /// A row whose secret is deleted, or no longer pushed to this store.
     fn leftover<'a>(&self, subject: &Subject<'a>) -> Choice<'a> {
         let route = subject.old_route().filter(|route| route.direction == Direction::Push && !route.status.is_paused)?;
-        let (old, is_deleted) = (subject.old?, subject.secret.and_then(Secret::live).is_none());
+        let old = subject.old?;
         let is_taken_over = self.claims.get(&old.name).is_some_and(|owner| owner != subject.path);
         let task = if is_taken_over || (old.remote.is_none() && old.intent == 0) {
             Task::Release
-        } else if route.status.is_removing || (is_deleted && route.on_delete == OnDelete::Remove) {
+        } else if route.removes_copy_of(subject.secret) {
             Task::Remove
         } else if old.has_problem() {
             // It is no longer compared. What someone else has changed must still never be deleted.
@@ -175,8 +175,7 @@ impl<'a> Subject<'a> {
 
 fn push_task(subject: &Subject<'_>, (route, secret): (&Route, &Secret), copy: &StoreCopy, is_scanned: bool) -> Option<Task> {
     if let Some(drift) = &copy.drift {
-        // Two clusters would overwrite each other for ever.
-        let automatic = (route.on_drift == OnDrift::Overwrite && drift.kind != DriftKind::Owned).then_some(Keep::Ours);
+        let automatic = route.overwrites(drift.kind).then_some(Keep::Ours);
         return copy.resolution.or(automatic).map(Task::Resolve).or(is_scanned.then_some(Task::Inspect));
     }
     if copy.is_current(route, secret) {

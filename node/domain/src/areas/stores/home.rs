@@ -181,6 +181,7 @@ impl Home {
             Some((route, secret)) if copy.is_current(route, secret) => CopyState::Synced,
             Some(_) => CopyState::Pending,
             None if is_pull => CopyState::Synced,
+            None if self.routes.get(&copy.route).is_some_and(|route| route.removes_copy_of(secret)) => CopyState::Pending,
             None => CopyState::Kept,
         }
     }

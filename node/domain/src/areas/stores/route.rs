@@ -1,6 +1,6 @@
 //! A route: which secrets go to a store, or come from it.
 
-use super::STORES_FOLDER;
+use super::{DriftKind, STORES_FOLDER};
 use crate::ids::{IdentityName, SecretPath, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
@@ -137,6 +137,18 @@ impl Route {
         self.contains(&secret.path)
             && self.kind.is_none_or(|kind| kind == secret.about.kind)
             && self.tags.iter().all(|tag| secret.about.tags.contains(tag))
+    }
+
+    /// Whether a copy is to be deleted, given what is at its path now.
+    #[must_use]
+    pub fn removes_copy_of(&self, secret: Option<&Secret>) -> bool {
+        self.status.is_removing || (self.on_delete == OnDelete::Remove && secret.and_then(Secret::live).is_none())
+    }
+
+    /// Whether a push resolves this drift by itself. Two clusters would overwrite each other for ever, so they never do.
+    #[must_use]
+    pub fn overwrites(&self, drift: DriftKind) -> bool {
+        self.on_drift == OnDrift::Overwrite && drift != DriftKind::Owned
     }
 
     /// The name of a secret in the store, before it is translated into the store's alphabet.

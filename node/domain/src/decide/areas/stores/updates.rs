@@ -178,7 +178,7 @@ impl Batch<'_> {
             let last = old.map_or(Stamp(0), |old| old.synced);
             copy.synced = if old.is_some_and(StoreCopy::has_problem) { last } else { last.max(route.status.confirmed) };
         }
-        if let Some((topic, severity, text)) = self.news(step, old, &copy) {
+        if let Some((topic, severity, text)) = self.news((step, route), old, &copy) {
             let is_one_of_many = self.home.problem_count() + self.alerts.len() >= limits::COPY_ALERTS_MAX;
             let concerns = if is_one_of_many { format!("routes/{}", route.name) } else { copy.path.to_string() };
             let subject = format!("{topic} in {}: {}:{concerns}", self.store.name, self.name);
@@ -188,13 +188,22 @@ impl Batch<'_> {
     }
 
     /// What someone should be told about a step: a topic, the severity and the message.
-    fn news(&self, step: CopyStep, old: Option<&StoreCopy>, copy: &StoreCopy) -> Option<(&'static str, Severity, String)> {
+    fn news(
+        &self,
+        (step, route): (CopyStep, &Route),
+        old: Option<&StoreCopy>,
+        copy: &StoreCopy,
+    ) -> Option<(&'static str, Severity, String)> {
         let (path, environment) = (&copy.path, self.name);
         let place = format!("{path} of {environment} ({} in store {})", copy.name, copy.store);
         match (step, &copy.drift) {
             (CopyStep::Drifted, Some(drift)) if old.is_none_or(|old| old.drift.is_none()) => {
-                let command = format!("holdfast route resolve {path} -e {environment} --keep ours|theirs");
-                Some(("drift", Severity::Critical, format!("{place} {}; `{command}` settles it", drift.kind.explanation())))
+                let next = if route.direction == Direction::Push && route.overwrites(drift.kind) {
+                    format!("route {} overwrites that, and keeps any foreign value as a version", route.name)
+                } else {
+                    format!("`holdfast route resolve {path} -e {environment} --keep ours|theirs` settles it")
+                };
+                Some(("drift", Severity::Critical, format!("{place} {}; {next}", drift.kind.explanation())))
             }
             (CopyStep::Failed, _) if old.is_none_or(|old| old.error.is_empty()) => {
                 Some(("failure", Severity::Warning, format!("{place} is not synced: {}", copy.error)))

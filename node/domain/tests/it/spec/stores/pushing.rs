@@ -81,6 +81,16 @@ fn a_route_that_removes_its_copies_exists_until_they_are_gone() {
 }
 
 #[test]
+fn the_copy_of_a_deleted_secret_is_kept_unless_its_route_removes_it() {
+    let state = |world: &World| {
+        home(world).state_of(home(world).copy(&name("bao"), &path("app/db")).unwrap(), Some(&world.secret("app/db")))
+    };
+    let world = given([routes(), synced("app/db"), done(delete("app/db"))]);
+    assert_eq!(state(&world), CopyState::Kept);
+    assert_eq!(state(&world.and(done(put_route(Route { on_delete: OnDelete::Remove, ..apps() })))), CopyState::Pending);
+}
+
+#[test]
 fn a_deleted_route_forgets_its_copies_and_their_problems() {
     let world = given([routes(), drifted("app/db"), done(change("apps", RouteAction::Delete))]);
     assert_eq!((home(&world).all_copies().count(), home(&world).problem_count()), (0, 0));
