@@ -112,7 +112,7 @@ start new 5 checkpoints.every_ms=5000
 export HOLDFAST_CONFIG=$home/new/client.toml
 eventually holdfast audit prove 8193 --out restored.proof
 eventually holdfast audit prove --from middle.checkpoint --out middle-restored.proof
-grep -q /e2/r1$ middle-restored.proof || fail "the new epoch does not continue the tree"
+grep /r1$ middle-restored.proof | grep -qv /e1/ || fail "the new epoch does not continue the tree"
 renew_keys
 verified ./*.proof
 holdfast audit verify --keys keys --checkpoint discarded.checkpoint

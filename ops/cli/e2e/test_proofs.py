@@ -49,7 +49,7 @@ class Proofs(Case):
 
     def test_a_proof_verifies_offline_however_it_was_saved(self):
         self.put("password", "hunter2-value")
-        record = self.records("--subject $APP/password")[0]["seq"]
+        record = self.records("--subject $APP/password --operation secret.put")[0]["seq"]
         self.sh(f"holdfast audit prove {record} --out proof; holdfast audit keys --out keys")
         done = self.attempt("holdfast audit verify --proof proof", HOLDFAST_CONFIG="/missing")
         self.assertIn(f"root secret.put development {self.app}/password done", done.stdout)

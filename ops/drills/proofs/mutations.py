@@ -66,7 +66,7 @@ def mutate_text(chance: random.Random, text: bytes, corpus: list[bytes]) -> byte
         found = chance.choice(list(re.finditer(rb"(?m)(?:(?<=index )|(?<=/[er])|(?<=node-)|^)\d+(?=[ /\n])", text)))
         new = b"%d" % max(0, int(found[0]) + chance.choice([-2, -1, 1, 2, 8, 4096]))
     else:
-        found = chance.choice(list(re.finditer(rb"(?m)(?:^|(?<= ))[A-Za-z0-9+/]{43,}=*$", text)))
+        found = chance.choice(list(re.finditer(rb"(?m)(?:^|(?<= ))(?!holdfast/)[A-Za-z0-9+/]{43,}=*$", text)))
         new = base64.b64encode(mutate_bytes(chance, base64.b64decode(found[0])))
     return text[: found.start()] + new + text[found.end() :]
 

@@ -12,9 +12,11 @@ const NAME: &str = "checkpoints";
 /// `None` in a cluster that does not use checkpoints.
 pub(super) fn indicator(checkpoints: &Checkpoints, state: &State, now: Stamp) -> Option<Indicator> {
     let (proofs, config) = (&state.areas().proofs, &checkpoints.context.checkpoints);
-    let round = proofs.round()?;
+    if proofs.round().is_none() && config.every_ms == 0 {
+        return None;
+    }
     let mut problems: Vec<String> = checkpoints.problems.lock().iter().map(|(task, why)| format!("{task}: {why}")).collect();
-    if round.signatures.windows(2).any(|pair| pair[0].root != pair[1].root) {
+    if proofs.round().is_some_and(|round| round.signatures.windows(2).any(|pair| pair[0].root != pair[1].root)) {
         problems.push("nodes signed different root hashes: run `holdfast audit verify --all-nodes`".to_owned());
     }
     let is_overdue = |since: Stamp, allowed_ms: u64| since.plus_ms(allowed_ms.saturating_add(ROUND_TIMEOUT_MS)) < now;

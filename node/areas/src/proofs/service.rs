@@ -109,8 +109,8 @@ impl ProofsService {
         let done = self.services.submit(&caller, &message, Ok(proofs(ProofsCommand::ProveConsistency))).await?;
         let old = Checkpoint::parse(&message.old_checkpoint).map_err(|why| unusable(&why))?;
         let (given, mut view) = (parse_optional(&message.new_checkpoint)?, done.view);
-        // After a restore, the newest checkpoint may be older than the caller's.
-        if given.is_none() && !view.state.has_checkpoint_of_voters() {
+        // The caller asks about the journal as it is now, and the newest checkpoint may be their own.
+        if given.is_none() {
             view = self.checkpoints.cover(done.index).await?;
         }
         let state = &view.state;

@@ -31,7 +31,7 @@ pub(crate) struct Prove {
     /// Prove instead that the journal still begins with all records of this older checkpoint.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// The checkpoint to prove against (default: the newest).
+    /// The checkpoint to prove against (default: the newest that covers the record; with --from, a new one).
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
     /// The file to create (default: print the proof).
