@@ -124,10 +124,16 @@ impl SecretStore for SecretsManager {
             let mut actions = [vec!["ListSecrets"], actions(access)].concat();
             actions.sort_by_key(|action| *action == "CreateSecret");
             for action in actions {
-                if self.is_denied(action, &name).await? {
-                    permissions.missing.push(format!("secretsmanager:{action}"));
-                } else if action == "CreateSecret" {
-                    permissions.unverified.push(format!("secretsmanager:{action}"));
+                let permission = format!("secretsmanager:{action}");
+                match self.is_denied(action, &name).await {
+                    Ok(true) => permissions.missing.push(permission),
+                    Ok(false) if action == "CreateSecret" => permissions.unverified.push(permission),
+                    Ok(false) => {}
+                    // Moto answers 500 to this action for a secret that does not exist. An outage fails the other probes too.
+                    Err(error) if error.kind == ErrorKind::Unavailable && action == "ListSecretVersionIds" => {
+                        permissions.unverified.push(permission);
+                    }
+                    Err(error) => return Err(error),
                 }
             }
             if self.kms_key.is_some() {
@@ -172,6 +178,10 @@ impl SecretStore for SecretsManager {
         Box::pin(async move {
             let mut request = json!({ "SecretId": name, "IncludeDeprecated": true, "MaxResults": 100 });
             let mut versions = Vec::new();
+            // The versions of a deleted secret are listed, but cannot be read.
+            if self.description(name).await?.is_none_or(|secret| secret.is_deleted()) {
+                return Ok(versions);
+            }
             for _ in 0..VERSION_PAGES_MAX {
                 let body = self.session.fetch("ListSecretVersionIds", &request).await?.unwrap_or_default();
                 for item in items(&body["Versions"]) {
