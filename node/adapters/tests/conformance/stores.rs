@@ -6,6 +6,7 @@ mod cases;
 mod faults;
 mod gcp;
 mod moto;
+mod responses;
 mod rules;
 mod server;
 mod vault;
