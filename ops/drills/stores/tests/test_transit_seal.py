@@ -6,14 +6,14 @@ from unittest import mock
 
 from fakes import start
 from fakes.openbao import program
-from harness import Case, Cluster, until
+from harness import BIN, Case, Cluster, free_ports, until
 
 POLICY = (
     'path "transit/encrypt/holdfast" { capabilities = ["update"] }\npath "transit/decrypt/holdfast" { capabilities = ["update"] }'
 )
 
 
-class TransitSeal(Case):
+class TransitCase(Case):
     size = 1
 
     def start_cluster(self):
@@ -44,6 +44,8 @@ class TransitSeal(Case):
     def seal_kinds(self):
         return {json.loads(path.read_text())["kind"] for path in self.cluster.home.glob("kit/node*/seal.json")}
 
+
+class Migration(TransitCase):
     def test_a_cluster_moves_to_a_transit_seal_and_back(self):
         kit = self.cluster.home / "kit"
         self.put("db", "kept")
@@ -74,5 +76,33 @@ class TransitSeal(Case):
         self.restart()
 
 
-class TransitSealOfThreeNodes(TransitSeal):
+class MigrationOfThreeNodes(Migration):
     size = 3
+
+
+class NewCluster(TransitCase):
+    def test_a_cluster_is_initialized_with_a_token_from_the_environment(self):
+        client, peer = free_ports(2)
+        self.sh(f"holdfastd kit --out kit --seal none --node id=1,zone=z,client=127.0.0.1:{client},peer=127.0.0.1:{peer}")
+        token = self.bao.service.api("POST", "auth/token/create", {"policies": ["unseal"]})["auth"]["client_token"]
+        self.spawn("holdfastd server --config kit/node1/holdfast.toml", VAULT_ADDR=self.bao.url, VAULT_TOKEN=token)
+        self.variables["HOLDFAST_CONFIG"] = "kit/client.toml"
+        until("the node listens", lambda: "uninitialized" in self.attempt("holdfast operator status").stdout)
+        self.write("kit/root-token", self.json("holdfast operator init --kms vault:transit/holdfast")["root_token"])
+        self.sh("chmod 600 kit/root-token")
+        until("the node unseals itself", lambda: self.attempt("holdfast env list --token-file kit/root-token").returncode == 0)
+        self.assertEqual(json.loads(self.read("kit/node1/seal.json"))["kind"], "vault-transit")
+
+
+class RollingUpgrade(TransitCase):
+    def start_cluster(self):
+        # Only a debug build can pretend to be an older release.
+        with mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="6"):
+            return super().start_cluster()
+
+    def test_the_seal_is_refused_while_a_node_could_not_open_it(self):
+        if "debug" not in BIN.parts:
+            self.skipTest("needs a debug build")
+        rekey = f"holdfast operator rekey --kms vault:transit/holdfast < {self.cluster.home}/kit/node1/seal.key"
+        self.assertIn("Upgrade every node first", self.attempt(rekey).stderr)
+        self.assertEqual(self.seal_kinds(), {"key-file"})
