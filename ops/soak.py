@@ -325,6 +325,7 @@ def look(hour, day, elapsed):
     return {
         "hour": hour, "elapsed": elapsed, "nodes": nodes, "records": status["seq"], "held_from": status["journal_first_seq"], "backups": folder_bytes(cluster.backups),
         "archived_bytes": folder_bytes(os.path.join(cluster.backups, "journal")),
+        "copied_bytes": folder_bytes(os.path.join(cluster.backups, "audit")),
         "asked": callers.asked, "repeated": callers.repeated, "lost": callers.lost, "fallen": day.fallen,
         "term": status["term"],
     }
@@ -363,7 +364,7 @@ def judge(samples):
     for name, of in measures.items():
         for node in before[0]["nodes"]:
             is_well &= is_flat(name, f" of node {node}", *([of(sample["nodes"][node]) for sample in part] for part in (before, last)))
-    is_well &= is_flat("snapshots", "", *([sample["backups"] - sample["archived_bytes"] for sample in part] for part in (before, last)))
+    is_well &= is_flat("snapshots", "", *([sample["backups"] - sample["archived_bytes"] - sample.get("copied_bytes", 0) for sample in part] for part in (before, last)))
     end = samples[-1]
     print(f"  requests: {end['asked']}, of which {end['lost']} were lost")
     fallen = end.get("fallen", 0)

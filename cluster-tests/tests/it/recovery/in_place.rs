@@ -204,7 +204,7 @@ async fn a_leader_whose_place_lacks_the_snapshots_before_saves_a_full_one() {
     let increment = || desk.says("holdfast", &["snapshot", "save", "--incremental", "-o", "json"]);
     // The node saves one by itself, too, soon after it starts.
     until("an increment joins the snapshot before", async || increment().contains("\"increment\"")).await;
-    files(&desk.set()).iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    files(&desk.set()).iter().filter(|file| file.is_file()).for_each(|file| std::fs::remove_file(file).unwrap());
     let saved: serde_json::Value = serde_json::from_str(&increment()).unwrap();
     assert_eq!(saved["snapshot"]["kind"], "full", "{saved}");
 }
