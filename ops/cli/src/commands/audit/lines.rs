@@ -85,8 +85,9 @@ fn cell(value: &Value) -> String {
     }
 }
 
+/// Texts are always quoted, so that a spreadsheet that splits at semicolons finds no formula inside one.
 fn csv_line(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
+    let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::new());
     writer.write_record(cells).expect("a vector takes every byte");
     writer.into_inner().expect("a vector takes every byte")
 }
