@@ -135,7 +135,10 @@ class AuditStreams(Case):
             segments = self.cluster.home / "kit/node1/data/journal"
             newest = max(segments.glob("*.seg*"))
             while max(segments.glob("*.seg*")) == newest:
-                self.api.call("GET", f"/api/v1/audit/records?limit=1&subject={os.urandom(32).hex()}")
+                # A policy's record contains its rules, and random paths do not compress.
+                paths = ["/".join(os.urandom(24).hex() for _ in range(8)) for _ in range(64)]
+                rules = [{"environment": "staging", "path": path, "capabilities": ["list"]} for path in paths]
+                self.api.call("PUT", "/api/v1/policies/filler", {"rules": rules})
 
         fill_segment()
         self.sh("holdfast env create $APP; holdfast audit retention set 1h -e $APP")
