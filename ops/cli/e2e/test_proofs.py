@@ -62,6 +62,8 @@ class Proofs(Case):
         for verifier in VERIFIERS:
             self.sh(f"{verifier} --keys keys --proof proof crlf bom utf16", HOLDFAST_CONFIG="/missing")
             self.assertIn("not signed by a quorum", self.attempt(f"{verifier} --keys other-keys --proof proof").stderr)
+        self.write("pasted", text.replace("\n", " \n"))
+        self.fails(8, "line 1 ends with a blank", "holdfast audit verify --proof pasted")
         self.fails(2, "already exists", f"holdfast audit prove {record} --out proof")
         self.fails(3, "record 99999999 does not exist", "holdfast audit prove 99999999")
         self.fails(4, "may not audit", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))

@@ -7,7 +7,7 @@ use std::{
 };
 
 use proto_proof::{
-    Checkpoint, KeyFile, Proof, TreeHead,
+    Checkpoint, Invalid, KeyFile, Proof, TreeHead,
     merkle::{Frontier, leaf_hash},
 };
 use proto_record::leaf::Leaf;
@@ -49,9 +49,19 @@ pub(super) fn text_of(bytes: &[u8]) -> Result<String, String> {
     proto_text::decode(bytes).map(|text| text.to_string()).map_err(|flaw| flaw.to_string())
 }
 
+/// Why a text does not parse. Signed formats are exact, so blanks that a copy from a terminal adds are a likely cause.
+pub(super) fn unparsable(text: &str, why: &Invalid) -> String {
+    match text.trim_end().lines().position(|line| line.ends_with([' ', '\t']) || line.contains('\r')) {
+        Some(index) => {
+            format!("line {} ends with a blank or a lone carriage return, which the format forbids: remove it", index + 1)
+        }
+        None => why.to_string(),
+    }
+}
+
 /// Verifies a proof of either kind.
 pub(super) fn proof(text: &str, keys: Option<&KeyFile>) -> Result<Proven, String> {
-    match Proof::parse(text).map_err(|why| why.0)? {
+    match Proof::parse(text).map_err(|why| unparsable(text, &why))? {
         Proof::Inclusion(proof) => {
             let (leaf, head) = (proof.verify(keys).map_err(|why| why.0)?, &proof.checkpoint.head);
             let claim = format!("record {} is in the checkpoint of {}: {}", leaf.seq, span(head), describe(&leaf));
@@ -68,7 +78,7 @@ pub(super) fn proof(text: &str, keys: Option<&KeyFile>) -> Result<Proven, String
 
 /// Verifies the signatures of a checkpoint.
 pub(super) fn checkpoint(text: &str, keys: &KeyFile) -> Result<(TreeHead, Proven), String> {
-    let checkpoint = Checkpoint::parse(text).map_err(|why| why.0)?;
+    let checkpoint = Checkpoint::parse(text).map_err(|why| unparsable(text, &why))?;
     let signers: Vec<u64> = keys.verify(&checkpoint).map_err(|why| why.0)?.iter().map(|key| key.node).collect();
     let head = checkpoint.head;
     let claim = format!("the checkpoint of {} is signed by a quorum of the trusted keys", span(&head));

@@ -62,7 +62,7 @@ impl Prove {
 }
 
 fn read_checkpoint(path: &Path) -> Result<String, Failure> {
-    let parsed = read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| why.0));
+    let parsed = read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| evidence::unparsable(&text, &why)));
     let unusable =
         |why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit checkpoint`");
     parsed.map(|checkpoint| checkpoint.to_string()).map_err(unusable)

@@ -121,7 +121,7 @@ impl Report {
         let document =
             json!({ "folder": self.out.display().to_string(), "digest": digest, "totals": totals, "period": report["period"] });
         let sentence = format!(
-            "{} covers {} records, with {} exceptions to review and {} proofs; README.txt beside it says how to verify it",
+            "wrote {} (records: {}, exceptions to review: {}, proofs: {}); README.txt beside it says how to verify it",
             page.display(),
             totals["records"],
             totals["exceptions"],

@@ -63,7 +63,7 @@ impl Signed {
 }
 
 fn read_keys(path: &Path) -> Result<KeyFile, Failure> {
-    let parsed = read_text(path)?.and_then(|text| KeyFile::parse(&text).map_err(|why| why.0));
+    let parsed = read_text(path)?.and_then(|text| KeyFile::parse(&text).map_err(|why| evidence::unparsable(&text, &why)));
     parsed.map_err(|why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit keys`"))
 }
 
