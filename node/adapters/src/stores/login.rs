@@ -40,6 +40,11 @@ impl Credential {
         let text = std::str::from_utf8(bytes).map_err(|_| StoreError::misconfigured("the credential is not UTF-8 text"))?;
         let text = text.trim_start_matches('\u{feff}').trim();
         if !text.starts_with('{') {
+            if !text.bytes().all(|byte| byte.is_ascii_graphic()) {
+                let message =
+                    "the credential is neither a JSON object nor a single token. Remove comments and other text around it";
+                return Err(StoreError::misconfigured(message));
+            }
             return Ok(Credential(json!({ "token": text })));
         }
         serde_json::from_str(text).map(Credential).map_err(|error| {

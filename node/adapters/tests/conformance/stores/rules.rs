@@ -42,7 +42,7 @@ fn addresses_follow_from_the_options() {
 fn a_credential_without_the_fields_of_a_login_is_refused() {
     for kind in KINDS {
         let options = [LOCAL, ("region", if kind == Aws { "eu-west-1" } else { "" })];
-        for credential in [json!({ "tokn": "hunter2" }), json!("{\"token\": hunter2}"), json!("")] {
+        for credential in [json!({ "tokn": "hunter2" }), json!("{\"token\": hunter2}"), json!("// note\nhunter2"), json!("")] {
             let error = connect(&settings(kind, &options).unwrap(), Some(credential), &[]).err().unwrap();
             assert!(error.kind == ErrorKind::Misconfigured && !error.message.contains("hunter2"), "{kind}: {error}");
         }
