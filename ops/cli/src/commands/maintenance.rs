@@ -37,7 +37,7 @@ pub(crate) enum Command {
         duration: u64,
     },
     /// List planned maintenance.
-    #[command(visible_alias = "ls", after_help = "Examples:\n  holdfast maintenance list")]
+    #[command(after_help = "Examples:\n  holdfast maintenance list")]
     List,
     /// Cancel planned maintenance, or end it early.
     #[command(after_help = "Examples:\n  holdfast maintenance cancel 57")]

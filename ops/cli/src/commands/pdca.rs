@@ -38,7 +38,7 @@ pub(crate) enum Command {
         id: Option<u64>,
     },
     /// List recent cycles, the newest first.
-    #[command(visible_alias = "ls", after_help = "Examples:\n  holdfast pdca list")]
+    #[command(after_help = "Examples:\n  holdfast pdca list")]
     List,
     /// Show the schedule, the allowed actions and the standing rules.
     #[command(after_help = "Examples:\n  holdfast pdca settings")]
