@@ -18,9 +18,8 @@ const POLL_MS = 10_000;
 function EndButton({ id, state, environment }: PipelineRun) {
   const label = state === "held" ? "End the hold" : "End the run";
   async function submit() {
-    const end = () => change<PipelineRun>("POST", api`/pipeline-runs/${id}/end`, { outcome: "cancelled" });
-    // The job may fail while the dialog is open. Ending its run then changes nothing, and leaves the hold.
-    if (state === "held" || (await end()).state === "held") await change("POST", api`/pipeline-runs/${id}/release`);
+    // `no_hold` also covers a job that fails while the dialog is open.
+    await change("POST", api`/pipeline-runs/${id}/end`, { outcome: "cancelled", no_hold: true });
     return `Revoked the access of run ${id}.`;
   }
   return (
