@@ -102,7 +102,7 @@ class OnLoop:
 
     def __getattr__(self, name):
         member = getattr(self._target, name)
-        if name in ("rotation", "audit", "backups", "break_glass", "pipelines"):
+        if name in ("rotation", "audit", "backups", "break_glass", "pipelines", "audit_streams", "stores", "routes"):
             return OnLoop(member, self._loop)
         if name == "run":
             return lambda *args, **kwargs: self._job(member(*args, **kwargs))

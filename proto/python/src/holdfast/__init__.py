@@ -7,6 +7,7 @@ with holdfast.Client() as client:
     password = client.get("db/password").reveal()
 """
 
+from ._audit_models import AuditKeys, AuditRetention, AuditStream, AuditSummary, Checkpoint
 from ._auth import CertificateLogin, JwtLogin, KubernetesLogin, Login, MachineLogin, PasswordLogin
 from ._break_glass_models import (
     Approval,
@@ -36,24 +37,31 @@ from ._models import (
     Restored,
     RotationStatus,
     SecretInfo,
+    Source,
     Totals,
     Version,
     Written,
 )
 from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
 from ._secret import Secret
+from ._store_models import PlannedCopy, Route, RoutePlan, RouteStatus, Store, StoreAccess, StoreCheck, StoreCopy, StoreProgress
 
 __all__ = [
     "AccessDeniedError",
     "Approval",
     "AsyncClient",
+    "AuditKeys",
     "AuditRecord",
+    "AuditRetention",
+    "AuditStream",
+    "AuditSummary",
     "BackendUnavailableError",
     "Backup",
     "BreakGlassProfile",
     "BreakGlassRequest",
     "CertificateLogin",
     "Change",
+    "Checkpoint",
     "Client",
     "Deployment",
     "EnvironmentViolationError",
@@ -73,13 +81,23 @@ __all__ = [
     "Pipeline",
     "PipelineJob",
     "PipelineRun",
+    "PlannedCopy",
     "Restored",
     "RotationFailedError",
     "RotationStatus",
+    "Route",
+    "RoutePlan",
+    "RouteStatus",
     "Secret",
     "SecretInfo",
     "SecretNotFoundError",
     "SecretsManagementError",
+    "Source",
+    "Store",
+    "StoreAccess",
+    "StoreCheck",
+    "StoreCopy",
+    "StoreProgress",
     "Totals",
     "Version",
     "Written",

@@ -8,11 +8,14 @@ from dataclasses import replace
 from typing import TypeVar
 
 from ._api.audit import AsyncAudit
+from ._api.audit_streams import AsyncAuditStreams
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
 from ._api.pipelines import AsyncPipelines
 from ._api.rotation import AsyncRotation
+from ._api.routes import AsyncRoutes
 from ._api.secrets import Secrets
+from ._api.stores import AsyncStores
 from ._auth import Login
 from ._errors import misconfigured
 from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_context, blocking_iterator
@@ -128,6 +131,49 @@ class Audit(Wrapper[AsyncAudit]):
 
     query = blocking(AsyncAudit.query)
     totals = blocking(AsyncAudit.totals)
+    summary = blocking(AsyncAudit.summary)
+    checkpoint = blocking(AsyncAudit.checkpoint)
+    latest_checkpoint = blocking(AsyncAudit.latest_checkpoint)
+    keys = blocking(AsyncAudit.keys)
+    prove = blocking(AsyncAudit.prove)
+    prove_consistency = blocking(AsyncAudit.prove_consistency)
+    retention = blocking(AsyncAudit.retention)
+    set_retention = blocking(AsyncAudit.set_retention)
+
+
+class AuditStreams(Wrapper[AsyncAuditStreams]):
+    """`Client.audit_streams`."""
+
+    put = blocking(AsyncAuditStreams.put)
+    list = blocking(AsyncAuditStreams.list)
+    delete = blocking(AsyncAuditStreams.delete)
+
+
+class Stores(Wrapper[AsyncStores]):
+    """`Client.stores`."""
+
+    put = blocking(AsyncStores.put)
+    list = blocking(AsyncStores.list)
+    check = blocking(AsyncStores.check)
+    delete = blocking(AsyncStores.delete)
+
+
+class Routes(Wrapper[AsyncRoutes]):
+    """`Client.routes`."""
+
+    put = blocking(AsyncRoutes.put)
+    plan = blocking(AsyncRoutes.plan)
+    list = blocking(AsyncRoutes.list)
+    status = blocking(AsyncRoutes.status)
+    check = blocking(AsyncRoutes.check)
+    pause = blocking(AsyncRoutes.pause)
+    resume = blocking(AsyncRoutes.resume)
+    delete = blocking(AsyncRoutes.delete)
+    copies = blocking(AsyncRoutes.copies)
+    wait = blocking(AsyncRoutes.wait)
+    resolve = blocking(AsyncRoutes.resolve)
+    rotate = blocking(AsyncRoutes.rotate)
+    schedule_rotation = blocking(AsyncRoutes.schedule_rotation)
 
 
 class Backups(Wrapper[AsyncBackups]):
@@ -135,6 +181,9 @@ class Backups(Wrapper[AsyncBackups]):
 
     create = blocking(AsyncBackups.create)
     list = blocking(AsyncBackups.list)
+    set_name = blocking(AsyncBackups.set_name)
+    remove_name = blocking(AsyncBackups.remove_name)
+    named = blocking(AsyncBackups.named)
     restore = blocking(AsyncBackups.restore)
     prune = blocking(AsyncBackups.prune)
 
@@ -221,6 +270,18 @@ class Client(_BaseClient):
     def pipelines(self) -> Pipelines:
         return Pipelines(_Pipelines(self._api.transport, self._for_run))
 
+    @property
+    def audit_streams(self) -> AuditStreams:
+        return AuditStreams(AsyncAuditStreams(self._api.transport))
+
+    @property
+    def stores(self) -> Stores:
+        return Stores(AsyncStores(self._api.transport))
+
+    @property
+    def routes(self) -> Routes:
+        return Routes(AsyncRoutes(self._api))
+
     def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""
         run_blocking(self._close())
@@ -281,6 +342,18 @@ class AsyncClient(_BaseClient):
     @property
     def pipelines(self) -> "AsyncPipelines[AsyncClient]":
         return AsyncPipelines(self._api.transport, self._for_run)
+
+    @property
+    def audit_streams(self) -> AsyncAuditStreams:
+        return AsyncAuditStreams(self._api.transport)
+
+    @property
+    def stores(self) -> AsyncStores:
+        return AsyncStores(self._api.transport)
+
+    @property
+    def routes(self) -> AsyncRoutes:
+        return AsyncRoutes(self._api)
 
     async def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""

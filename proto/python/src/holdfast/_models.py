@@ -29,6 +29,15 @@ class Written:
 
 
 @dataclass(frozen=True)
+class Source:
+    """The external store that a value was pulled from, and when that store had last confirmed it at the time of the read."""
+
+    store: str
+    confirmed_at: datetime | None
+    stale: bool
+
+
+@dataclass(frozen=True)
 class SecretInfo:
     """The metadata of a secret."""
 
@@ -97,6 +106,7 @@ class AuditRecord:
     outcome: str
     reason: str
     request_id: str
+    program: str | None = None
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, NoReturn, TypeAlias, Union, cast
 
 from ._errors import SecretNotFoundError, invalid
+from ._models import Source
 
 Value: TypeAlias = Union[str, bytes, Mapping[str, Any], "Secret"]
 _BYTES = "$base64"
@@ -21,16 +22,25 @@ class Secret:
     <Secret db/login v3>
     >>> login.reveal("password")
     'hunter2'
+
+    `source` is None unless the value was pulled from an external store.
     """
 
-    __slots__ = ("_value", "expires_at", "path", "version")
+    __slots__ = ("_value", "expires_at", "path", "source", "version")
 
     def __init__(
-        self, path: str, value: str | bytes | dict[str, Any], *, version: int = 0, expires_at: datetime | None = None
+        self,
+        path: str,
+        value: str | bytes | dict[str, Any],
+        *,
+        version: int = 0,
+        expires_at: datetime | None = None,
+        source: Source | None = None,
     ) -> None:
         self.path = path
         self.version = version
         self.expires_at = expires_at
+        self.source = source
         self._value = value
 
     @property
@@ -46,7 +56,7 @@ class Secret:
             raise SecretNotFoundError(f"{self.path} has no field {name!r}; it has {', '.join(self._value)}", reason="not-found")
         value = self._value[name]
         text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-        return Secret(f"{self.path}#{name}", text, version=self.version, expires_at=self.expires_at)
+        return Secret(f"{self.path}#{name}", text, version=self.version, expires_at=self.expires_at, source=self.source)
 
     def reveal(self, field: str | None = None) -> str:
         """The value, or one field of a structured secret, as text."""

@@ -56,6 +56,13 @@ def url_path(path: str) -> str:
     return quote(path)
 
 
+def url_name(name: str) -> str:
+    """One segment. A slash in it would address another operation."""
+    if "/" in name:
+        raise invalid(f"invalid name {name!r}: it must not contain '/'")
+    return url_path(name)
+
+
 def present(members: Mapping[str, Any]) -> Json:
     return {name: value for name, value in members.items() if value is not None}
 

@@ -1,11 +1,14 @@
-"""Queries of the journal (audit log)."""
+"""Queries, checkpoints and proofs of the journal (audit log)."""
 
 from datetime import datetime
 from typing import Literal
 
 from .. import _wire
+from .._audit_models import AuditKeys, AuditRetention, AuditSummary, Checkpoint
+from .._errors import SecretNotFoundError
 from .._models import AuditRecord, Totals, parse
 from .._transport import Transport
+from .._wire import Duration, Json
 
 # Old records are fetched from the backup store.
 _IDLE_SECONDS = 120.0
@@ -60,3 +63,67 @@ class AsyncAudit:
         """How often each secret below a folder was read, changed and refused, in the records that the nodes still hold."""
         query = _wire.query({"environment": self._transport.environment, "prefix": prefix, "from": _wire.format_time(since)})
         return [parse(Totals, totals) for totals in (await self._transport.call("GET", f"/audit/totals{query}"))["secrets"]]
+
+    async def summary(self, *, since: datetime | None = None, until: datetime | None = None) -> AuditSummary:
+        """Counts the records of all environments by operation and outcome. `until` is exclusive."""
+        period = {"from": _wire.format_time(since), "to": _wire.format_time(until)}
+        counts: dict[tuple[str, str], int] = {}
+        from_seq = 0
+        while True:
+            target = f"/audit/summary{_wire.query({**period, 'from_seq': from_seq})}"
+            page = await self._transport.call("GET", target, None, _IDLE_SECONDS)
+            for group in page["groups"]:
+                key = (group["operation"], group["outcome"])
+                counts[key] = counts.get(key, 0) + group["count"]
+            if not (from_seq := page["next_seq"]):
+                return AuditSummary(counts, page["oldest_seq"])
+
+    async def checkpoint(self, *, timeout: Duration = 60) -> Checkpoint:
+        """Has a majority of the nodes sign a checkpoint that covers every record so far."""
+        return parse(Checkpoint, await self._transport.call("POST", "/audit/checkpoints", {}, _wire.seconds(timeout)))
+
+    async def latest_checkpoint(self) -> Checkpoint | None:
+        """The newest checkpoint, or None if there is none yet."""
+        try:
+            return parse(Checkpoint, await self._transport.call("GET", "/audit/checkpoint"))
+        except SecretNotFoundError:
+            return None
+
+    async def keys(self) -> AuditKeys:
+        """The public keys of the nodes, as the file that verifiers read."""
+        return parse(AuditKeys, await self._transport.call("GET", "/audit/keys"))
+
+    async def prove(self, record: int, *, checkpoint: Checkpoint | str | None = None, timeout: Duration = 60) -> str:
+        """A proof that a record is in the journal, for `holdfast audit verify --proof`. The SDK does not verify it.
+
+        By default it refers to the newest checkpoint, and one is created if none covers the record.
+        """
+        body = {"records": [record], "checkpoint": _text(checkpoint)}
+        return (await self._transport.call("POST", "/audit/proofs", body, _wire.seconds(timeout)))["proofs"][0]["text"]
+
+    async def prove_consistency(
+        self, old: Checkpoint | str, new: Checkpoint | str | None = None, *, timeout: Duration = 60
+    ) -> str:
+        """A proof that a newer checkpoint, by default the newest, extends an older one: no record was changed or removed."""
+        body = {"old_checkpoint": _text(old), "new_checkpoint": _text(new)}
+        return (await self._transport.call("POST", "/audit/consistency-proofs", body, _wire.seconds(timeout)))["text"]
+
+    async def retention(self) -> AuditRetention:
+        """How long records stay on the nodes before they are archived."""
+        return _retention(await self._transport.call("GET", "/audit/retention"))
+
+    async def set_retention(self, keep: Duration | None) -> AuditRetention:
+        """Keeps the records of the client's environment on the nodes for at least this long. None removes the minimum."""
+        body = {"keep_ms": _wire.positive_ms(keep, "keep") or 0}
+        return _retention(await self._transport.call("PUT", self._transport.route("audit-retention"), body))
+
+
+def _text(checkpoint: Checkpoint | str | None) -> str | None:
+    # The API takes empty text for the newest checkpoint, so an empty file would be answered with another proof.
+    if checkpoint == "":
+        raise ValueError("the checkpoint is empty")
+    return checkpoint.text if isinstance(checkpoint, Checkpoint) else checkpoint
+
+
+def _retention(answer: Json) -> AuditRetention:
+    return AuditRetention(answer["keep_ms"], {one["environment"]: one["keep_ms"] for one in answer["environments"]})

@@ -31,6 +31,20 @@ class AsyncBackups:
         answer = await self._transport.call("GET", "/snapshots")
         return [_backup(entry, answer["place"]) for entry in answer["entries"]]
 
+    async def set_name(self, name: str, backup: Backup) -> None:
+        """Names a full snapshot. It is not pruned while it has a name."""
+        await self._transport.call("PUT", f"/snapshots/names/{_wire.url_name(name)}", {"file": backup.file})
+
+    async def remove_name(self, name: str) -> None:
+        """Removes a name. The snapshot stays until it is pruned."""
+        await self._transport.call("DELETE", f"/snapshots/names/{_wire.url_name(name)}")
+
+    async def named(self) -> dict[str, Backup]:
+        """The snapshots in the store that have a name."""
+        names = (await self._transport.call("GET", "/snapshots/names"))["names"]
+        backups = {backup.file: backup for backup in await self.list()}
+        return {one["name"]: backups[one["file"]] for one in names if one["file"] in backups}
+
     async def restore(self, backup: Backup, path: str = "", *, dry_run: bool = False) -> Restored:
         """Writes the values of a snapshot as new versions: of the environment, a folder (ending in `/`) or one secret."""
         body = {"path": path, "is_prefix": path.endswith("/"), "at_revision": backup.revision, "dry_run": dry_run}

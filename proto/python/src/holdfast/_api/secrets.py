@@ -9,7 +9,7 @@ from typing import Any, Literal, TypeAlias
 from .. import _wire
 from .._cache import Cache
 from .._errors import invalid
-from .._models import Change, Health, Indicator, SecretInfo, Version, Written, parse
+from .._models import Change, Health, Indicator, SecretInfo, Source, Version, Written, parse
 from .._secret import Secret, Value, decode, encode
 from .._transport import Transport
 from .._watch import follow
@@ -182,7 +182,8 @@ class Secrets:
 def _secret(path: str, answer: Json) -> Secret:
     version = answer["version"]
     expires_at = _wire.parse_time(version["expires_at"]) if "expires_at" in version else None
-    return Secret(path, decode(answer["value"]), version=version["version"], expires_at=expires_at)
+    source = parse(Source, answer["source"]) if "source" in answer else None
+    return Secret(path, decode(answer["value"]), version=version["version"], expires_at=expires_at, source=source)
 
 
 def _versions(versions: Versions) -> Json:

@@ -9,6 +9,7 @@ import holdfast
 
 from ._audit import AuditLog
 from ._backups import MARKERS, BackupInfo, BackupManager, RestoreResult
+from ._stores import CREDENTIAL, ExternalStore
 
 
 class SecretRotationPolicy(Enum):
@@ -31,15 +32,22 @@ class SecretMetadata:
 class FEDzkSecretsManager:
     """Every read goes to the cluster, so that audit statistics are exact. Failures raise `holdfast.SecretsManagementError`."""
 
-    def __init__(self, client: holdfast.Client, provider: str = "holdfast") -> None:
+    def __init__(self, client: holdfast.Client, provider: str = "holdfast", store: ExternalStore | None = None) -> None:
         self.client = client
         self.provider = provider
+        self._store = store
         self.audit_log = AuditLog(client)
         self.backup_manager = BackupManager(client)
 
     def store_secret(self, name: str, value: str | dict[str, Any], description: str | None = None) -> bool:
+        """If the provider is an external store, this returns once that store has the value too."""
         with self.audit_log.recorded(name, "write"):
-            self.client.put(name, value, description=description)
+            if self._store is None:
+                self.client.put(name, value, description=description)
+            else:
+                store = self._store.store_of(name)
+                written = self.client.put(name, value, description=description, tags=self._store.tags)
+                self.client.routes.wait(name, written.version, store=store)
         return True
 
     def retrieve_secret(self, name: str) -> Any:
@@ -63,7 +71,7 @@ class FEDzkSecretsManager:
         return True
 
     def list_secrets(self) -> dict[str, SecretMetadata]:
-        infos = (info for info in self.client.list() if not info.path.startswith(MARKERS))
+        infos = (info for info in self.client.list() if not info.path.startswith(MARKERS) and info.path != CREDENTIAL)
         return {info.path: SecretMetadata(info.description, info.custom) for info in infos}
 
     def update_secret_metadata(self, name: str, metadata: SecretMetadata | Mapping[str, Any]) -> bool:

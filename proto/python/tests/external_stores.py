@@ -1,0 +1,51 @@
+"""The stores of ops/drills/stores: the real OpenBao, and strict fakes of the cloud stores."""
+
+import base64
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+
+
+class ExternalStore:
+    """`facts` has its endpoint and credentials. The methods act behind Holdfast's back."""
+
+    def __init__(self, facts):
+        self.facts = facts
+
+    def control(self, method, path, **body):
+        url = urlsplit(self.facts["control"])
+        with contextlib.closing(http.client.HTTPConnection(url.netloc, timeout=60)) as connection:
+            connection.request(method, url.path + path, json.dumps(body))
+            response = connection.getresponse()
+            answer = json.load(response)
+        assert response.status == 200, answer
+        return answer
+
+    def put(self, name, value):
+        self.control("POST", "/put", name=name, value=value)
+
+    def value(self, name):
+        current = self.control("GET", "/secrets").get(name, {}).get("current")
+        return current and base64.b64decode(current).decode()
+
+
+@contextlib.contextmanager
+def start(kind):
+    target = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
+    if kind == "vault" and not (os.environ.get("BAO") or shutil.which("bao") or (target / "openbao-venv").exists()):
+        assert not os.environ.get("CI"), "OpenBao is missing"
+        pytest.skip("NOT CHECKED: OpenBao is missing")
+    command = [sys.executable, "-B", ROOT / "ops/drills/stores/serve.py", kind]
+    # The server ends when its standard input closes.
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        yield ExternalStore(json.loads(process.stdout.readline()))

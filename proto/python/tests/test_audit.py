@@ -1,0 +1,98 @@
+import hashlib
+import json
+import subprocess
+import threading
+from datetime import datetime, timedelta
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+import pytest
+
+from holdfast.local import find_server
+from servers import eventually
+
+
+def is_verified(proof, keys):
+    Path("proof").write_text(proof, encoding="utf-8")
+    Path("keys").write_text(keys.text)
+    command = [Path(find_server()).with_name("holdfast"), "audit", "verify", "--proof", "proof", "--keys", "keys"]
+    return subprocess.run(command, capture_output=True).returncode == 0
+
+
+def test_proofs_are_accepted_by_the_offline_verifier(connect):
+    client = connect()
+    record = client.put("key", "x").index
+    old = client.audit.checkpoint()
+    assert (old.first_seq, old.signers) == (1, [1]) and old.last_seq >= record
+    new, keys = client.audit.checkpoint(), client.audit.keys()
+    assert client.audit.latest_checkpoint().text == new.text != old.text
+    assert keys.fingerprint == hashlib.sha256(keys.text.encode()).hexdigest()
+    proof = client.audit.prove(record, checkpoint=old)
+    assert proof.endswith(old.text) and is_verified(proof, keys)
+    assert not is_verified(proof.replace(f"index {record - 1}\n", f"index {record - 2}\n"), keys)
+    assert is_verified(client.audit.prove_consistency(old.text), keys)
+    with pytest.raises(ValueError, match="empty"):
+        client.audit.prove(record, checkpoint="")
+
+
+def test_a_summary_counts_the_records_of_a_period(connect):
+    client, since = connect(), datetime.now()
+    for _ in range(3):
+        client.put("key", "x")
+    assert client.audit.summary(since=since).counts["secret.put", "done"] == 3
+    assert client.audit.summary(until=since - timedelta(days=1)).counts == {}
+    assert client.audit.query("key")[0].program == "holdfast-python"
+
+
+@pytest.fixture
+def receiver():
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["content-length"]))
+            is_accepted = self.headers["authorization"] == "Bearer right"
+            if is_accepted:
+                server.records += [json.loads(line) for line in body.splitlines()]
+            self.send_response(204 if is_accepted else 401)
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.records = []
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def test_a_stream_shows_its_lag_and_loses_nothing(connect, receiver):
+    client, address = connect(), f"http://127.0.0.1:{receiver.server_port}/in"
+    name, streams = client.environment, client.audit_streams
+    streams.put(name, kind="http", address=address, credential="Bearer wrong")
+    try:
+        record = client.put("key", "x").index
+        eventually(lambda: "401" in streams.list()[0].last_error)
+        assert streams.list()[0].lag_records > 0 and streams.list()[0].delivered_seq < record
+        streams.put(name, kind="http", address=address, credential=lambda: "Bearer right")
+        eventually(lambda: record in [one["seq"] for one in receiver.records])
+    finally:
+        streams.delete(name)
+    assert streams.list() == []
+
+
+def test_retention_is_set_for_the_environment(connect):
+    client = connect()
+    assert client.audit.set_retention(timedelta(days=400)).environments[client.environment] == 400 * 86_400_000
+    client.audit.set_retention(None)
+    assert client.environment not in client.audit.retention().environments
+
+
+def test_a_named_snapshot_is_not_pruned(connect):
+    client = connect()
+    backup = client.backups.create()
+    client.backups.set_name("before-upgrade", backup)
+    client.backups.create()
+    assert client.backups.named()["before-upgrade"].file == backup.file
+    assert backup.file not in [one.file for one in client.backups.prune(0.001, dry_run=True)]
+    client.backups.remove_name("before-upgrade")
+    assert backup.file in [one.file for one in client.backups.prune(0.001, dry_run=True)]
