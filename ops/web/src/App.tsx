@@ -14,6 +14,9 @@ import { Approvals } from "./pages/approvals/Approvals";
 import { BreakGlass } from "./pages/approvals/BreakGlass";
 import { PromotionPage } from "./pages/approvals/Promotion";
 import { Audit } from "./pages/audit/Audit";
+import { Proofs } from "./pages/audit/Proofs";
+import { Reports } from "./pages/audit/Reports";
+import { Streams } from "./pages/audit/Streams";
 import { Cluster } from "./pages/Cluster";
 import { Leases } from "./pages/Leases";
 import { Entrance } from "./pages/login/Entrance";
@@ -25,6 +28,8 @@ import { SecretPage } from "./pages/secret/Secret";
 import { Compare } from "./pages/secrets/Compare";
 import { Secrets } from "./pages/secrets/Secrets";
 import { Snapshots } from "./pages/Snapshots";
+import { RoutePage } from "./pages/stores/Route";
+import { Stores } from "./pages/stores/Stores";
 
 function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
   const name = rest.join("/");
@@ -41,6 +46,8 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
       return <RotationPage named={second} />;
     case "leases":
       return <Leases named={second} />;
+    case "stores":
+      return second && name ? <RoutePage environment={second} name={name} /> : <Stores named={second} />;
     case "pipelines":
       return second === "runs" && name ? <RunPage id={name} from={query.get("from") ?? ""} /> : <Pipelines filters={query} />;
     case "approvals":
@@ -53,7 +60,9 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
         <Access tab={second ?? "users"} />
       );
     case "audit":
-      return <Audit filters={query} />;
+      if (second === "proofs") return <Proofs record={query.get("record") ?? ""} />;
+      if (second === "reports") return <Reports query={query} />;
+      return second === "streams" ? <Streams /> : <Audit filters={query} />;
     case "alerts":
       return <Alerts />;
     case "cluster":

@@ -8,5 +8,7 @@ import "./suites/approvals.js";
 import "./suites/access.js";
 import "./suites/operations.js";
 import "./suites/pipelines.js";
+import "./suites/stores.js";
+import "./suites/audit.js";
 import "./suites/speed.js";
 import "./suites/three-nodes.js";

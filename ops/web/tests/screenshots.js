@@ -4,6 +4,7 @@ import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { launchBrowser, openTab } from "./support/browser.js";
 import { Cluster, ROOT } from "./support/cluster.js";
+import { addExamples } from "./support/examples.js";
 import { show, views } from "./support/views.js";
 
 const MANUAL = ["secrets-light", "break-glass-dark", "policy-light"];
@@ -34,10 +35,11 @@ try {
     await tab.page.setViewportSize(DESKTOP);
   }
   await cluster.api("POST /snapshots", {});
+  const examples = await addExamples(cluster);
   await tab.go("");
   await capture("login");
   await tab.logIn({ Token: cluster.root });
-  for (const view of await views(cluster)) {
+  for (const view of [...(await views(cluster)), ...examples]) {
     if (wanted.length > 0 && !wanted.includes(view[0])) continue;
     await show(tab, view);
     await tab.page.mouse.move(0, 0);
@@ -47,3 +49,5 @@ try {
 } finally {
   await Promise.all([browser.close(), cluster.stop()]);
 }
+// The example stores would keep this process alive.
+process.exit();

@@ -97,11 +97,21 @@ export async function change<T>(method: string, path: string, body?: unknown, op
   return result;
 }
 
-/** Reads a secret's value, which the audit log records. Call this only when the user asks for the value. */
-export async function readValue(environment: string, path: string, version: number): Promise<Value> {
-  const response = await request("GET", api`/api/v1/environments/${environment}/secrets/${path}?version=${version}`);
-  return (parseExact(await response.text()) as { value: Value }).value;
+/** The store that a pulled value comes from. */
+export interface Source {
+  store: string;
+  confirmed_at?: string;
+  stale: boolean;
 }
+
+/** Reads a secret's value, which the audit log records. Call this only when the user asks for the value. */
+export async function readSecret(environment: string, path: string, version: number): Promise<{ value: Value; source?: Source }> {
+  const response = await request("GET", api`/api/v1/environments/${environment}/secrets/${path}?version=${version}`);
+  return parseExact(await response.text()) as { value: Value; source?: Source };
+}
+
+export const readValue = async (environment: string, path: string, version: number): Promise<Value> =>
+  (await readSecret(environment, path, version)).value;
 
 /** Reads a stream of JSON lines, in batches as they arrive. */
 export async function stream<T>(path: string, onBatch: (items: T[]) => void, signal?: AbortSignal): Promise<void> {

@@ -96,6 +96,7 @@ export interface AuditRecord {
   stamp: string;
   actor: string;
   source: string;
+  program?: string;
   operation: string;
   environment: string;
   subject: string;

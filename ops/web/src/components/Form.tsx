@@ -28,12 +28,14 @@ interface FieldProps {
   initial?: string;
   required?: boolean;
   placeholder?: string;
-  type?: "text" | "password" | "file" | "datetime-local";
+  type?: "text" | "password" | "file" | "date" | "datetime-local";
   autoComplete?: string;
   /** Makes it a text area. */
   rows?: number;
-  /** Makes it a list of choices. An empty choice reads "any". */
+  /** Makes it a list of choices. */
   options?: string[];
+  /** How the empty choice reads. */
+  emptyChoice?: string;
   onChoice?: (choice: string) => void;
 }
 
@@ -48,6 +50,7 @@ export function Field({
   autoComplete = "off",
   rows,
   options,
+  emptyChoice = "any",
   onChoice,
 }: FieldProps) {
   const id = useId();
@@ -69,7 +72,7 @@ export function Field({
         >
           {options.map((option) => (
             <option key={option} value={option}>
-              {option || "any"}
+              {option || emptyChoice}
             </option>
           ))}
         </select>

@@ -8,6 +8,8 @@ const PATHS = {
   rotation: "M20 12a8 8 0 1 1-2.5-5.8L20 8.5M20 4v4.5h-4.5",
   clock: "M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0zM12 7v5l3 2",
   play: "M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0zM10 8.5v7l5.5-3.5z",
+  send: "M21 3 10 14M21 3l-7 18-4-7-7-4z",
+  cloud: "M7 19a4.5 4.5 0 0 1-.6-9 6 6 0 0 1 11.5 1.1A4 4 0 0 1 17.5 19z",
   bell: "M6 16v-5a6 6 0 0 1 12 0v5l2 2H4zM10 21h4",
   cluster: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
   archive: "M3 5h18v4H3zM5 9v10h14V9M10 13h4",

@@ -20,6 +20,7 @@ const NAVIGATION: [group: string, [label: string, page: string, icon: IconName][
       ["Compare", "compare", "columns"],
       ["Rotation", "rotation", "rotation"],
       ["Leases", "leases", "clock"],
+      ["Stores", "stores", "cloud"],
       ["Pipelines", "pipelines", "play"],
     ],
   ],

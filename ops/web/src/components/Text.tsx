@@ -25,6 +25,8 @@ const TONES: [Tone, string[]][] = [
       "active",
       "succeeded",
       "verified",
+      "synced",
+      "in-sync",
     ],
   ],
   [
@@ -45,6 +47,9 @@ const TONES: [Tone, string[]][] = [
       "held",
       "abandoned",
       "rolled-back",
+      "drift",
+      "failed-over",
+      "stale",
     ],
   ],
   [
@@ -61,9 +66,10 @@ const TONES: [Tone, string[]][] = [
       "irrevocable",
       "removed",
       "not-rolled-back",
+      "down",
     ],
   ],
-  ["info", ["leader", "running", "grace", "rotating", "current", "verifying"]],
+  ["info", ["leader", "running", "grace", "rotating", "current", "verifying", "syncing", "resolving", "removing"]],
 ];
 
 export const toneOf = (state: string): Tone => TONES.find(([, states]) => states.includes(state))?.[0] ?? "plain";

@@ -56,5 +56,9 @@ export function shell(parts: TemplateStringsArray, ...values: (string | number)[
   return String.raw({ raw: parts }, ...values.map((value) => quote(String(value))));
 }
 
+/** The API's messages are clauses. Only a first word that is no name gets a capital. */
+export const sentence = (text: string): string =>
+  text.replace(/^(it|the|a|an|no) /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/[^.]$/, "$&.");
+
 export const splitList = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
 export const isProduction = (environment: string): boolean => /(^|[-_.])prod(uction)?($|[-_.\d])/i.test(environment);

@@ -9,7 +9,7 @@ export interface Query<T> {
 export const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
 
 /** Loads `key` (by default an API path), and again after every change. Old data stays visible meanwhile. `null` loads nothing. */
-export function useQuery<T>(key: string | null, load: (key: string) => Promise<T> = get, refreshMs = 0): Query<T> {
+export function useQuery<T>(key: string | null, load: (key: string) => Promise<T> = get, refreshMs = 0, round = 0): Query<T> {
   const [state, setState] = useState<Query<T> & { key?: string }>({});
   const revision = changes.use();
   useEffect(() => {
@@ -34,8 +34,29 @@ export function useQuery<T>(key: string | null, load: (key: string) => Promise<T
       isCurrent = false;
       clearTimeout(timer);
     };
-  }, [key, revision, refreshMs]);
+  }, [key, revision, refreshMs, round]);
   return state.key === key ? state : {};
+}
+
+/** A query whose data decides how often it is polled. An error ends the polling, because a repeated denial raises an alert. */
+export function usePolled<T>(
+  key: string | null,
+  intervalMs: (data: T) => number,
+  load: (key: string) => Promise<T> = get,
+): Query<T> {
+  const [round, setRound] = useState(0);
+  const query = useQuery(key, load, 0, round);
+  const ms = query.data === undefined ? 0 : intervalMs(query.data);
+  useEffect(() => {
+    if (ms === 0) return;
+    const timer = setInterval(() => {
+      if (document.hidden) return;
+      clearInterval(timer);
+      setRound((before) => before + 1);
+    }, ms);
+    return () => clearInterval(timer);
+  }, [query, ms]);
+  return query;
 }
 
 /** Runs one action at a time, and keeps its error. */

@@ -1,9 +1,10 @@
-import { ApiError, change } from "../api/client";
-import { ActionButton } from "../components/Dialog";
+import { api, ApiError, change } from "../api/client";
+import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
+import { Field, type FormValues } from "../components/Form";
 import { Card, Empty, Facts, Notice, Page } from "../components/Layout";
 import { Loaded, Requires } from "../components/Problem";
 import { Table } from "../components/Table";
-import { Badge } from "../components/Text";
+import { Badge, Tags } from "../components/Text";
 import { bytes, dateTime, duration, number } from "../lib/format";
 import { useQuery } from "../lib/hooks";
 
@@ -30,8 +31,30 @@ function NoLocation() {
   );
 }
 
+function NameButton({ file, name }: { file: string; name?: string }) {
+  const remove = () => change("DELETE", api`/snapshots/names/${name ?? ""}`).then(() => "The snapshot can be pruned again.");
+  const add = (form: FormValues) =>
+    change("PUT", api`/snapshots/names/${form.text("name")}`, { file }).then(() => "Named the snapshot.");
+  if (name) return <ActionButton label="Remove name" about={name} run={remove} />;
+  return (
+    <DialogButton label="Name" about={file}>
+      <FormDialog title="Name this snapshot" submit="Save" onSubmit={add}>
+        <Field
+          label="Name"
+          name="name"
+          required
+          placeholder="before-upgrade"
+          hint="A snapshot that has a name is never pruned."
+        />
+      </FormDialog>
+    </DialogButton>
+  );
+}
+
 function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_passed, failing }: Backups) {
   const save = () => change("POST", "/snapshots").then(() => "Saved a snapshot.");
+  const names = useQuery<{ names: { name: string; file: string }[] }>("/snapshots/names").data?.names ?? [];
+  const namesOf = (file: string) => names.filter((named) => named.file === file).map(({ name }) => name);
   const drill = (
     <>
       {age(drill_age_ms)} {drill_age_ms !== undefined && <Badge>{drill_passed ? "pass" : "fail"}</Badge>}
@@ -56,11 +79,21 @@ function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_p
             </Empty>
           }
           columns={{
-            File: ({ file }) => <code>{file}</code>,
+            File: ({ file }) => (
+              <>
+                <code>{file}</code>
+                {namesOf(file).length > 0 && (
+                  <small>
+                    <Tags items={namesOf(file)} />
+                  </small>
+                )}
+              </>
+            ),
             Kind: ({ kind }) => <Badge>{kind}</Badge>,
             "State as of": ({ stamp_us }) => dateTime(stamp_us / 1000),
             "Audit record": ({ revision }) => number(revision),
             Size: (entry) => bytes(entry.bytes),
+            Actions: ({ file, kind }) => kind === "full" && <NameButton file={file} name={namesOf(file)[0]} />,
           }}
         />
       </Card>

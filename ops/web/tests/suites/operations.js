@@ -22,7 +22,7 @@ scenario("the audit log is searched, downloaded and followed", async (open) => {
   await tab.click("Search");
   await tab.sees("--outcome denied");
   await tab.page.getByRole("row", { name: /orders-api secret.read production payments\/api-key denied/ }).waitFor();
-  const [download] = await Promise.all([tab.page.waitForEvent("download"), tab.click("Download these records")]);
+  const [download] = await Promise.all([tab.page.waitForEvent("download"), tab.click("Export as JSON lines")]);
   assert.equal(JSON.parse(readFileSync(await download.path(), "utf8")).subject, "payments/api-key");
   await tab.page.getByLabel("Live tail").check();
   await tab.sees("audit.tail");

@@ -1,31 +1,8 @@
 import assert from "node:assert/strict";
-import { generateKeyPairSync, sign } from "node:crypto";
-import { random } from "../support/cluster.js";
+import { beginRun, jwks } from "../support/ci.js";
 import { cluster, scenario } from "../support/harness.js";
 
 const MARKUP = "<img class=injected src=x onerror=alert(1)>";
-const { publicKey, privateKey } = generateKeyPairSync("ed25519");
-const jwks = JSON.stringify({ keys: [{ ...publicKey.export({ format: "jwk" }), kid: "k" }] });
-
-/** Opens a run as a job on GitHub Actions would. */
-function begin(pipeline, actor = "ana") {
-  const now = Math.floor(Date.now() / 1000);
-  const job = { repository_id: "4711", repository: "acme/shop", ref: "refs/heads/main", sha: "1f".repeat(20), actor };
-  const claims = {
-    iss: "https://token.actions.githubusercontent.com",
-    aud: "holdfast",
-    sub: "shop",
-    jti: random(),
-    iat: now,
-    exp: now + 600,
-    ...job,
-  };
-  const signed = [{ alg: "EdDSA", kid: "k" }, claims]
-    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
-    .join(".");
-  const jwt = `${signed}.${sign(null, Buffer.from(signed), privateKey).toString("base64url")}`;
-  return cluster.api(`POST /pipelines/${pipeline}/runs`, { jwt, heartbeat_ms: 600_000 }, { token: null });
-}
 
 const saved = async (name) => (await cluster.api("GET /pipelines")).pipelines.find((pipeline) => pipeline.name === name);
 const statusOf = async ({ token }) => (await cluster.send("GET /api/v1/tokens/self", { token })).status;
@@ -34,14 +11,6 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   const tab = await open();
   const { page } = tab;
   const rows = (label) => page.getByRole("group", { name: label }).locator("tbody tr");
-  async function isAccessibleText() {
-    await tab.settled();
-    for (const colorScheme of ["dark", "light"]) {
-      await page.emulateMedia({ colorScheme });
-      assert.deepEqual(await tab.violations(), []);
-    }
-    assert.equal(await page.locator(".injected").count(), 0);
-  }
   await tab.go("pipelines");
   await tab.sees("No pipelines yet");
   await tab.sees("No runs yet");
@@ -59,7 +28,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   });
   await tab.click("Create");
   await tab.sees("could accept jobs of anyone's repository");
-  await isAccessibleText();
+  await tab.isAccessibleText();
   await tab.submit("Create", { "Repository id": "4711", "Bound claims": `actor=["ana","${MARKUP}"]` });
   const { name: _name, updated_at: _updated, ...created } = await saved("shop");
   assert.deepEqual([created.environment, created.read_folders, created.hold_ms], ["production", ["orders/"], 1_800_000]);
@@ -83,7 +52,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   const edited = await saved("shop");
   assert.deepEqual(edited, { ...edited, ...other, hold_ms: 1_200_000 });
 
-  const failed = await begin("shop", MARKUP);
+  const failed = await beginRun(cluster, "shop", MARKUP);
   const [route, asJob] = [`/pipeline-runs/${failed.run.id}`, { token: failed.token }];
   await cluster.api("POST /tokens/self/renew", {}, asJob);
   for (let reads = 0; reads < 110; reads++)
@@ -93,7 +62,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   await cluster.api(`POST ${route}/end`, { outcome: "failed" }, asJob);
   await cluster.api("PUT /pipelines/docs", created);
   const later = [];
-  while (later.length < 50) later.push(await begin("docs"));
+  while (later.length < 50) later.push(await beginRun(cluster, "docs"));
 
   await page.reload();
   await tab.click("Older runs");
@@ -110,7 +79,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
     [["failedheld", "acme/shop", "1f1f1f1f1f1f", MARKUP].filter((text) => !listed.includes(text)), others],
     [[], []],
   );
-  await isAccessibleText();
+  await tab.isAccessibleText();
 
   await tab.click(`#${failed.run.id}, shop`);
   await tab.sees("held for debugging");
@@ -122,7 +91,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   const all = [...first, ...(await rows("Audit records of the run").allTextContents())];
   const counts = ["secret.read", "token.renew"].map((operation) => all.filter((row) => row.includes(operation)).length);
   assert.deepEqual([first.length, ...counts], [100, 110, 0]);
-  await isAccessibleText();
+  await tab.isAccessibleText();
   assert.equal(await statusOf(failed), 200);
   await tab.click("End the hold");
   await tab.submit("End the hold");

@@ -1,38 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually, random } from "../support/cluster.js";
 import { cluster, scenario } from "../support/harness.js";
-
-/** Returns a function that names the places of this tab that contain a text. */
-function watch({ page, context }) {
-  const seen = { requests: [], responses: [], console: [] };
-  page.on("request", (request) => seen.requests.push(request.url(), request.postData(), JSON.stringify(request.headers())));
-  page.on("requestfinished", (request) =>
-    seen.responses.push(
-      request
-        .response()
-        .then((response) => response.text())
-        .catch(() => ""),
-    ),
-  );
-  page.on("console", (message) => seen.console.push(message.text()));
-  return async (text) => {
-    const inPage = await page.evaluate(() => ({
-      page: document.documentElement.outerHTML,
-      inputs: [...document.querySelectorAll("input, textarea")].map((input) => input.value),
-      url: [location.href, history.state],
-      sessionStorage: { ...sessionStorage },
-    }));
-    const storage = await context.storageState({ indexedDB: true });
-    const places = {
-      ...inPage,
-      ...seen,
-      responses: await Promise.all(seen.responses),
-      cookies: storage.cookies,
-      storage: storage.origins,
-    };
-    return Object.keys(places).filter((place) => JSON.stringify(places[place]).includes(text));
-  };
-}
+import { watch } from "../support/leaks.js";
 
 scenario("quick: a value is nowhere in the browser until it is revealed, and leaves the page again", async (open) => {
   const [decoy, value, path] = [random(), random(), "secrets/staging/planted/value"];

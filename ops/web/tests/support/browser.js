@@ -92,6 +92,19 @@ export async function openTab(browser, origin, options = {}) {
       await tab.click("Log in");
       await page.locator(".sidebar").waitFor();
     },
+    /** Fails if axe finds something on a dark phone or a light desktop, or if markup with the class `injected` became an element. */
+    async isAccessibleText() {
+      for (const [colorScheme, width] of [
+        ["dark", 390],
+        ["light", 1280],
+      ]) {
+        await Promise.all([page.emulateMedia({ colorScheme }), page.setViewportSize({ width, height: 800 })]);
+        await tab.settled();
+        assert.deepEqual(await tab.violations(), []);
+        assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page scrolls sideways");
+      }
+      assert.equal(await page.locator(".injected").count(), 0);
+    },
     /** Returns what axe finds in the page as it is now. */
     async violations() {
       if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);

@@ -96,6 +96,7 @@ export class Cluster {
     const common = [
       "login.weak_passwords=true",
       `backup.to=${this.file("backups")}`,
+      `journal.stream_directory=${this.directory}`,
       "replication.election_min_ms=2000",
       "replication.election_max_ms=4000",
     ];

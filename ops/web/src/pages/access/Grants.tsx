@@ -60,8 +60,9 @@ export function EditGrants({ collection, name, grants }: { collection: string; n
   );
 }
 
+/** `collection` is a path of the API, with its names already encoded. */
 export function DeleteButton({ collection, name, effect }: { collection: string; name: string; effect: string }) {
-  const submit = () => change("DELETE", api`/${collection}/${name}`).then(() => `Deleted ${name}.`);
+  const submit = () => change("DELETE", `/${collection}${api`/${name}`}`).then(() => `Deleted ${name}.`);
   return (
     <DialogButton label="Delete" about={name}>
       <FormDialog title={`Delete ${name}?`} submit="Delete" isDangerous onSubmit={submit}>

@@ -3,13 +3,15 @@ import { useEffect, useState } from "preact/hooks";
 import { collect, stream } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { AuditRecord } from "../../api/types";
+import { ActionButton } from "../../components/Dialog";
 import { Checkbox, Field, formValues } from "../../components/Form";
-import { Card, Page } from "../../components/Layout";
-import { Loaded, Problem, Requires } from "../../components/Problem";
+import { Card } from "../../components/Layout";
+import { Loaded, Problem } from "../../components/Problem";
 import { shell } from "../../lib/format";
 import { asError, useQuery } from "../../lib/hooks";
 import { href, navigate, queryString } from "../../lib/router";
-import { download } from "../../lib/values";
+import { AuditPage } from "./AuditPage";
+import { exportRecords } from "./export";
 import { Records } from "./Records";
 
 const PAGE_SIZE = 100;
@@ -65,16 +67,14 @@ function SearchForm({ filters }: { filters: Filters }) {
 function Results({ filters, before }: { filters: Filters; before: string }) {
   const query = useQuery(`/audit/records${queryString({ ...filters, limit: PAGE_SIZE, to_seq: before })}`, collect<AuditRecord>);
   const [records, oldest] = [query.data ?? [], query.data?.at(-1)?.seq ?? 0];
-  const save = () => download("audit-records.jsonl", records.map((record) => `${JSON.stringify(record)}\n`).join(""));
   const actions = (
     <>
       {before && <a href={href("audit", filters)}>Newest</a>}
       {records.length === PAGE_SIZE && oldest > 1 && (
         <a href={href("audit", { ...filters, before: oldest - 1 })}>Older records</a>
       )}
-      <button type="button" disabled={records.length === 0} onClick={save}>
-        Download these records
-      </button>
+      <ActionButton label="Export as CSV" run={() => exportRecords(filters, "csv")} />
+      <ActionButton label="Export as JSON lines" run={() => exportRecords(filters, "jsonl")} />
     </>
   );
   return (
@@ -109,9 +109,8 @@ export function Audit({ filters: query }: { filters: URLSearchParams }) {
   const filters = Object.fromEntries(Object.keys(FLAGS).map((name) => [name, query.get(name) ?? ""])) as Filters;
   const flags = Object.entries(FLAGS).map(([name, flag]) => (query.get(name) ? shell` ${flag} ${query.get(name) ?? ""}` : ""));
   return (
-    <Page
-      title="Audit log"
-      summary="Every request is recorded before it is answered, including reads and denials."
+    <AuditPage
+      tab="records"
       actions={
         <Checkbox checked={isLive} onChange={setLive}>
           Live tail
@@ -119,16 +118,14 @@ export function Audit({ filters: query }: { filters: URLSearchParams }) {
       }
       command={isLive ? "holdfast audit tail" : `holdfast audit query${flags.join("")}`}
     >
-      <Requires capability="audit">
-        {isLive ? (
-          <LiveTail />
-        ) : (
-          <>
-            <SearchForm key={queryString(filters)} filters={filters} />
-            <Results filters={filters} before={query.get("before") ?? ""} />
-          </>
-        )}
-      </Requires>
-    </Page>
+      {isLive ? (
+        <LiveTail />
+      ) : (
+        <>
+          <SearchForm key={queryString(filters)} filters={filters} />
+          <Results filters={filters} before={query.get("before") ?? ""} />
+        </>
+      )}
+    </AuditPage>
   );
 }

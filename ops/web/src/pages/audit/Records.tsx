@@ -1,9 +1,10 @@
 import type { AuditRecord } from "../../api/types";
-import { CloseButton, Dialog, openDialog } from "../../components/Dialog";
+import { CloseButton, closeDialog, Dialog, openDialog } from "../../components/Dialog";
 import { Empty, Facts } from "../../components/Layout";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge } from "../../components/Text";
 import { dateTime } from "../../lib/format";
+import { href } from "../../lib/router";
 
 function RecordDialog(record: AuditRecord) {
   return (
@@ -13,6 +14,7 @@ function RecordDialog(record: AuditRecord) {
           Time: record.stamp,
           Actor: record.actor,
           Source: record.source,
+          Program: record.program,
           Operation: record.operation,
           Environment: record.environment,
           Subject: record.subject,
@@ -24,7 +26,11 @@ function RecordDialog(record: AuditRecord) {
         }}
       />
       {record.detail && <code class="value">{record.detail}</code>}
-      <CloseButton />
+      <CloseButton>
+        <a class="button primary" href={href("audit/proofs", { record: record.seq })} onClick={closeDialog}>
+          Verify its proof
+        </a>
+      </CloseButton>
     </Dialog>
   );
 }

@@ -4,11 +4,12 @@ import { useViewer } from "../../api/session";
 import type { Alert, ApprovalItem, BreakGlassRequest, RotationStatus } from "../../api/types";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
-import { Badge, type Tone } from "../../components/Text";
+import { Badge, toneOf, type Tone } from "../../components/Text";
 import { count } from "../../lib/format";
 import { asError, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { approvalHref } from "../approvals/Inbox";
+import type { RouteStatus } from "../stores/types";
 
 interface Item {
   label: string;
@@ -48,6 +49,18 @@ async function rotations(environment: string): Promise<Item[]> {
   return troubled.length > 0 ? [{ label: "rotation", tone: "bad", text, href: href(`rotation/${environment}`) }] : [];
 }
 
+async function routes(environment: string): Promise<Item[]> {
+  const status = await get<{ routes: RouteStatus[] }>(api`/environments/${environment}/route-status`);
+  return status.routes
+    .filter(({ state }) => ["down", "drift", "failed", "failed-over"].includes(state))
+    .map(({ state, route }) => ({
+      label: state,
+      tone: toneOf(state),
+      text: `The route ${route.name} in ${environment} is not in sync`,
+      href: href(`stores/${environment}/${route.name}`),
+    }));
+}
+
 async function alerts(): Promise<Item[]> {
   const open = (await get<{ alerts: Alert[] }>("/alerts?open_only=true")).alerts.filter(({ severity }) => severity !== "note");
   const critical = open.filter(({ severity }) => severity === "critical").length;
@@ -58,7 +71,14 @@ async function alerts(): Promise<Item[]> {
 /** A source that fails is listed, so that an empty list means that nothing needs attention. */
 async function load({ environments, may }: Viewer): Promise<Item[]> {
   const listable = environments.filter(({ name }) => may("list", name));
-  const sources = [grants(), ...listable.map(({ name }) => rotations(name)), ...(may("alerts") ? [alerts()] : []), approvals()];
+  const governed = environments.filter(({ name }) => may("governance", name));
+  const sources = [
+    grants(),
+    ...listable.map(({ name }) => rotations(name)),
+    ...governed.map(({ name }) => routes(name)),
+    ...(may("alerts") ? [alerts()] : []),
+    approvals(),
+  ];
   const unknown = (error: unknown): Item[] => [
     { label: "not checked", tone: "plain", text: asError(error).message, href: href("cluster") },
   ];

@@ -1,7 +1,8 @@
 import { useState } from "preact/hooks";
-import { api, change, get, refresh } from "../../api/client";
+import { api, change, get } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { Pipeline } from "../../api/types";
+import { checkUnchanged } from "../../api/unchanged";
 import { FormDialog } from "../../components/Dialog";
 import { Checkbox, Field, type FormValues } from "../../components/Form";
 import { duration, parseDuration, splitList } from "../../lib/format";
@@ -67,15 +68,6 @@ function bodyOf(form: FormValues, saved?: Pipeline) {
   };
 }
 
-/** The API replaces a pipeline without asking, so the browser checks that it is the one that the user saw. */
-async function checkUnchanged(name: string, saved?: Pipeline): Promise<void> {
-  const current = (await get<{ pipelines: Pipeline[] }>("/pipelines")).pipelines.find((pipeline) => pipeline.name === name);
-  if (current?.updated_at === saved?.updated_at) return;
-  refresh();
-  if (!saved) throw new Error(`The pipeline ${name} exists. Edit it, or choose another name.`);
-  throw new Error(`Someone has changed or deleted ${name} since you opened it. Cancel to see the current pipelines.`);
-}
-
 /** Creates a pipeline, or edits `saved`. */
 export function PipelineDialog({ saved }: { saved?: Pipeline }) {
   const environments = [...new Set([...(saved ? [saved.environment] : []), ...useViewer().environments.map(({ name }) => name)])];
@@ -85,7 +77,7 @@ export function PipelineDialog({ saved }: { saved?: Pipeline }) {
   const field = (name: Parsed) => ({ name, initial: texts[name] });
   async function submit(form: FormValues) {
     const [name, body] = [saved?.name ?? form.text("name"), bodyOf(form, saved)];
-    await checkUnchanged(name, saved);
+    checkUnchanged("pipeline", name, (await get<{ pipelines: Pipeline[] }>("/pipelines")).pipelines, saved);
     await change("PUT", api`/pipelines/${name}`, body);
     return `${saved ? "Saved" : "Created"} the pipeline ${name}.`;
   }

@@ -10,6 +10,7 @@ import { shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { SecretRotation } from "../rotation/SecretRotation";
+import { CopyNotices, SecretCopies, useCopies } from "../stores/SecretCopies";
 import { Readers } from "./Readers";
 import { ValueCard } from "./ValueCard";
 import { Versions } from "./Versions";
@@ -21,7 +22,7 @@ interface Place {
   path: string;
 }
 
-const TABS = ["Value", "Versions", "Readers", "Rotation", "Access"];
+const TABS = ["Value", "Versions", "Readers", "Rotation", "Copies", "Access"];
 
 function MetadataDialog({ environment, secret }: { environment: string; secret: Secret }) {
   async function submit(form: FormValues) {
@@ -130,6 +131,8 @@ export function SecretPage({ environment, path, tab }: Place & { tab: string }) 
   const mayList = useViewer().may("list", environment);
   const history = useQuery<History>(mayList ? api`/environments/${environment}/history/${path}` : null);
   const secret = history.data?.secret;
+  const copies = useCopies(environment, path, secret !== undefined);
+  const isPulled = copies.data?.some(({ direction }) => direction === "pull");
   const folders = path.split("/").slice(0, -1);
   const crumbs = [environment, ...folders].map((name, depth): [string, string] => [
     name,
@@ -140,12 +143,14 @@ export function SecretPage({ environment, path, tab }: Place & { tab: string }) 
         .join(""),
     }),
   ]);
-  const verb = { versions: "secret history", readers: "secret readers", rotation: "rotate status" }[tab] ?? "secret get";
+  const verb =
+    { versions: "secret history", readers: "secret readers", rotation: "rotate status", copies: "route copies --prefix" }[tab] ??
+    "secret get";
   const command =
     tab === "access"
       ? shell`holdfast policy explain read ${environment} ${path}`
       : `holdfast ${verb} ${shell`${path} -e ${environment}`}`;
-  const actions = secret && (
+  const actions = secret && !isPulled && (
     <>
       {!secret.deleted && (
         <DialogButton label="Delete">
@@ -177,7 +182,16 @@ export function SecretPage({ environment, path, tab }: Place & { tab: string }) 
             current={tab}
             items={TABS.map((name) => [name, href(`secrets/${environment}/${path}`, { tab: name.toLowerCase() })])}
           />
-          <Loaded query={history}>{(data) => <Tab environment={environment} path={path} tab={tab} history={data} />}</Loaded>
+          {tab === "value" && <CopyNotices environment={environment} copies={copies.data} />}
+          <Loaded query={history}>
+            {(data) =>
+              tab === "copies" ? (
+                <SecretCopies environment={environment} query={copies} />
+              ) : (
+                <Tab environment={environment} path={path} tab={tab} history={data} />
+              )
+            }
+          </Loaded>
         </>
       ) : (
         <Requires capability="read" environment={environment}>

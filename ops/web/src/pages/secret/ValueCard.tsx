@@ -1,4 +1,5 @@
-import { readValue } from "../../api/client";
+import { useState } from "preact/hooks";
+import { readSecret, type Source } from "../../api/client";
 import type { Version } from "../../api/types";
 import { Mask } from "../../components/Dialog";
 import { Icon } from "../../components/Icon";
@@ -8,6 +9,7 @@ import { CopyButton, Time } from "../../components/Text";
 import { bytes } from "../../lib/format";
 import { REVEAL_MS, useAction, useRevealed } from "../../lib/hooks";
 import { asText, download, fieldsOf, isBinary, type Value } from "../../lib/values";
+import { SourceNotice } from "../stores/SecretCopies";
 
 function Revealed({ value, name }: { value: Value; name: string }) {
   if (isBinary(value)) {
@@ -40,7 +42,13 @@ function Revealed({ value, name }: { value: Value; name: string }) {
 export function ValueCard({ environment, path, version }: { environment: string; path: string; version?: Version }) {
   const [value, setValue] = useRevealed<Value>();
   const action = useAction();
-  const read = () => readValue(environment, path, version?.version ?? 0);
+  const [source, setSource] = useState<Source | undefined>(undefined);
+  async function read() {
+    const secret = await readSecret(environment, path, version?.version ?? 0);
+    // A user who may not list learns only from the read that a value is pulled.
+    if (!version) setSource(secret.source);
+    return secret.value;
+  }
   async function textToCopy() {
     let text: string | undefined;
     await action.run(async () => (text = asText(value ?? (await read()))));
@@ -74,6 +82,7 @@ export function ValueCard({ environment, path, version }: { environment: string;
     <Card title="Value" actions={actions}>
       <div class="stack tight">
         <Problem error={action.error} />
+        {source && <SourceNotice {...source} />}
         {value === undefined ? (
           <div class="value-row">
             <code class="value">

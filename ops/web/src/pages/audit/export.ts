@@ -1,0 +1,50 @@
+import { collect } from "../../api/client";
+import type { AuditRecord } from "../../api/types";
+import { csv } from "../../lib/csv";
+import { count, number } from "../../lib/format";
+import { queryString, type Parameters } from "../../lib/router";
+import { download } from "../../lib/values";
+
+const BATCH_SIZE = 1000;
+/** The file is built in the browser's memory. */
+const RECORDS_MAX = 100_000;
+const COLUMNS = [
+  "seq",
+  "stamp",
+  "actor",
+  "source",
+  "program",
+  "operation",
+  "environment",
+  "subject",
+  "version",
+  "outcome",
+  "reason",
+  "request_id",
+  "accessor",
+  "detail",
+] as const;
+
+/** Downloads every record that matches, oldest first, and returns a confirmation. A part is never passed off as the whole. */
+export async function exportRecords(filters: Parameters, format: "jsonl" | "csv"): Promise<string> {
+  const records: AuditRecord[] = [];
+  // Going backwards leaves out the records of the export's own requests.
+  for (let to_seq = 0; ;) {
+    const batch = await collect<AuditRecord>(`/audit/records${queryString({ ...filters, to_seq, limit: BATCH_SIZE })}`);
+    records.push(...batch);
+    if (records.length > RECORDS_MAX)
+      throw new Error(
+        `More than ${number(RECORDS_MAX)} records match. Choose a shorter period, or use holdfast audit query --format ${format}.`,
+      );
+    to_seq = (batch[BATCH_SIZE - 1]?.seq ?? 1) - 1;
+    if (to_seq === 0) break;
+  }
+  records.reverse();
+  download(
+    `audit-records.${format}`,
+    format === "csv"
+      ? csv([[...COLUMNS], ...records.map((record) => COLUMNS.map((column) => record[column] ?? ""))])
+      : records.map((record) => `${JSON.stringify(record)}\n`).join(""),
+  );
+  return `Exported ${count(records.length, "record")}.`;
+}
