@@ -7,18 +7,10 @@ with holdfast.Client() as client:
     password = client.get("db/password").reveal()
 """
 
-from ._audit_models import AuditKeys, AuditRetention, AuditStream, AuditSummary, Checkpoint
+from importlib import import_module
+from typing import TYPE_CHECKING
+
 from ._auth import CertificateLogin, JwtLogin, KubernetesLogin, Login, MachineLogin, PasswordLogin
-from ._break_glass_models import (
-    Approval,
-    BreakGlassProfile,
-    BreakGlassRequest,
-    Exposure,
-    Grant,
-    GrantAction,
-    IncidentReport,
-    PendingApproval,
-)
 from ._client import AsyncClient, Client
 from ._errors import (
     AccessDeniedError,
@@ -42,9 +34,45 @@ from ._models import (
     Version,
     Written,
 )
-from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
 from ._secret import Secret
-from ._store_models import PlannedCopy, Route, RoutePlan, RouteStatus, Store, StoreAccess, StoreCheck, StoreCopy, StoreProgress
+
+if TYPE_CHECKING:
+    from ._audit_models import AuditKeys, AuditRetention, AuditStream, AuditSummary, Checkpoint
+    from ._break_glass_models import (
+        Approval,
+        BreakGlassProfile,
+        BreakGlassRequest,
+        Exposure,
+        Grant,
+        GrantAction,
+        IncidentReport,
+        PendingApproval,
+    )
+    from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
+    from ._store_models import (
+        PlannedCopy,
+        Route,
+        RoutePlan,
+        RouteStatus,
+        Store,
+        StoreAccess,
+        StoreCheck,
+        StoreCopy,
+        StoreProgress,
+    )
+else:
+    # These models are loaded on first use, which keeps `import holdfast` fast.
+    _LAZY_MODULES = ("_audit_models", "_break_glass_models", "_pipeline_models", "_store_models")
+
+    def __getattr__(name: str) -> object:
+        for module in _LAZY_MODULES if name in __all__ else ():
+            if name in (members := vars(import_module(f".{module}", __name__))):
+                return globals().setdefault(name, members[name])
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})
+
 
 __all__ = [
     "AccessDeniedError",

@@ -5,25 +5,28 @@ import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
-from ._api.audit import AsyncAudit
-from ._api.audit_streams import AsyncAuditStreams
-from ._api.backups import AsyncBackups
-from ._api.break_glass import AsyncBreakGlass
-from ._api.pipelines import AsyncPipelines
-from ._api.rotation import AsyncRotation
-from ._api.routes import AsyncRoutes
 from ._api.secrets import Secrets
-from ._api.stores import AsyncStores
 from ._auth import Login
 from ._errors import misconfigured
-from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_context, blocking_iterator
+from ._forward import Wrapper, async_iterator, awaitable, blocking, blocking_iterator
 from ._runtime import Runtime, run_blocking
 from ._secret import Secret
 from ._settings import File, Settings, discover, parse_addresses
 from ._transport import Transport
 from ._wire import Duration, seconds
+
+if TYPE_CHECKING:
+    from ._api.audit import AsyncAudit
+    from ._api.audit_streams import AsyncAuditStreams
+    from ._api.backups import AsyncBackups
+    from ._api.break_glass import AsyncBreakGlass
+    from ._api.pipelines import AsyncPipelines
+    from ._api.rotation import AsyncRotation
+    from ._api.routes import AsyncRoutes
+    from ._api.stores import AsyncStores
+    from ._areas import Audit, AuditStreams, Backups, BreakGlass, Pipelines, Rotation, Routes, Stores
 
 _Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
@@ -117,115 +120,6 @@ class _BaseClient(Wrapper[Secrets], ABC):
         return f"<{type(self).__name__} {','.join(self._settings.addresses)} environment={self._settings.environment}>"
 
 
-class Rotation(Wrapper[AsyncRotation]):
-    """`Client.rotation`."""
-
-    schedule = blocking(AsyncRotation.schedule)
-    unschedule = blocking(AsyncRotation.unschedule)
-    status = blocking(AsyncRotation.status)
-    rotate = blocking(AsyncRotation.rotate)
-
-
-class Audit(Wrapper[AsyncAudit]):
-    """`Client.audit`."""
-
-    query = blocking(AsyncAudit.query)
-    totals = blocking(AsyncAudit.totals)
-    summary = blocking(AsyncAudit.summary)
-    checkpoint = blocking(AsyncAudit.checkpoint)
-    latest_checkpoint = blocking(AsyncAudit.latest_checkpoint)
-    keys = blocking(AsyncAudit.keys)
-    prove = blocking(AsyncAudit.prove)
-    prove_consistency = blocking(AsyncAudit.prove_consistency)
-    retention = blocking(AsyncAudit.retention)
-    set_retention = blocking(AsyncAudit.set_retention)
-
-
-class AuditStreams(Wrapper[AsyncAuditStreams]):
-    """`Client.audit_streams`."""
-
-    put = blocking(AsyncAuditStreams.put)
-    list = blocking(AsyncAuditStreams.list)
-    delete = blocking(AsyncAuditStreams.delete)
-
-
-class Stores(Wrapper[AsyncStores]):
-    """`Client.stores`."""
-
-    put = blocking(AsyncStores.put)
-    list = blocking(AsyncStores.list)
-    check = blocking(AsyncStores.check)
-    delete = blocking(AsyncStores.delete)
-
-
-class Routes(Wrapper[AsyncRoutes]):
-    """`Client.routes`."""
-
-    put = blocking(AsyncRoutes.put)
-    plan = blocking(AsyncRoutes.plan)
-    list = blocking(AsyncRoutes.list)
-    status = blocking(AsyncRoutes.status)
-    check = blocking(AsyncRoutes.check)
-    pause = blocking(AsyncRoutes.pause)
-    resume = blocking(AsyncRoutes.resume)
-    delete = blocking(AsyncRoutes.delete)
-    copies = blocking(AsyncRoutes.copies)
-    wait = blocking(AsyncRoutes.wait)
-    resolve = blocking(AsyncRoutes.resolve)
-    rotate = blocking(AsyncRoutes.rotate)
-    schedule_rotation = blocking(AsyncRoutes.schedule_rotation)
-
-
-class Backups(Wrapper[AsyncBackups]):
-    """`Client.backups`."""
-
-    create = blocking(AsyncBackups.create)
-    list = blocking(AsyncBackups.list)
-    set_name = blocking(AsyncBackups.set_name)
-    remove_name = blocking(AsyncBackups.remove_name)
-    named = blocking(AsyncBackups.named)
-    restore = blocking(AsyncBackups.restore)
-    prune = blocking(AsyncBackups.prune)
-
-
-class BreakGlass(Wrapper[AsyncBreakGlass]):
-    """`Client.break_glass`."""
-
-    request = blocking(AsyncBreakGlass.request)
-    wait = blocking(AsyncBreakGlass.wait)
-    activate = blocking(AsyncBreakGlass.activate)
-    approve = blocking(AsyncBreakGlass.approve)
-    deny = blocking(AsyncBreakGlass.deny)
-    withdraw = blocking(AsyncBreakGlass.withdraw)
-    end = blocking(AsyncBreakGlass.end)
-    review = blocking(AsyncBreakGlass.review)
-    get = blocking(AsyncBreakGlass.get)
-    list = blocking(AsyncBreakGlass.list)
-    report = blocking(AsyncBreakGlass.report)
-    inbox = blocking(AsyncBreakGlass.inbox)
-    put_profile = blocking(AsyncBreakGlass.put_profile)
-    profiles = blocking(AsyncBreakGlass.profiles)
-    delete_profile = blocking(AsyncBreakGlass.delete_profile)
-
-
-_Pipelines = AsyncPipelines["Client"]
-
-
-class Pipelines(Wrapper[_Pipelines]):
-    """`Client.pipelines`."""
-
-    put = blocking(_Pipelines.put)
-    list = blocking(_Pipelines.list)
-    delete = blocking(_Pipelines.delete)
-    run = blocking_context(_Pipelines.run)
-    begin = blocking(_Pipelines.begin)
-    end = blocking(_Pipelines.end)
-    release = blocking(_Pipelines.release)
-    record_deployment = blocking(_Pipelines.record_deployment)
-    runs = blocking(_Pipelines.runs)
-    get_run = blocking(_Pipelines.get_run)
-
-
 class Client(_BaseClient):
     """A client for one environment of a cluster. Share one among threads; it also keeps working after `fork`.
 
@@ -251,35 +145,59 @@ class Client(_BaseClient):
     watch = blocking_iterator(Secrets.watch)
 
     @property
-    def rotation(self) -> Rotation:
+    def rotation(self) -> "Rotation":
+        from ._api.rotation import AsyncRotation
+        from ._areas import Rotation
+
         return Rotation(AsyncRotation(self._api))
 
     @property
-    def audit(self) -> Audit:
+    def audit(self) -> "Audit":
+        from ._api.audit import AsyncAudit
+        from ._areas import Audit
+
         return Audit(AsyncAudit(self._api.transport))
 
     @property
-    def backups(self) -> Backups:
+    def backups(self) -> "Backups":
+        from ._api.backups import AsyncBackups
+        from ._areas import Backups
+
         return Backups(AsyncBackups(self._api))
 
     @property
-    def break_glass(self) -> BreakGlass:
+    def break_glass(self) -> "BreakGlass":
+        from ._api.break_glass import AsyncBreakGlass
+        from ._areas import BreakGlass
+
         return BreakGlass(AsyncBreakGlass(self._api.transport))
 
     @property
-    def pipelines(self) -> Pipelines:
-        return Pipelines(_Pipelines(self._api.transport, self._for_run))
+    def pipelines(self) -> "Pipelines":
+        from ._api.pipelines import AsyncPipelines
+        from ._areas import Pipelines
+
+        return Pipelines(AsyncPipelines(self._api.transport, self._for_run))
 
     @property
-    def audit_streams(self) -> AuditStreams:
+    def audit_streams(self) -> "AuditStreams":
+        from ._api.audit_streams import AsyncAuditStreams
+        from ._areas import AuditStreams
+
         return AuditStreams(AsyncAuditStreams(self._api.transport))
 
     @property
-    def stores(self) -> Stores:
+    def stores(self) -> "Stores":
+        from ._api.stores import AsyncStores
+        from ._areas import Stores
+
         return Stores(AsyncStores(self._api.transport))
 
     @property
-    def routes(self) -> Routes:
+    def routes(self) -> "Routes":
+        from ._api.routes import AsyncRoutes
+        from ._areas import Routes
+
         return Routes(AsyncRoutes(self._api))
 
     def close(self) -> None:
@@ -324,35 +242,51 @@ class AsyncClient(_BaseClient):
     watch = async_iterator(Secrets.watch)
 
     @property
-    def rotation(self) -> AsyncRotation:
+    def rotation(self) -> "AsyncRotation":
+        from ._api.rotation import AsyncRotation
+
         return AsyncRotation(self._api)
 
     @property
-    def audit(self) -> AsyncAudit:
+    def audit(self) -> "AsyncAudit":
+        from ._api.audit import AsyncAudit
+
         return AsyncAudit(self._api.transport)
 
     @property
-    def backups(self) -> AsyncBackups:
+    def backups(self) -> "AsyncBackups":
+        from ._api.backups import AsyncBackups
+
         return AsyncBackups(self._api)
 
     @property
-    def break_glass(self) -> AsyncBreakGlass:
+    def break_glass(self) -> "AsyncBreakGlass":
+        from ._api.break_glass import AsyncBreakGlass
+
         return AsyncBreakGlass(self._api.transport)
 
     @property
     def pipelines(self) -> "AsyncPipelines[AsyncClient]":
+        from ._api.pipelines import AsyncPipelines
+
         return AsyncPipelines(self._api.transport, self._for_run)
 
     @property
-    def audit_streams(self) -> AsyncAuditStreams:
+    def audit_streams(self) -> "AsyncAuditStreams":
+        from ._api.audit_streams import AsyncAuditStreams
+
         return AsyncAuditStreams(self._api.transport)
 
     @property
-    def stores(self) -> AsyncStores:
+    def stores(self) -> "AsyncStores":
+        from ._api.stores import AsyncStores
+
         return AsyncStores(self._api.transport)
 
     @property
-    def routes(self) -> AsyncRoutes:
+    def routes(self) -> "AsyncRoutes":
+        from ._api.routes import AsyncRoutes
+
         return AsyncRoutes(self._api)
 
     async def close(self) -> None:
