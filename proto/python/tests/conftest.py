@@ -102,9 +102,9 @@ class OnLoop:
 
     def __getattr__(self, name):
         member = getattr(self._target, name)
-        if name in ("rotation", "audit", "backups", "break_glass", "pipelines", "audit_streams", "stores", "routes"):
+        if type(member).__module__.startswith("holdfast._api."):
             return OnLoop(member, self._loop)
-        if name == "run":
+        if name == "run" and not inspect.iscoroutinefunction(member):
             return lambda *args, **kwargs: self._job(member(*args, **kwargs))
         if name == "watch":
             return lambda *args, **kwargs: self._iterate(member(*args, **kwargs))

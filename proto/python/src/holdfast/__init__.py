@@ -49,6 +49,19 @@ if TYPE_CHECKING:
         PendingApproval,
     )
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
+    from ._posture_models import (
+        AccessReview,
+        ExpiryStatus,
+        Finding,
+        FindingCounts,
+        PdcaCycle,
+        PdcaMeasurement,
+        PdcaTask,
+        PlannedMaintenance,
+        PolicyProposal,
+        PostureReport,
+    )
+    from ._protection_models import DetectionRule, Measure
     from ._store_models import (
         PlannedCopy,
         Route,
@@ -62,7 +75,14 @@ if TYPE_CHECKING:
     )
 else:
     # These models are loaded on first use, which keeps `import holdfast` fast.
-    _LAZY_MODULES = ("_audit_models", "_break_glass_models", "_pipeline_models", "_store_models")
+    _LAZY_MODULES = (
+        "_audit_models",
+        "_break_glass_models",
+        "_pipeline_models",
+        "_posture_models",
+        "_protection_models",
+        "_store_models",
+    )
 
     def __getattr__(name: str) -> object:
         for module in _LAZY_MODULES if name in __all__ else ():
@@ -76,6 +96,7 @@ else:
 
 __all__ = [
     "AccessDeniedError",
+    "AccessReview",
     "Approval",
     "AsyncClient",
     "AuditKeys",
@@ -92,8 +113,12 @@ __all__ = [
     "Checkpoint",
     "Client",
     "Deployment",
+    "DetectionRule",
     "EnvironmentViolationError",
+    "ExpiryStatus",
     "Exposure",
+    "Finding",
+    "FindingCounts",
     "Grant",
     "GrantAction",
     "Health",
@@ -103,13 +128,20 @@ __all__ = [
     "KubernetesLogin",
     "Login",
     "MachineLogin",
+    "Measure",
     "OpenedRun",
     "PasswordLogin",
+    "PdcaCycle",
+    "PdcaMeasurement",
+    "PdcaTask",
     "PendingApproval",
     "Pipeline",
     "PipelineJob",
     "PipelineRun",
     "PlannedCopy",
+    "PlannedMaintenance",
+    "PolicyProposal",
+    "PostureReport",
     "Restored",
     "RotationFailedError",
     "RotationStatus",

@@ -10,7 +10,10 @@ from ._api.audit import AsyncAudit
 from ._api.audit_streams import AsyncAuditStreams
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
+from ._api.pdca import AsyncPdca
 from ._api.pipelines import AsyncPipelines
+from ._api.posture import AsyncPosture
+from ._api.protection import AsyncProtection
 from ._api.rotation import AsyncRotation
 from ._api.routes import AsyncRoutes
 from ._api.stores import AsyncStores
@@ -77,6 +80,43 @@ class Routes(Wrapper[AsyncRoutes]):
     resolve = blocking(AsyncRoutes.resolve)
     rotate = blocking(AsyncRoutes.rotate)
     schedule_rotation = blocking(AsyncRoutes.schedule_rotation)
+
+
+class Protection(Wrapper[AsyncProtection]):
+    """`Client.protection`."""
+
+    measures = blocking(AsyncProtection.measures)
+    lift = blocking(AsyncProtection.lift)
+    rules = blocking(AsyncProtection.rules)
+    set_rule = blocking(AsyncProtection.set_rule)
+    silence = blocking(AsyncProtection.silence)
+    unsilence = blocking(AsyncProtection.unsilence)
+    add_canary = blocking(AsyncProtection.add_canary)
+    remove_canary = blocking(AsyncProtection.remove_canary)
+    canaries = blocking(AsyncProtection.canaries)
+
+
+class Posture(Wrapper[AsyncPosture]):
+    """`Client.posture`."""
+
+    report = blocking(AsyncPosture.report)
+    review_access = blocking(AsyncPosture.review_access)
+    expiry = blocking(AsyncPosture.expiry)
+    maintenance = blocking(AsyncPosture.maintenance)
+    announce_maintenance = blocking(AsyncPosture.announce_maintenance)
+    cancel_maintenance = blocking(AsyncPosture.cancel_maintenance)
+
+
+class Pdca(Wrapper[AsyncPdca]):
+    """`Client.pdca`."""
+
+    run = blocking(AsyncPdca.run)
+    plan = blocking(AsyncPdca.plan)
+    do = blocking(AsyncPdca.do)
+    check = blocking(AsyncPdca.check)
+    act = blocking(AsyncPdca.act)
+    get = blocking(AsyncPdca.get)
+    list = blocking(AsyncPdca.list)
 
 
 class Backups(Wrapper[AsyncBackups]):

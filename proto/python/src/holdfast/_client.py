@@ -22,11 +22,14 @@ if TYPE_CHECKING:
     from ._api.audit_streams import AsyncAuditStreams
     from ._api.backups import AsyncBackups
     from ._api.break_glass import AsyncBreakGlass
+    from ._api.pdca import AsyncPdca
     from ._api.pipelines import AsyncPipelines
+    from ._api.posture import AsyncPosture
+    from ._api.protection import AsyncProtection
     from ._api.rotation import AsyncRotation
     from ._api.routes import AsyncRoutes
     from ._api.stores import AsyncStores
-    from ._areas import Audit, AuditStreams, Backups, BreakGlass, Pipelines, Rotation, Routes, Stores
+    from ._areas import Audit, AuditStreams, Backups, BreakGlass, Pdca, Pipelines, Posture, Protection, Rotation, Routes, Stores
 
 _Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
@@ -200,6 +203,27 @@ class Client(_BaseClient):
 
         return Routes(AsyncRoutes(self._api))
 
+    @property
+    def protection(self) -> "Protection":
+        from ._api.protection import AsyncProtection
+        from ._areas import Protection
+
+        return Protection(AsyncProtection(self._api.transport))
+
+    @property
+    def posture(self) -> "Posture":
+        from ._api.posture import AsyncPosture
+        from ._areas import Posture
+
+        return Posture(AsyncPosture(self._api.transport))
+
+    @property
+    def pdca(self) -> "Pdca":
+        from ._api.pdca import AsyncPdca
+        from ._areas import Pdca
+
+        return Pdca(AsyncPdca(self._api.transport))
+
     def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""
         run_blocking(self._close())
@@ -288,6 +312,24 @@ class AsyncClient(_BaseClient):
         from ._api.routes import AsyncRoutes
 
         return AsyncRoutes(self._api)
+
+    @property
+    def protection(self) -> "AsyncProtection":
+        from ._api.protection import AsyncProtection
+
+        return AsyncProtection(self._api.transport)
+
+    @property
+    def posture(self) -> "AsyncPosture":
+        from ._api.posture import AsyncPosture
+
+        return AsyncPosture(self._api.transport)
+
+    @property
+    def pdca(self) -> "AsyncPdca":
+        from ._api.pdca import AsyncPdca
+
+        return AsyncPdca(self._api.transport)
 
     async def close(self) -> None:
         """Empties the cache, and ends watches, background work and connections."""

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any, TypeAlias
 from urllib.parse import quote, urlencode
@@ -74,3 +74,9 @@ def query(parameters: Mapping[str, Any]) -> str:
 
 def body(members: Mapping[str, Any]) -> bytes:
     return json.dumps(present(members), allow_nan=False, separators=(",", ":")).encode()
+
+
+def strings(items: Iterable[str], name: str) -> list[str]:
+    if isinstance(items, str):
+        raise TypeError(f"{name} takes a list of strings, not one string")
+    return list(items)

@@ -38,7 +38,7 @@ class Secrets:
 
     async def get_many(self, paths: Iterable[str]) -> dict[str, Secret]:
         """Reads secrets from the cluster, 256 in each request. Raises the error of the first one that cannot be read."""
-        wanted = _strings(paths, "paths")
+        wanted = _wire.strings(paths, "paths")
         secrets: dict[str, Secret] = {}
         for start in range(0, len(wanted), _BATCH_MAX):
             batch = wanted[start : start + _BATCH_MAX]
@@ -86,7 +86,7 @@ class Secrets:
         self, path: str, fields: Mapping[str, Any] | None = None, *, remove: Iterable[str] = (), if_version: int | None = None
     ) -> Written:
         """Sets and removes fields of a structured secret, as a new version."""
-        body = {"set": dict(fields or {}), "remove": _strings(remove, "remove"), "expect": _expect(if_version, False)}
+        body = {"set": dict(fields or {}), "remove": _wire.strings(remove, "remove"), "expect": _expect(if_version, False)}
         return parse(Written, await self._change("PATCH", "secrets", path, body))
 
     async def rollback(self, path: str, version: int) -> Written:
@@ -132,7 +132,7 @@ class Secrets:
         self, prefix: str = "", *, tags: Iterable[str] = (), owner: str | None = None, type: str | None = None
     ) -> builtins.list[SecretInfo]:
         """All secrets below a folder, at any depth, that match the filters."""
-        filters = _wire.present({"tags": _strings(tags, "tags") or None, "owner": owner, "type": type})
+        filters = _wire.present({"tags": _wire.strings(tags, "tags") or None, "owner": owner, "type": type})
         route = self.transport.route("search" if filters else "secrets")
         entries = await self.transport.pages(route, {"prefix": prefix, **(filters or {"recursive": True})}, "entries")
         return [parse(SecretInfo, entry["secret"]) for entry in entries]
@@ -214,14 +214,8 @@ def _metadata(
             "description": description,
             "owner": owner,
             "type": kind,
-            "tags": None if tags is None else _strings(tags, "tags"),
+            "tags": None if tags is None else _wire.strings(tags, "tags"),
             "custom": None if custom is None else dict(custom),
             "ttl_ms": _wire.milliseconds(ttl),
         }
     )
-
-
-def _strings(items: Iterable[str], name: str) -> list[str]:
-    if isinstance(items, str):
-        raise TypeError(f"{name} takes a list of strings, not one string")
-    return list(items)

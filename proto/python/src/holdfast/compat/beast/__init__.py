@@ -29,6 +29,7 @@ from .models import (
     SecretResponse,
     UpdateRequest,
 )
+from .pdca import SecretsPDCAParticipant
 
 __all__ = [
     "AccessContext",
@@ -58,5 +59,6 @@ __all__ = [
     "SecretResponse",
     "SecretsManagementError",
     "SecretsManager",
+    "SecretsPDCAParticipant",
     "UpdateRequest",
 ]
