@@ -23,6 +23,12 @@ import { Entrance } from "./pages/login/Entrance";
 import { Overview } from "./pages/overview/Overview";
 import { Pipelines } from "./pages/pipelines/Pipelines";
 import { RunPage } from "./pages/pipelines/Run";
+import { AccessReview } from "./pages/posture/AccessReview";
+import { CyclePage } from "./pages/posture/Cycle";
+import { Cycles } from "./pages/posture/Cycles";
+import { Expiry } from "./pages/posture/Expiry";
+import { Findings } from "./pages/posture/Findings";
+import { Protection } from "./pages/protection/Protection";
 import { RotationPage } from "./pages/rotation/Rotation";
 import { SecretPage } from "./pages/secret/Secret";
 import { Compare } from "./pages/secrets/Compare";
@@ -65,6 +71,12 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
       return second === "streams" ? <Streams /> : <Audit filters={query} />;
     case "alerts":
       return <Alerts />;
+    case "protection":
+      return <Protection tab={second ?? "measures"} />;
+    case "posture":
+      if (second === "pdca") return name ? <CyclePage id={name} /> : <Cycles />;
+      if (second === "review") return <AccessReview />;
+      return second === "expiry" ? <Expiry /> : <Findings query={query} />;
     case "cluster":
       return <Cluster />;
     case "snapshots":

@@ -10,5 +10,7 @@ import "./suites/operations.js";
 import "./suites/pipelines.js";
 import "./suites/stores.js";
 import "./suites/audit.js";
+import "./suites/protection.js";
+import "./suites/posture.js";
 import "./suites/speed.js";
 import "./suites/three-nodes.js";

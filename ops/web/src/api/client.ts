@@ -113,9 +113,9 @@ export async function readSecret(environment: string, path: string, version: num
 export const readValue = async (environment: string, path: string, version: number): Promise<Value> =>
   (await readSecret(environment, path, version)).value;
 
-/** Reads a stream of JSON lines, in batches as they arrive. */
-export async function stream<T>(path: string, onBatch: (items: T[]) => void, signal?: AbortSignal): Promise<void> {
-  const response = await request("GET", `/api/v1${path}`, { signal });
+/** Reads a stream of JSON lines, in batches as they arrive. With a body, the request is a POST. */
+export async function stream<T>(path: string, onBatch: (items: T[]) => void, signal?: AbortSignal, body?: object): Promise<void> {
+  const response = await request(body ? "POST" : "GET", `/api/v1${path}`, { signal, body });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
@@ -128,8 +128,8 @@ export async function stream<T>(path: string, onBatch: (items: T[]) => void, sig
   }
 }
 
-export async function collect<T>(path: string): Promise<T[]> {
+export async function collect<T>(path: string, body?: object): Promise<T[]> {
   const all: T[] = [];
-  await stream<T>(path, (items) => all.push(...items));
+  await stream<T>(path, (items) => all.push(...items), undefined, body);
   return all;
 }

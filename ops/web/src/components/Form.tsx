@@ -11,6 +11,7 @@ export function formValues(form: HTMLFormElement) {
     text: (name: string) => raw(name).trim(),
     list: (name: string) => splitList(raw(name)),
     duration: (name: string) => parseDuration(raw(name)),
+    all: (name: string) => data.getAll(name).map(String),
     has: (name: string) => data.has(name),
     file(name: string) {
       const file = data.get(name);
@@ -106,6 +107,31 @@ export function Checkbox({
       <input type="checkbox" name={name} checked={checked} onChange={(event) => onChange?.(event.currentTarget.checked)} />
       {children}
     </label>
+  );
+}
+
+/** Any number of choices, which `FormValues.all` returns. */
+export function Checkboxes({
+  label,
+  name,
+  options,
+  initial,
+}: {
+  label: string;
+  name: string;
+  options: string[];
+  initial: string[];
+}) {
+  return (
+    <fieldset>
+      <legend>{label}</legend>
+      {options.map((option) => (
+        <label class="checkbox" key={option}>
+          <input type="checkbox" name={name} value={option} defaultChecked={initial.includes(option)} />
+          {option}
+        </label>
+      ))}
+    </fieldset>
   );
 }
 

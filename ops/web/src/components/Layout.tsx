@@ -1,7 +1,7 @@
 // The frame of a page and its blocks.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
-import { isProduction } from "../lib/format";
+import { isProduction, number } from "../lib/format";
 import { Icon, type IconName } from "./Icon";
 import { Command, type Tone } from "./Text";
 
@@ -110,6 +110,20 @@ export function Notice({ tone, title, children }: { tone: Tone; title: string; c
     <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
       <strong>{title}</strong>
       {children}
+    </div>
+  );
+}
+
+/** A row of large numbers. */
+export function Tiles({ items }: { items: Record<string, number> }) {
+  return (
+    <div class="tiles">
+      {Object.entries(items).map(([name, amount]) => (
+        <p class="tile" key={name}>
+          <span>{name}</span>
+          <strong>{number(amount)}</strong>
+        </p>
+      ))}
     </div>
   );
 }

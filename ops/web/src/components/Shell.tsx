@@ -31,6 +31,8 @@ const NAVIGATION: [group: string, [label: string, page: string, icon: IconName][
       ["Access", "access", "access"],
       ["Audit log", "audit", "audit"],
       ["Alerts", "alerts", "bell"],
+      ["Protection", "protection", "radar"],
+      ["Posture", "posture", "gauge"],
     ],
   ],
   [

@@ -27,6 +27,7 @@ const TONES: [Tone, string[]][] = [
       "verified",
       "synced",
       "in-sync",
+      "fixed",
     ],
   ],
   [
@@ -50,6 +51,7 @@ const TONES: [Tone, string[]][] = [
       "drift",
       "failed-over",
       "stale",
+      "undone",
     ],
   ],
   [
@@ -69,7 +71,7 @@ const TONES: [Tone, string[]][] = [
       "down",
     ],
   ],
-  ["info", ["leader", "running", "grace", "rotating", "current", "verifying", "syncing", "resolving", "removing"]],
+  ["info", ["leader", "running", "grace", "rotating", "current", "verifying", "syncing", "resolving", "removing", "planned"]],
 ];
 
 export const toneOf = (state: string): Tone => TONES.find(([, states]) => states.includes(state))?.[0] ?? "plain";

@@ -50,7 +50,23 @@ async function audit(cluster) {
   return [["audit-proof", `audit/proofs?record=${index}`]];
 }
 
+async function protection(cluster) {
+  await cluster.put("development", "backups/root-key", random());
+  await cluster.api("PUT /environments/development/canaries/backups/root-key", {});
+  await cluster.api("PATCH /detection/rules/canary", { actions: ["suspend"] });
+  await cluster.api("GET /environments/development/secrets/backups/root-key", undefined, {
+    token: cluster.tokens.get("developer"),
+  });
+  await eventually(async () => (await cluster.api("GET /protection/measures")).measures.length > 0);
+  const { id } = await cluster.api("POST /pdca/cycles", {});
+  for (const phase of ["do", "check", "act"]) await cluster.api(`POST /pdca/cycles/${id}/${phase}`, {});
+  return [
+    ["cycle", `posture/pdca/${id}`],
+    ["proposal", "posture/review", "Review the proposal for developer"],
+  ];
+}
+
 /** Returns the views that only this data has. The stores end with this process. */
 export async function addExamples(cluster) {
-  return [...(await pipelines(cluster)), ...(await stores(cluster)), ...(await audit(cluster))];
+  return [...(await pipelines(cluster)), ...(await stores(cluster)), ...(await audit(cluster)), ...(await protection(cluster))];
 }

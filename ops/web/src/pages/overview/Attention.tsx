@@ -5,10 +5,11 @@ import type { Alert, ApprovalItem, BreakGlassRequest, RotationStatus } from "../
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Badge, toneOf, type Tone } from "../../components/Text";
-import { count } from "../../lib/format";
+import { count, dateTime } from "../../lib/format";
 import { asError, useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { approvalHref } from "../approvals/Inbox";
+import { describeMeasure, type Measure } from "../protection/Measures";
 import type { RouteStatus } from "../stores/types";
 
 interface Item {
@@ -61,6 +62,26 @@ async function routes(environment: string): Promise<Item[]> {
     }));
 }
 
+async function measures(): Promise<Item[]> {
+  const active = (await get<{ measures: Measure[] }>("/protection/measures")).measures;
+  return active.map((measure) => ({
+    label: "protection",
+    tone: "bad",
+    text: describeMeasure(measure),
+    href: href("protection"),
+  }));
+}
+
+async function maintenance(): Promise<Item[]> {
+  const { windows } = await get<{ windows: { text: string; starts_at: string; ends_at: string }[] }>("/maintenance");
+  return windows.map(({ text, starts_at, ends_at }) => ({
+    label: "maintenance",
+    tone: "info",
+    text: `${text} (${dateTime(starts_at)} to ${dateTime(ends_at)})`,
+    href: href("cluster"),
+  }));
+}
+
 async function alerts(): Promise<Item[]> {
   const open = (await get<{ alerts: Alert[] }>("/alerts?open_only=true")).alerts.filter(({ severity }) => severity !== "note");
   const critical = open.filter(({ severity }) => severity === "critical").length;
@@ -74,6 +95,8 @@ async function load({ environments, may }: Viewer): Promise<Item[]> {
   const governed = environments.filter(({ name }) => may("governance", name));
   const sources = [
     grants(),
+    ...(may("alerts") ? [measures()] : []),
+    maintenance(),
     ...listable.map(({ name }) => rotations(name)),
     ...governed.map(({ name }) => routes(name)),
     ...(may("alerts") ? [alerts()] : []),

@@ -1,0 +1,153 @@
+import { useState } from "preact/hooks";
+import { api, change, get, refresh } from "../../api/client";
+import type { Policy, Rule } from "../../api/types";
+import { DialogButton, FormDialog } from "../../components/Dialog";
+import { Choice } from "../../components/Form";
+import { Card, Empty, Notice } from "../../components/Layout";
+import { Loaded, Requires } from "../../components/Problem";
+import { Table } from "../../components/Table";
+import { count, dateTime, number, parseDuration } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
+import { href } from "../../lib/router";
+import { PolicyImpact } from "../access/PolicyTest";
+import { PosturePage } from "./PosturePage";
+
+interface Proposal {
+  policy: string;
+  version: number;
+  current_rules: Rule[];
+  proposed_rules: Rule[];
+  holders: number;
+  warnings: string[];
+}
+interface Review {
+  principals: { principal: string; requests: number; unused: { policy: string; rule: Rule }[] }[];
+  proposals: Proposal[];
+  omitted: number;
+  counted_from?: string;
+}
+
+const PERIODS = ["7d", "30d", "90d", "365d"] as const;
+
+function RuleLines({ rules }: { rules: Rule[] }) {
+  if (rules.length === 0) return <span class="muted">no rules</span>;
+  return (
+    <>
+      {rules.map(({ deny, environment, path, capabilities }, index) => (
+        <small key={index}>
+          {deny && "deny "}
+          {capabilities.join(", ")} <span class="muted">on</span> <code>{`${environment}:${path}`}</code>
+        </small>
+      ))}
+    </>
+  );
+}
+
+function ProposalDialog({ policy, version, proposed_rules: rules, holders, warnings }: Proposal) {
+  async function submit() {
+    // The API has no conditional write for policies, so this narrows the race but does not close it.
+    if ((await get<Policy>(api`/policies/${policy}`)).version !== version) {
+      refresh();
+      throw new Error(`Someone has changed ${policy} since this review. Cancel to see a new proposal.`);
+    }
+    await change("PUT", api`/policies/${policy}`, { rules });
+    return `Saved the smaller policy ${policy}.`;
+  }
+  return (
+    <FormDialog title={`Shrink the policy ${policy}?`} submit="Save the smaller policy" isDangerous onSubmit={submit}>
+      <p>
+        This applies at once to its {count(holders, "holder")}. What they do only rarely, such as in an incident, may be denied
+        afterwards.
+      </p>
+      {warnings.map((warning) => (
+        <Notice key={warning} tone="warn" title={warning} />
+      ))}
+      <div>
+        <RuleLines rules={rules} />
+      </div>
+      <PolicyImpact name={policy} rules={rules} />
+    </FormDialog>
+  );
+}
+
+function Proposals({ proposals }: Review) {
+  return (
+    <Card title="Smaller policies">
+      <Table
+        label="Proposed policies"
+        rows={proposals}
+        rowKey={({ policy }) => policy}
+        empty={<Empty icon="check" title="No policy can be smaller" />}
+        columns={{
+          Policy: ({ policy, holders }) => (
+            <>
+              <a href={href(`access/policies/${policy}`)}>{policy}</a>
+              <small class="muted">{count(holders, "holder")}</small>
+            </>
+          ),
+          Now: ({ current_rules }) => <RuleLines rules={current_rules} />,
+          Proposed: ({ proposed_rules }) => <RuleLines rules={proposed_rules} />,
+          Actions: (proposal) =>
+            proposal.proposed_rules.length > 0 && (
+              <DialogButton label="Review" about={`the proposal for ${proposal.policy}`}>
+                <ProposalDialog {...proposal} />
+              </DialogButton>
+            ),
+        }}
+      />
+    </Card>
+  );
+}
+
+function Principals({ principals, omitted }: Review) {
+  return (
+    <Card title="Unused permissions">
+      <Table
+        label="Unused permissions of each principal"
+        rows={principals}
+        rowKey={({ principal }) => principal}
+        empty={<p class="muted">No principal holds a policy that can be reviewed.</p>}
+        columns={{
+          Principal: ({ principal }) => <strong>{principal}</strong>,
+          Requests: ({ principal, requests }) => (
+            <a href={href("audit", { actor: principal })} aria-label={`${count(requests, "request")} of ${principal}`}>
+              {count(requests, "request")}
+            </a>
+          ),
+          "Not used": ({ unused }) =>
+            unused.length > 0 ? <RuleLines rules={unused.map(({ rule }) => rule)} /> : <span class="muted">nothing</span>,
+        }}
+      />
+      {omitted > 0 && <p class="muted footnote">{number(omitted)} more principals and proposals are not listed.</p>}
+    </Card>
+  );
+}
+
+function Contents({ period }: { period: string }) {
+  const query = useQuery<Review>(`/posture/access-review?within_ms=${parseDuration(period)}`);
+  return (
+    <Loaded query={query}>
+      {(review) => (
+        <>
+          {review.counted_from && <p class="muted">Based on the requests since {dateTime(review.counted_from)}.</p>}
+          <Proposals {...review} />
+          <Principals {...review} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function AccessReview() {
+  const [period, setPeriod] = useState<(typeof PERIODS)[number]>("90d");
+  return (
+    <PosturePage tab="access review" command={`holdfast policy review --within ${period}`}>
+      <Requires capability="audit">
+        <Requires capability="policies">
+          <Choice label="Period" options={PERIODS} value={period} onChange={setPeriod} />
+          <Contents period={period} />
+        </Requires>
+      </Requires>
+    </PosturePage>
+  );
+}
