@@ -1,6 +1,7 @@
 import hashlib
 import json
 import subprocess
+import sys
 import threading
 from datetime import datetime, timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -8,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast._transport import user_agent
 from holdfast.local import find_server
 from servers import eventually
 
@@ -41,7 +43,21 @@ def test_a_summary_counts_the_records_of_a_period(connect):
         client.put("key", "x")
     assert client.audit.summary(since=since).counts["secret.put", "done"] == 3
     assert client.audit.summary(until=since - timedelta(days=1)).counts == {}
-    assert client.audit.query("key")[0].program == "holdfast-python"
+    assert client.audit.query("key")[0].program == user_agent(sys.argv[0]).split()[0]
+
+
+@pytest.mark.parametrize(
+    ("script", "product"),
+    [
+        ("/srv/billing.py", "billing.py "),
+        ("/srv/shop/__main__.py", "shop "),
+        ("état 1\n.py", "_tat_1_.py "),
+        ("-c", ""),
+        ("", ""),
+    ],
+)
+def test_requests_name_the_calling_script(script, product):
+    assert user_agent(script) == f"{product}holdfast-python"
 
 
 @pytest.fixture

@@ -3,6 +3,8 @@
 import json
 import os
 import random
+import re
+import sys
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
@@ -17,6 +19,17 @@ from ._wire import Json
 _BACKOFF_SECONDS_MIN = 0.02
 _BACKOFF_SECONDS_MAX = 0.5
 _RETRIED_STATUSES = (429, 502, 503, 504)
+
+
+def user_agent(script: str) -> str:
+    """Audit records name the first product of this header, so the script comes first. Its arguments are never sent."""
+    name = os.path.basename(script.removesuffix(f"{os.sep}__main__.py"))
+    # An interactive interpreter has no name, and `python -c` has that of its option.
+    product = "" if name.startswith("-") else re.sub(r"[^A-Za-z0-9._-]", "_", name)[:48]
+    return f"{product} holdfast-python".lstrip()
+
+
+_USER_AGENT = user_agent(next(iter(getattr(sys, "argv", ())), ""))
 
 
 class _Problem(Exception):
@@ -179,7 +192,7 @@ class Transport:
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
-    headers = {"user-agent": "holdfast-python", "idempotency-key": _request_id()}
+    headers = {"user-agent": _USER_AGENT, "idempotency-key": _request_id()}
     if token:
         headers["authorization"] = f"Bearer {token}"
     if body is not None:
