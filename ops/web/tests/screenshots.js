@@ -7,7 +7,7 @@ import { Cluster, ROOT } from "./support/cluster.js";
 import { addExamples } from "./support/examples.js";
 import { show, views } from "./support/views.js";
 
-const MANUAL = ["secrets-light", "break-glass-dark", "policy-light"];
+const MANUAL = ["secrets-light", "break-glass-dark", "policy-light", "stores-light"];
 const [DESKTOP, PHONE] = [
   { width: 1280, height: 800 },
   { width: 390, height: 800 },

@@ -19,7 +19,7 @@ export function Table<T>({ label, rows, columns, empty, rowKey }: TableProps<T>)
   if (rows.length === 0) return <>{empty}</>;
   const cells = Object.entries(columns);
   return (
-    <div class="table" role="group" aria-label={label} tabIndex={0}>
+    <div class={"Actions" in columns ? "table stacks" : "table"} role="group" aria-label={label} tabIndex={0}>
       <table>
         <thead>
           <tr>
@@ -34,7 +34,9 @@ export function Table<T>({ label, rows, columns, empty, rowKey }: TableProps<T>)
           {rows.slice(0, shown).map((row, index) => (
             <tr key={rowKey?.(row) ?? index}>
               {cells.map(([name, cell]) => (
-                <td key={name}>{name === "Actions" ? <div class="actions">{cell(row)}</div> : cell(row)}</td>
+                <td key={name} data-label={name}>
+                  {name === "Actions" ? <div class="actions">{cell(row)}</div> : cell(row)}
+                </td>
               ))}
             </tr>
           ))}

@@ -39,7 +39,7 @@ async function prove(typed: string, ownKeys?: File): Promise<Result> {
     const proven = await verifyProof(proof, keyFile);
     if (shown?.seq !== seq) throw new Error("The search does not return this record.");
     checkSameRecord(proven, shown);
-    const keys = ownKeys?.name ?? `from this cluster, fingerprint ${hex(await sha256(utf8(keyFile))).slice(0, 16)}…`;
+    const keys = ownKeys?.name ?? `from this cluster, with the fingerprint ${hex(await sha256(utf8(keyFile)))}`;
     return { seq, proof, ...proven, operation: shown.operation, keys };
   } catch (error) {
     return { seq, proof, failure: asError(error).message };
@@ -61,6 +61,7 @@ function Verdict(result: Result) {
           This browser hashed the record and {count(hashes, "tree node")} to the root of a checkpoint of {number(checkpoint.size)}{" "}
           records, and checked {count(checkpoint.signatures.length, "signature")} on it.
         </p>
+        <p>Public keys: {keys}</p>
       </Notice>
       <Facts
         items={{
@@ -71,7 +72,6 @@ function Verdict(result: Result) {
           Subject: record.subject,
           Version: record.version,
           Outcome: <Badge>{record.outcome}</Badge>,
-          "Public keys": keys,
         }}
       />
     </>

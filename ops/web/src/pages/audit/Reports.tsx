@@ -33,6 +33,12 @@ const day = (ms: number) => new Date(ms).toISOString().slice(0, 10);
 const dayOr = (text: string | null, otherwise: number) => day(Date.parse(text ?? "") || otherwise);
 const midnight = (date: string, days = 0) => `${day(Date.parse(date) + days * DAY_MS)}T00:00:00Z`;
 
+/** Operations with requests that did not succeed come first, and then the most frequent. */
+function byAttention([, a]: [string, Record<string, number>], [, b]: [string, Record<string, number>]): number {
+  const failures = ({ denied = 0, refused = 0, violation = 0 }) => denied + refused + violation;
+  return failures(b) - failures(a) || (b.done ?? 0) - (a.done ?? 0);
+}
+
 async function summarize(period: Period) {
   const counts = new Map<string, Record<string, number>>();
   for (let from_seq = 0; ;) {
@@ -40,7 +46,7 @@ async function summarize(period: Period) {
     for (const { operation, outcome, count } of page.groups)
       counts.set(operation, { ...counts.get(operation), [outcome]: (counts.get(operation)?.[outcome] ?? 0) + count });
     from_seq = page.next_seq;
-    if (from_seq === 0) return { rows: [...counts].toSorted(([a], [b]) => a.localeCompare(b)), oldestSeq: page.oldest_seq };
+    if (from_seq === 0) return { rows: [...counts].toSorted(byAttention), oldestSeq: page.oldest_seq };
   }
 }
 
@@ -52,7 +58,10 @@ function Summary(period: Period) {
     (outcome: string) =>
     ([operation, counts]: [string, Record<string, number>]) =>
       counts[outcome] ? (
-        <a href={href("audit", { ...filters, operation, outcome })} aria-label={`${counts[outcome]} ${operation} ${outcome}`}>
+        <a
+          href={href("audit", { ...filters, operation, outcome })}
+          aria-label={`${number(counts[outcome])} ${operation} ${outcome}`}
+        >
           {number(counts[outcome])}
         </a>
       ) : (

@@ -6,7 +6,7 @@ import { Choice } from "../../components/Form";
 import { Card, Empty, Notice } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { count, dateTime, number, parseDuration } from "../../lib/format";
+import { count, dateTime, number, parseDuration, sentence } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { PolicyImpact } from "../access/PolicyTest";
@@ -60,7 +60,7 @@ function ProposalDialog({ policy, version, proposed_rules: rules, holders, warni
         afterwards.
       </p>
       {warnings.map((warning) => (
-        <Notice key={warning} tone="warn" title={warning} />
+        <Notice key={warning} tone="warn" title={sentence(warning)} />
       ))}
       <div>
         <RuleLines rules={rules} />

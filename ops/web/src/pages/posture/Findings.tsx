@@ -5,7 +5,7 @@ import { Card, Empty, Notice, Tiles } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Command, EnvironmentBadge } from "../../components/Text";
-import { count, shell } from "../../lib/format";
+import { count, sentence, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate, queryString } from "../../lib/router";
 import { PosturePage } from "./PosturePage";
@@ -71,18 +71,18 @@ function FindingTable({ findings, omitted, checked, secrets_checked }: Report) {
         }
         columns={{
           Severity: ({ severity }) => <Badge>{severity}</Badge>,
-          Finding: ({ kind, environment, subject, owner, detail }) => (
+          "Finding, and the command that fixes it": ({ kind, environment, subject, owner, detail, fix }) => (
             <>
               {environment ? <a href={href(`secrets/${environment}/${subject}`)}>{subject}</a> : <strong>{subject}</strong>}{" "}
               <EnvironmentBadge name={environment} />
-              <small>{detail}</small>
+              <small>{sentence(detail)}</small>
               <small class="muted">
                 {kind}
                 {owner && `, owned by ${owner}`}
               </small>
+              <Command>{fix}</Command>
             </>
           ),
-          Fix: ({ fix }) => <Command>{fix}</Command>,
         }}
       />
       <p class="muted footnote">

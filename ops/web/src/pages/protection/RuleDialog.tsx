@@ -37,7 +37,7 @@ const LABELS = {
   factor: "Times the usual peak",
   learning_ms: "Learning period",
   duration_ms: "Length of a measure",
-  reads_per_minute: "Reads a minute when limited",
+  reads_per_minute: "Limit (reads a minute)",
   escalate_after_ms: "Escalate after",
 };
 type Setting = keyof typeof LABELS;
@@ -96,7 +96,7 @@ export function RuleDialog({ rule }: { rule: DetectionRule }) {
   return (
     <FormDialog title={`Edit rule ${rule.name}`} submit="Save" onSubmit={submit}>
       <div class="stack" onInput={() => setFindings(undefined)}>
-        <p class="muted">{rule.description}</p>
+        <p class="muted">It matches when {rule.description}.</p>
         <Checkbox name="enabled" checked={isEnabled} onChange={setEnabled}>
           The rule is on
         </Checkbox>

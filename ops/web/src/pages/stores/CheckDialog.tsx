@@ -24,16 +24,18 @@ function Permissions({ route, remote_prefix, missing, unverified, policy }: Acce
   const scope = route ? `route ${route}` : remote_prefix || "all names";
   return (
     <div class="stack tight">
-      <div class="spread">
-        <strong>Least-privilege policy for {scope}</strong>
-        <CopyButton text={policy} label={`Copy the policy for ${scope}`} />
-      </div>
       {missing.length > 0 && (
         <p>
           Missing: <Tags items={missing} />
         </p>
       )}
-      <code class="value">{policy.trim()}</code>
+      <details open={missing.length > 0}>
+        <summary>Least-privilege policy for {scope}</summary>
+        <div class="value-row">
+          <code class="value">{policy.trim()}</code>
+          <CopyButton text={policy} label={`Copy the policy for ${scope}`} />
+        </div>
+      </details>
       {unverified.length > 0 && <small class="muted">Cannot be tested without changing something: {unverified.join(", ")}</small>}
     </div>
   );

@@ -90,7 +90,8 @@ function Summary({ route, state, active_store, stores }: RouteStatus) {
         columns={{
           Store: ({ store }) => (
             <>
-              <strong>{store}</strong> {stores.length > 1 && store === active_store && <Badge tone="info">active</Badge>}
+              <strong>{store}</strong>{" "}
+              {route.direction === "pull" && stores.length > 1 && store === active_store && <Badge tone="info">active</Badge>}
             </>
           ),
           "Circuit breaker": ({ breaker, last_error }) => <Breaker state={breaker} error={last_error} />,

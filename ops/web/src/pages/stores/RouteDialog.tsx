@@ -134,7 +134,7 @@ export function RouteDialog({ environment, stores, saved }: { environment: strin
           <Field
             label="Prefix in the store"
             name="remote_prefix"
-            initial={saved?.remote_prefix}
+            initial={saved?.remote_prefix === (saved?.prefix || "/") ? "" : saved?.remote_prefix}
             hint="Empty means the folder, and / means none."
           />
         </div>
