@@ -192,7 +192,7 @@ class Features(PostureCase):
     def rest(self, method, path, body=None):
         kit = self.cluster.home / "kit"
         address = re.search(r'https://[^"]+', (kit / "client.toml").read_text())[0]
-        headers = {"Authorization": f"Bearer {(kit / 'root-token').read_text().strip()}"}
+        headers = {"Authorization": f"Bearer {(kit / 'root-token').read_text().strip()}", "Content-Type": "application/json"}
         request = urllib.request.Request(f"{address}/api/v1{path}", body and json.dumps(body).encode(), headers, method=method)
         trust = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=kit / "ca.pem"))
         try:
