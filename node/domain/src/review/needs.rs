@@ -89,7 +89,11 @@ fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
     use Capability::{Create, Delete, Governance, Metadata, Read, Update};
     use Operation as O;
     match operation {
-        O::SecretCopy => &[Read],
+        O::SecretCopy | O::TransitRestore => &[Read],
+        O::RoutePut | O::RoutePlan | O::RouteResolve | O::RouteRotate | O::RouteResume | O::RouteDelete => {
+            &[Governance, Read, Create, Update, Delete]
+        }
+        O::StorePut | O::StoreCheck => &[Read],
         O::SecretMove => &[Read, Create, Delete],
         O::SchedulePut | O::ConnectionPut | O::CredsRolePut => &[Governance, Read, Update],
         O::ScheduleDelete | O::ConnectionCheck | O::ConnectionDelete => &[Governance],
@@ -100,14 +104,20 @@ fn unnamed_in_environment(operation: Operation) -> &'static [Capability] {
 
 /// What an operation also needs in the system or in other environments.
 fn unnamed_anywhere(operation: Operation) -> &'static [Capability] {
-    use Capability::{Audit, Create, Delete, List, Policies, Promote, Read, Update};
+    use Capability::{Approve, Audit, Cluster, Create, Delete, Governance, List, Policies, Promote, Read, Update};
     use Operation as O;
     match operation {
-        O::PolicySimulate | O::PolicyReview => &[Audit],
+        O::PolicySimulate | O::PolicyReview | O::AuditStreamPut => &[Audit],
+        O::StorePut => &[Cluster],
+        // These need no one capability: any of several lets a caller see them.
+        O::PromotionRead | O::ApprovalList => &[Approve, Promote],
+        O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList => &[Audit, Governance],
+        O::BreakGlassEnd | O::BreakGlassReview | O::BreakGlassReport => &[Audit, Governance],
         O::PostureReport => &[Audit, List],
         O::ExpiryStatus => &[List],
         O::PromotionPlan | O::PromotionApply => &[Promote, Read],
-        O::PipelinePut | O::SnapshotRestore => &[Policies, Read, List, Create, Update, Delete],
+        O::PipelinePut => &[Policies, Read, List, Create, Update, Delete],
+        O::SnapshotRestore => &[Cluster, Read, List, Create, Update, Delete],
         _ => &[],
     }
 }
