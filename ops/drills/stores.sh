@@ -14,7 +14,7 @@ root=$(realpath "$(dirname "$0")/../..")
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 profile=debug
 case ${1:-long} in
-    long) tests=(sdk_fakes sdk_round_trip test_example test_reports test_behavior test_routes test_static_roles test_transit_seal test_faults) ;;
+    long) tests=(sdk_fakes sdk_round_trip test_example test_reports test_behavior test_routes test_restore test_static_roles test_transit_seal test_faults) ;;
     short) tests=(test_example.Example test_faults.OracleCanFail test_reports.Aws) ;;
     measure) tests=(measure_sync measure_outage) profile=release ;;
     *) tests=("$@") ;;

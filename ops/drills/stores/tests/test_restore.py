@@ -1,0 +1,47 @@
+"""A cluster is restored from a snapshot that is older than the values in its store."""
+
+from fixture import Api, StoreCase
+from harness import Cluster, free_ports
+
+
+class Restore(StoreCase):
+    def start_cluster(self):
+        cluster = Cluster(1)
+        self.addCleanup(lambda: cluster.kill(*cluster.ids))
+        return cluster
+
+    def restore(self):
+        self.cluster.kill(1)
+        home, (client, peer) = self.cluster.home, free_ports(2)
+        self.sh(f"""set -e; cd {home}; mv kit lost
+            holdfastd kit --out kit --around lost/node1 --node id=2,zone=a,client=127.0.0.1:{client},peer=127.0.0.1:{peer}
+            holdfastd restore --config kit/node2/holdfast.toml --from ~/backups --kit kit --token-file kit/root-token""")
+        self.cluster.ids = range(2, 3)
+        self.cluster.start()
+        self.api.close()
+        self.api = Api(home, self.app)
+        self.addCleanup(self.api.close)
+
+    def delete_routes(self):
+        """The cluster ends with the test."""
+
+    def test_values_that_only_the_store_has_are_not_overwritten(self):
+        remote, paths = self.store("aws"), ["app/ahead", "app/both", "app/same"]
+        self.api.put_many(dict.fromkeys(paths, "old"))
+        self.route("apps", "--prefix app/ --to aws")
+        self.sh("holdfast snapshot save --to backups")
+        self.api.put_many({"app/ahead": "lost", "app/both": "lost"})
+        self.check("apps")
+        self.restore()
+
+        # The first of these has the same version number as the lost value.
+        self.api.put_many({"app/both": "new", "app/same": "new"})
+        self.assertIn("paused", self.attempt("holdfast cluster health").stdout)
+        self.assertEqual([remote.get(path) for path in paths], ["lost", "lost", "old"])
+
+        self.sh("holdfast store check aws")
+        self.check("apps", code=6)
+        self.assertEqual([remote.get(path) for path in paths], ["lost", "lost", "new"])
+        self.sh("holdfast route resolve app/ --keep theirs")
+        self.check("apps")
+        self.assertEqual([self.api.history(path) for path in paths], [["old", "lost"], ["old", "new", "lost"], ["old", "new"]])
