@@ -373,7 +373,14 @@ mod tests {
 
     fn found(value: &Value) -> Found {
         let plain = crate::value::plain(value);
-        Found { path: "db/login".into(), environment: "test".into(), plain, version: v1::Version::default(), index: 1 }
+        Found {
+            path: "db/login".into(),
+            environment: "test".into(),
+            plain,
+            version: v1::Version::default(),
+            index: 1,
+            source: None,
+        }
     }
 
     fn shown(value: &Value, reveal: bool) -> String {
