@@ -480,3 +480,13 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples: [{ labels: '{alertname="HoldfastBreakGlassUnhealthy"}', value: 1 }]
+  - name: secrets are overdue for rotation
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x500' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x500' }
+      - { series: 'holdfast_indicator_status{job="holdfast",instance="node1",indicator="expiry"}', values: '1x500' }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7h
+        exp_samples: [{ labels: '{alertname="HoldfastSecretsOverdue"}', value: 1 }]

@@ -311,6 +311,13 @@ groups:
         annotations:
           summary: "Break-glass in {{ $labels.job }} needs attention, such as a profile that lacks approvers"
           manual: operate/alerts.md#break-glass-needs-attention
+      - alert: HoldfastSecretsOverdue
+        expr: max by (job) (holdfast_indicator_status{indicator="expiry"}) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "Secrets in {{ $labels.job }} are overdue for rotation"
+          manual: operate/alerts.md#secrets-are-overdue
       - alert: HoldfastRootTokenLeft
         expr: max by (job) (holdfast_indicator_status{indicator="root-token"}) > 0
         for: 6h

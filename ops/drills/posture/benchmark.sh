@@ -15,6 +15,7 @@ PATH=$bin:$PATH
 . ops/three-nodes.sh
 unset HOLDFAST_ENV
 export HOLDFAST_TIMEOUT=60s
+holdfast rm first -e development --quiet # three-nodes.sh wrote it
 
 # measure TITLE EXPECTED FLAG...: the median and the slowest of five reports, which must have these counts by kind.
 measure() {
