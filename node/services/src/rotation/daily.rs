@@ -96,7 +96,8 @@ impl Day {
         if rotation.is_idle() {
             return day;
         }
-        for secret in home.secrets.values() {
+        let stores = state.areas().stores.of(&home.about.name);
+        for secret in home.secrets.values().filter(|secret| stores.pulled(&secret.path).is_none()) {
             let (Some(newest), Some(schedule)) = (secret.live(), rotation.schedule(secret)) else { continue };
             let is_new = newest.created.plus_ms(DAY_MS) > now;
             day.changed += usize::from(is_new && newest.created_by.as_str() == FOUNDER);

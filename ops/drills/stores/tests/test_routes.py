@@ -73,6 +73,13 @@ class Routes(StoreCase):
         self.api.put("shop/key", "new")
         self.assertEqual(self.remote.get("prod/key"), "theirs")
 
+    def test_a_folder_schedule_does_not_apply_to_a_pulled_secret(self):
+        self.api.put("app/own", "one", type="password")
+        self.sh("holdfast rotate schedule app/ --every 30d")
+        self.remote.put("app/rds/main", "two")
+        self.route("rds", "--prefix app/rds/ --from aws")
+        self.assertEqual([found["path"] for found in self.json("holdfast rotate status")["rotations"]], ["app/own"])
+
     def test_a_grace_period_lasts_until_the_store_has_the_new_value(self):
         for path in ("app/key", "alone/key"):
             self.api.put(path, "old", type="password")

@@ -64,7 +64,9 @@ pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sig
     let path = convert::path(wanted.folder.as_str().trim_end_matches('/')).ok().filter(|_| is_no_folder);
     let below = below.chain(path.and_then(|path| home.secrets.get(&path)));
     let known = below.filter(|secret| {
-        rotation.runs.contains_key(&secret.id) || rotation.wishes.contains_key(&secret.id) || rotation.schedule(secret).is_some()
+        rotation.runs.contains_key(&secret.id)
+            || rotation.wishes.contains_key(&secret.id)
+            || schedule(view, home, secret).is_some()
     });
     let visible = known.filter(|secret| sight.shows(secret.path.as_str()));
     let mut fitting =
@@ -75,11 +77,17 @@ pub(super) fn page(view: &View, home: &Environment, wanted: &Wanted, sight: &Sig
     (rotations, next)
 }
 
+/// No schedule applies to a pulled secret: its store is the only writer.
+fn schedule<'a>(view: &'a View, home: &Environment, secret: &Secret) -> Option<&'a Arc<Schedule>> {
+    let is_pulled = view.state.areas().stores.of(&home.about.name).pulled(&secret.path).is_some();
+    view.state.rotation().of(&home.about.name).schedule(secret).filter(|_| !is_pulled)
+}
+
 /// Where one secret stands.
 pub(super) fn show(view: &View, home: &Environment, secret: &Secret, calendars: &mut Calendars) -> v1::Rotation {
     let (environment, now) = (&home.about.name, view.state.stamp());
     let rotation = view.state.rotation().of(environment);
-    let schedule = rotation.schedule(secret);
+    let schedule = schedule(view, home, secret);
     let run = rotation.runs.get(&secret.id);
     let newest = secret.versions.last();
     let due = match (run.filter(|run| !run.is_finished()), schedule) {
