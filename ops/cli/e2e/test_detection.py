@@ -15,6 +15,7 @@ from harness import Case, Cluster, until
 
 SECRETS = int(os.environ.get("HOLDFAST_LIMIT_SECRETS", "12"))
 LIMIT = int(os.environ.get("HOLDFAST_LIMIT", "5"))
+TRANSACTION_ITEMS = 128
 
 
 @functools.cache
@@ -43,15 +44,21 @@ class Detection(Case):
         return self.json(f"holdfast token create $APP-{name} --policy $APP --ttl 1h")["token"]
 
     def statuses(self, node, token, paths, body=None):
-        """Sends the requests to one node, and returns their HTTP statuses."""
+        """Sends the requests to one node, and returns their HTTP statuses. It retries while there is no leader."""
         connection = http.client.HTTPSConnection("127.0.0.1", self.ports[node - 1], context=self.tls, timeout=60)
         headers = {"authorization": f"Bearer {token}", "content-type": "application/json"}
         found = []
-        for path in paths:
+
+        def is_answered(path):
             connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
             response = connection.getresponse()
             response.read()
-            found.append(response.status)
+            if response.status != 503:
+                found.append(response.status)
+            return response.status != 503
+
+        for path in paths:
+            until(f"node {node} answers", functools.partial(is_answered, path))
         connection.close()
         return found
 
@@ -73,8 +80,9 @@ class Detection(Case):
         return [node for node in self.cluster.ids if node != leader]
 
     def test_no_api_gets_more_than_the_limit_and_a_new_leader_keeps_counts_and_measures(self):
-        self.write("many.json", json.dumps({f"s{number}": "value" for number in range(SECRETS)}))
-        self.sh("holdfast import many.json --prefix $APP/", HOLDFAST_YES="true")
+        for first in range(0, SECRETS, TRANSACTION_ITEMS):
+            self.write("many.json", json.dumps({f"s{n}": "value" for n in range(first, min(first + TRANSACTION_ITEMS, SECRETS))}))
+            self.sh("holdfast import many.json --prefix $APP/ --atomic", HOLDFAST_YES="true")
         self.tune("distinct-secrets", f"--on --threshold {LIMIT}")
         tokens = {name: self.reader(name) for name in ["export", "rest", "vault"]}
         routes = {"rest": f"/api/v1/environments/development/secrets/{self.app}/s", "vault": f"/v1/development/data/{self.app}/s"}
@@ -118,7 +126,7 @@ class Detection(Case):
 
         until("the alert is escalated", lambda: self.alerts("escalation"))
         until("the rotations are started", lambda: len(self.measures()) == 2)
-        self.fails(7, "holdfast protect lift", "holdfast get $APP/manual")
+        self.fails(6, "holdfast protect lift", "holdfast get $APP/manual")
         self.assertEqual(watch.wait(60), 4, self.read("log"))
         self.sh("holdfast protect lift --principal $APP-thief --reason drill")
         measures = {one["action"]: one for one in self.measures("--all")}
@@ -126,7 +134,7 @@ class Detection(Case):
             {name: one["state"] for name, one in measures.items()}, {"suspend": "lifted", "rotate": "ended", "seal": "lifted"}
         )
         self.assertEqual((measures["rotate"]["rotated"], measures["rotate"]["not_rotated"]), (1, 1))
-        until("the password is rotated", lambda: self.json("holdfast get $APP/password")["version"] == 2)
+        until("the password is rotated", lambda: self.json("holdfast get $APP/password")["version"]["version"] == 2)
 
     def test_a_finding_in_the_journal_imposes_its_measure_and_a_replay_shows_it(self):
         self.put("hot", "value")
