@@ -4,15 +4,17 @@ use super::counter::{Aging, period};
 use crate::ids::Stamp;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// Hours this near to a known one are usual too.
-const MARGIN_HOURS: u32 = 2;
-/// An hour becomes known after this time, so that the first read of a night does not excuse the others.
+/// Hours this near to a known one are usual too. A service that reads every six hours thus has no unusual hour.
+const MARGIN_HOURS: u32 = 3;
+/// The reads within this time are one occasion, so that the first read of a night does not excuse the others.
 const SETTLING_MS: u64 = 2 * HOUR_MS;
 const NETWORKS_MAX: usize = 8;
 
 /// The hours of the day (UTC) at which a principal has read, one bit each.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Hours {
+    seen: Aging,
+    /// Those seen on two occasions. One night on call does not make the night usual.
     known: Aging,
     unsettled: u32,
     unsettled_since: Stamp,
@@ -22,8 +24,10 @@ impl Hours {
     /// Notes a read, and returns whether its hour is unusual.
     pub(super) fn observe(&mut self, now: Stamp) -> bool {
         if self.unsettled_since.plus_ms(SETTLING_MS) <= now {
-            self.known.current |= self.unsettled;
+            self.known.current |= self.unsettled & (self.seen.current | self.seen.previous);
+            self.seen.current |= self.unsettled;
             self.known.advance(now);
+            self.seen.advance(now);
             (self.unsettled, self.unsettled_since) = (0, now);
         }
         let (hour, known) = (hour_of(now), self.mask());

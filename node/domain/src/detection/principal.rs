@@ -88,7 +88,8 @@ impl Profile {
             return;
         }
         let stable_ms = access.now.as_ms().saturating_sub(std::mem::replace(&mut self.last_moved, access.now).as_ms());
-        if known > 0 && stable_ms >= rule.learning_ms {
+        // The more networks a principal has used, the less another one means.
+        if known > 0 && stable_ms >= rule.learning_ms.saturating_mul(known as u64) {
             evaluation.raise(rule.kind, self.alarm(rule.kind), |_| {
                 format!(
                     "{} connected from {} in the new network {network}, after {} days without a new one. Networks that it used before: \

@@ -86,7 +86,7 @@ impl RuleKind {
             K::Violations => (1, HOUR_MS, 0, 0),
             K::NewNetwork => (2, 0, 0, week),
             K::Volume => (300, ten_minutes, 4, week),
-            K::UnusualHours => (25, ten_minutes, 0, week),
+            K::UnusualHours => (30, ten_minutes, 0, week),
             K::NewSecrets => (50, ten_minutes, 4, week),
             K::SecretFailures => (10, HOUR_MS, 0, 0),
             K::SecretReads | K::DistinctSecrets => (1_000, HOUR_MS, 0, 0),
@@ -146,7 +146,7 @@ impl Rule {
             K::Violations => format!("a principal has more than {threshold} violations in {window}"),
             K::NewNetwork => {
                 format!(
-                    "a principal uses its first new network in {learning}, and at most {threshold} others have used that network"
+                    "a principal uses a new network that at most {threshold} others have used, its first in {learning} per known network"
                 )
             }
             K::Volume => {

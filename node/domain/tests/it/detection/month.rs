@@ -86,6 +86,7 @@ fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
 }
 
 /// Prints the result of one month, and returns whether it meets the target.
+#[allow(clippy::print_stdout, reason = "the findings are the result")]
 fn report(seed: u64, rules: &[Rule]) -> bool {
     let (journal, incidents) = simulate(seed, rules);
     let delay_ms = |incident: &Incident, finding: &Finding| {

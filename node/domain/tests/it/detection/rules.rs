@@ -83,11 +83,13 @@ fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
 #[test]
 fn reads_far_from_the_usual_hours_are_found_across_the_full_hour() {
     let mut journal = established(20);
-    journal.read(10 * DAY + 11 * HOUR, ANA, usual(40));
+    // One earlier night does not make the hour usual.
+    journal.read(10 * DAY + 3 * HOUR, ANA, usual(2));
+    journal.read(10 * DAY + 12 * HOUR, ANA, usual(40));
     journal.read(11 * DAY + 3 * HOUR - 10, ANA, usual(20));
     assert_eq!(journal.news(), NOTHING);
-    journal.read(11 * DAY + 3 * HOUR + 10, ANA, usual(6));
-    assert!(journal.findings[0].text.contains("from 03:00 UTC; its usual hours are 09-10, 11-12 UTC"), "{:?}", journal.findings);
+    journal.read(11 * DAY + 3 * HOUR + 10, ANA, usual(11));
+    assert!(journal.findings[0].text.contains("from 03:00 UTC; its usual hours are 09-10 UTC"), "{:?}", journal.findings);
 }
 
 #[test]
@@ -98,9 +100,10 @@ fn a_network_is_new_unless_it_is_shared_or_the_principal_moves_often() {
         journal.read(10 * DAY + 9 * HOUR, ("ana", source), [1]);
     }
     assert_eq!(journal.news(), NOTHING);
-    journal.read(11 * DAY + 9 * HOUR, ("ana", "1/2001:db8:7:1::1"), [1]);
+    // She knows two networks, so the rule waits for two weeks. With three, it waits for three.
+    journal.read(15 * DAY + 9 * HOUR, ("ana", "1/2001:db8:7:1::1"), [1]);
     assert!(journal.findings[0].text.contains("the new network 2001:db8:7::/48"), "{:?}", journal.findings);
-    journal.read(12 * DAY + 9 * HOUR, ("ana", "1/198.51.100.1"), [1]);
+    journal.read(30 * DAY + 9 * HOUR, ("ana", "1/198.51.100.1"), [1]);
     assert_eq!(journal.news(), ["new-network ana"]);
 }
 
@@ -159,6 +162,7 @@ fn a_replay_shows_whom_a_limit_on_distinct_secrets_would_have_stopped() {
 }
 
 #[test]
+#[allow(clippy::print_stdout, reason = "the manual quotes these figures")]
 fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals() {
     let mut journal = established(100);
     let add_crowd = |journal: &mut Journal, principals: std::ops::Range<u64>| {
