@@ -143,7 +143,7 @@ impl Rule {
         let (window, learning) = (duration(self.window_ms), duration(self.learning_ms));
         match self.kind {
             K::Denials => format!("a principal is denied more than {threshold} times in {window}"),
-            K::Violations => format!("a principal has more than {threshold} violations in {window}"),
+            K::Violations => format!("the violations of a principal exceed {threshold} in {window}"),
             K::NewNetwork => {
                 format!(
                     "a principal uses a new network that at most {threshold} others have used, its first in {learning} per known network"
