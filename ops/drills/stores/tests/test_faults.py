@@ -161,7 +161,7 @@ class Faults(StoreCase):
 
 for kind in ("vault", "aws", "azure", "gcp"):
     for seed in SEEDS:
-        setattr(Faults, f"test_{kind}_loses_no_value_with_seed_{seed}", functools.partialmethod(Faults.play, kind, seed))
+        setattr(Faults, f"test_{kind}_loses_no_value_with_seed_{seed}", lambda case, kind=kind, seed=seed: case.play(kind, seed))
 
 
 class OracleCanFail(StoreCase):
