@@ -116,12 +116,14 @@ scenario("every command that a page shows is one that the command line accepts",
     await show(tab, view);
     for (const command of await tab.page.locator(".command code").allInnerTexts()) commands.add(command);
   }
-  const own = [...commands].filter((command) => command.startsWith("holdfast "));
+  const own = [...commands].flatMap((command) => command.split(/; | && /)).filter((command) => command.startsWith("holdfast "));
   assert(own.length > 20);
-  // Unknown commands and flags are refused before --help is seen.
+  // Unknown commands and flags are refused before --help is seen. RECORD is a placeholder for a number.
   const fails = (command) => {
     try {
-      return !execFileSync("sh", ["-c", `${join(BIN, command)} --help`], { stdio: "pipe" });
+      return !execFileSync("sh", ["-c", `${BIN}/${command.replace("RECORD", "1").replace(" -- COMMAND", "")} --help`], {
+        stdio: "pipe",
+      });
     } catch {
       return true;
     }
