@@ -101,6 +101,23 @@ def test_a_pulled_value_names_its_store_and_becomes_stale(connect, aws):
     assert client.get("rds/main").reveal("password") == "first"
 
 
+def test_a_store_rotates_a_pulled_secret(connect, aws):
+    client = connect()
+    remote = f"{client.environment}/main"
+    aws.put(remote, "first")
+    aws.control("POST", "/rotation", name=remote)
+    client.routes.put("rds", "rds/", from_="aws", remote_prefix=f"{client.environment}/")
+    client.routes.check("rds")
+    assert client.get("rds/main").reveal() == "first"
+    assert client.routes.rotate("rds/main").version == 2
+    assert client.get("rds/main").reveal() == aws.value(remote) != "first"
+    for every, expected in ((timedelta(days=1), 86_400_000), (None, 0)):
+        client.routes.schedule_rotation("rds/main", every)
+        assert (
+            client.request("GET", f"/environments/{client.environment}/store-copies")["copies"][0]["rotate_every_ms"] == expected
+        )
+
+
 @pytest.mark.parametrize(
     ("prefix", "options", "error"),
     [
