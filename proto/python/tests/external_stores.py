@@ -41,8 +41,7 @@ class ExternalStore:
 
 @contextlib.contextmanager
 def start(kind):
-    target = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
-    if kind == "vault" and not (os.environ.get("BAO") or shutil.which("bao") or (target / "openbao-venv").exists()):
+    if kind == "vault" and not (os.environ.get("BAO") or shutil.which("bao")):
         assert not os.environ.get("CI"), "OpenBao is missing"
         pytest.skip("NOT CHECKED: OpenBao is missing")
     command = [sys.executable, "-B", ROOT / "ops/drills/stores/serve.py", kind]
