@@ -288,7 +288,13 @@ impl Config {
     /// Names of the settings whose values differ in `new`, such as `limits.burst`.
     #[must_use]
     pub fn differing(&self, new: &Config) -> Vec<String> {
-        let tables = |config: &Config| toml::Table::try_from(config).expect("settings are plain tables, texts and numbers");
+        let tables = |config: &Config| {
+            const PLAIN: &str = "settings are plain tables, texts and numbers";
+            let mut tables = toml::Table::try_from(config).expect(PLAIN);
+            // It is left out while it has its defaults, and all of its keys would differ as soon as one does.
+            tables.insert("journal".to_owned(), toml::Value::try_from(&config.journal).expect(PLAIN));
+            tables
+        };
         let (own, new) = (overlay::by_name(tables(self)), overlay::by_name(tables(new)));
         let names: BTreeSet<&String> = own.keys().chain(new.keys()).collect();
         names.into_iter().filter(|name| own.get(*name) != new.get(*name)).cloned().collect()
