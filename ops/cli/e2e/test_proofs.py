@@ -66,7 +66,7 @@ class Proofs(Case):
         self.fails(8, "line 1 ends with a blank", "holdfast audit verify --proof pasted")
         self.fails(2, "already exists", f"holdfast audit prove {record} --out proof")
         self.fails(3, "record 99999999 does not exist", "holdfast audit prove 99999999")
-        self.fails(4, "may not audit", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))
+        self.fails(4, "may not read the journal", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))
 
     def test_an_auditor_gets_a_report_that_verifies_by_its_own_instructions(self):
         self.put("password", "hunter2-value")

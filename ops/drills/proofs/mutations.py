@@ -149,7 +149,7 @@ class Tally:
 def run_texts(chance: random.Random, tally: Tally, kind: str, corpus: list[bytes], count: int, keys: Any) -> None:
     verify, flag = (AUDIT["verify_checkpoint"], "--checkpoint") if kind == "checkpoints" else (AUDIT["verify_proof"], "--proof")
     while (missing := count - tally.rejected[kind]) > 0:
-        texts = corpus + [mutate_text(chance, chance.choice(corpus), corpus) for _ in range(min(missing + 10, FILES_PER_CALL))]
+        texts = corpus + [mutate_text(chance, chance.choice(corpus), corpus) for _ in range(min(missing, FILES_PER_CALL))]
         paths = [Path(f"mutant-{number}") for number in range(len(texts))]
         for path, text in zip(paths, texts, strict=True):
             path.write_bytes(text)
