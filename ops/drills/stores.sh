@@ -15,7 +15,18 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 profile=debug
 case ${1:-long} in
     long) tests=(sdk_fakes sdk_round_trip test_example test_reports test_behavior test_routes test_restore test_static_roles test_transit_seal test_faults) ;;
-    short) tests=(test_example.Example test_faults.OracleCanFail test_reports.Aws) ;;
+    short)
+        tests=(
+            test_example.Example
+            test_faults.OracleCanFail
+            test_reports.Vault.test_a_second_run_without_changes_writes_nothing_and_reads_no_value
+            test_reports.Aws.test_only_what_holdfast_created_is_ever_deleted
+            test_reports.Azure.test_an_empty_page_does_not_end_a_list
+            test_reports.Gcp.test_an_existing_secret_is_taken_over_only_on_request_and_the_losing_value_is_kept
+            test_behavior.Azure.test_an_edit_just_before_a_write_is_not_lost
+            test_behavior.Aws.test_a_pull_fails_over_to_the_backup_and_returns
+        )
+        ;;
     measure) tests=(measure_sync measure_outage) profile=release ;;
     *) tests=("$@") ;;
 esac
