@@ -262,7 +262,7 @@ mod tests {
         for (code, number) in table {
             assert_eq!(Exit::of(code) as u8, number, "{code:?}");
         }
-        for number in 0..=11 {
+        for number in 0..=12 {
             assert!(TABLE.contains(&format!("\n  {number}  ")), "{number} is not in the table");
         }
         for exit in [Exit::CannotStart, Exit::NoProgram] {

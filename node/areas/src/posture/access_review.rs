@@ -98,7 +98,7 @@ fn count(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>)
         let (actor, environment, subject, version) = (deed.actor, deed.environment, deed.subject, deed.version);
         review.record(&Requests { actor, operation, environment, subject, version, count: times.count });
     })?;
-    if from > first || first <= 1 {
+    if from > first {
         return Ok(since);
     }
     let oldest = services.journal.read(first, 1, 1)?;
