@@ -15,11 +15,11 @@ cd "$(dirname "$0")/.."
 # Each of these has the machine to itself.
 exclusive=(build rust timing)
 # Then two lanes run side by side. The second has a lower priority, so it holds the phases without deadlines.
-first_lane=(doctests aws rotation chaos sdk delivery web)
+first_lane=(doctests aws rotation chaos sdk delivery web sync)
 second_lane=(verify scripts packages alerts scan released newcomer compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
-# The first does not fit the time budget. The others need micromamba, and download several hundred MB.
-optional=(stress pipelines mysql kubernetes)
+# The first two do not fit the time budget. The others need micromamba, and download several hundred MB.
+optional=(stress stores pipelines mysql kubernetes)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
@@ -29,13 +29,18 @@ export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings
 
 # Tests that have a phase of their own, as filters of cargo-nextest.
-with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))'
+with_moto='(binary_id(cluster-tests::it) & test(/^(kms|recovery::s3)::/)) | (binary_id(node-kms::it) & test(/^moto::/))
+    | (binary_id(node-adapters::conformance) & test(/^stores::moto::/))'
 with_mysql='test(mysql8)'
 with_kubernetes='test(kubernetes::a_real_api_server)'
-# Each of these takes 20 to 70 seconds of processor time.
+# Each of these takes 10 to 70 seconds of processor time.
 slow='test(self_repair::databases::) | test(self_repair::bits::) | test(self_repair::scrub::) | test(key_cut_off_at_every_step)
     | test(every_certificate_and_the_authority_change_under_load) | test(each_of_200_simultaneous_runs)
-    | test(every_scenario_comes_out_as_told) | test(a_few_walks_keep_every_promise) | test(walks_come_to_every_outcome)'
+    | test(every_scenario_comes_out_as_told) | test(a_few_walks_keep_every_promise) | test(walks_come_to_every_outcome)
+    | test(self_repair::apart::) | test(self_repair::files::) | test(moved_databases::) | test(conforms_with_hardened_settings)
+    | test(walks_that_found_something_once) | test(exactly_one_wins_every_round) | test(though_the_leader_dies)
+    | test(nodes_are_found_again_at_new_addresses) | test(while_leaders_and_whole_clusters_are_killed)
+    | test(snapshots_from_before_a_new_root_key) | test(exported_secrets_are_the_same_in_a_shell)'
 # These repeat something at random. The phase rust runs fewer rounds than their default, and the phase stress all.
 repeated='test(killing_all_nodes_at_once) | test(cutting_the_power_of_all_disks) | test(the_domain_and_the_naive_model_never_disagree)'
 # These assert how long something takes, or that the leader stays the same.
@@ -68,6 +73,8 @@ phase_sdk() { ops/checks/python-sdk.sh; }
 phase_delivery() { python3 -B -m unittest discover -s ops/cli/e2e; }
 phase_web() { ops/checks/web.sh | tee "$target/web.log"; not_checked_in "$target/web.log"; }
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
+phase_sync() { ops/drills/stores.sh short 2>&1 | tee "$target/sync.log"; not_checked_in "$target/sync.log"; }
+phase_stores() { ops/drills/stores.sh 2>&1 | tee "$target/stores.log"; not_checked_in "$target/stores.log"; }
 phase_pipelines() { ops/drills/pipelines.sh | tee "$target/pipelines.log"; not_checked_in "$target/pipelines.log"; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
