@@ -67,7 +67,10 @@ fn undescribed(workspace: &Workspace) -> Vec<Finding> {
 
 /// Tests that pages name and no source has.
 fn lost_tests(workspace: &Workspace) -> Vec<Finding> {
-    let functions: HashSet<&str> = workspace.sources.iter().flat_map(|source| functions(&source.text)).collect();
+    let python: Vec<_> =
+        workspace.files.iter().filter(|path| path.ends_with(".py")).filter_map(|path| workspace.text_of(path)).collect();
+    let in_rust = workspace.sources.iter().flat_map(|source| functions(&source.text, "fn "));
+    let functions: HashSet<&str> = in_rust.chain(python.iter().flat_map(|text| functions(text, "def "))).collect();
     let mut findings = Vec::new();
     for path in workspace.files.iter().filter(|path| path.starts_with(PAGES) && path.ends_with(".md")) {
         let text = workspace.text_of(path).unwrap_or_default();
@@ -109,8 +112,8 @@ fn unbroken(source: &str) -> String {
     parts.fold(first, |text, part| text + part.trim_start())
 }
 
-fn functions(text: &str) -> impl Iterator<Item = &str> {
-    text.split("fn ").skip(1).filter_map(|rest| rest.split(['(', '<']).next())
+fn functions<'a>(text: &'a str, keyword: &'static str) -> impl Iterator<Item = &'a str> {
+    text.split(keyword).skip(1).filter_map(|rest| rest.split(['(', '<']).next())
 }
 
 /// A test is a sentence: five words or more between backticks. Metrics begin with `holdfast_`.
@@ -182,7 +185,7 @@ mod tests {
     fn tests_are_found_by_their_names() {
         let line = "| he reads it | `a_read_leaves_a_record`, `cargo xtask test`, `holdfast_reads_by_one_total`, `to_str` |";
         assert_eq!(tests_in(line).collect::<Vec<_>>(), ["a_read_leaves_a_record"]);
-        assert_eq!(functions("async fn one() {} fn two<T>(").collect::<Vec<_>>(), ["one", "two"]);
+        assert_eq!(functions("async fn one() {} fn two<T>(", "fn ").collect::<Vec<_>>(), ["one", "two"]);
     }
 
     #[test]
