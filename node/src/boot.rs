@@ -187,10 +187,9 @@ impl Node {
         features.attach(&parts::for_features(&config, &health, &saving));
         let client_address = client_listener.local_addr().map_err(failed("listen.client"))?;
         seal_desk.unsealed(local.custody.clone(), local.sealing.clone());
-        let board = Board::new(seal_desk.clone(), &config.node.zone);
-        let seal = SealService { desk: seal_desk, door: Some(door.clone()) };
+        let seal = SealService { desk: seal_desk.clone(), door: Some(door.clone()) };
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
-        let serving = Serving::new(services, features, &config, board);
+        let serving = Serving::new(services, features, &config, Board::new(seal_desk, &config.node.zone));
         let routes = serving.routes.clone();
         clients.spawn(serve::clients(client_listener, certificates.client(), serving, stop_clients.clone()));
         tracing::info!(node = id, zone = %config.node.zone, client = %client_address, "node started");

@@ -71,7 +71,7 @@ impl fmt::Display for TreeHead {
 
 /// The public key of one node. `Display` writes it as a C2SP verifier key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NodeKey {
+pub struct NodePublicKey {
     /// The cluster's id.
     pub cluster: [u8; 16],
     /// The node's id.
@@ -80,7 +80,7 @@ pub struct NodeKey {
     pub public: [u8; 32],
 }
 
-impl NodeKey {
+impl NodePublicKey {
     pub(crate) fn name(&self) -> String {
         format!("holdfast/{}/node-{}", hex::encode(&self.cluster), self.node)
     }
@@ -113,7 +113,7 @@ impl NodeKey {
     }
 }
 
-impl fmt::Display for NodeKey {
+impl fmt::Display for NodePublicKey {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}+{}+{}", self.name(), hex::encode(&self.id()), text::encode(&[&[ED25519][..], &self.public].concat()))
     }

@@ -1,6 +1,6 @@
 //! The key file: which keys an auditor trusts, and how many of them must sign.
 
-use crate::checkpoint::{Checkpoint, ED25519, NodeKey, node_of};
+use crate::checkpoint::{Checkpoint, ED25519, NodePublicKey, node_of};
 use crate::text::{self, Invalid, invalid};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -53,7 +53,7 @@ pub struct KeyFile {
     /// The cluster's id.
     pub cluster: [u8; 16],
     /// The key of every node that has ever signed.
-    pub keys: Vec<NodeKey>,
+    pub keys: Vec<NodePublicKey>,
     /// The voters over time.
     pub quorums: Vec<Quorum>,
 }
@@ -90,7 +90,7 @@ impl KeyFile {
     ///
     /// # Errors
     /// When a signature of a known key is wrong, or the signers are not a quorum.
-    pub fn verify(&self, checkpoint: &Checkpoint) -> Result<Vec<NodeKey>, Invalid> {
+    pub fn verify(&self, checkpoint: &Checkpoint) -> Result<Vec<NodePublicKey>, Invalid> {
         let origin = checkpoint.head.origin;
         if origin.cluster != self.cluster {
             let (found, expected) = (hex::encode(&origin.cluster), hex::encode(&self.cluster));
@@ -118,12 +118,12 @@ impl KeyFile {
     }
 }
 
-fn parse_key(cluster: [u8; 16], text: &str) -> Result<NodeKey, Invalid> {
+fn parse_key(cluster: [u8; 16], text: &str) -> Result<NodePublicKey, Invalid> {
     let wrong = || invalid("the key is damaged, or belongs to another cluster");
     let [name, _id, encoded] = text.splitn(3, '+').collect::<Vec<_>>()[..] else { return Err(wrong()) };
     let bytes = text::decode(encoded, "the key")?;
     let public = bytes.strip_prefix(&[ED25519]).and_then(|public| public.try_into().ok()).ok_or_else(wrong)?;
-    Some(NodeKey { cluster, node: node_of(name)?, public }).filter(|key| key.to_string() == text).ok_or_else(wrong)
+    Some(NodePublicKey { cluster, node: node_of(name)?, public }).filter(|key| key.to_string() == text).ok_or_else(wrong)
 }
 
 impl fmt::Display for KeyFile {

@@ -12,7 +12,7 @@ pub mod merkle;
 mod proof;
 mod text;
 
-pub use checkpoint::{Checkpoint, NodeKey, Origin, Signature, TreeHead};
+pub use checkpoint::{Checkpoint, NodePublicKey, Origin, Signature, TreeHead};
 pub use keys::{KeyFile, Quorum};
 pub use proof::{Consistency, Inclusion, Proof};
 pub use text::{Invalid, sha256_hex};

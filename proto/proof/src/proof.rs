@@ -3,7 +3,7 @@
 //! The `extra` line holds the number of signatures, the public key of each, and for an inclusion proof the record. These keys show that
 //! the file is undamaged. Only a [`KeyFile`] shows who signed it.
 
-use crate::checkpoint::{Checkpoint, NodeKey, node_of};
+use crate::checkpoint::{Checkpoint, NodePublicKey, node_of};
 use crate::keys::KeyFile;
 use crate::merkle::{self, Hash};
 use crate::text::{self, Invalid, invalid};
@@ -125,7 +125,8 @@ fn verify_signatures(checkpoints: &[&Checkpoint], keys: &[[u8; 32]], trusted: Op
         return Err(invalid(format!("the proof has {} signatures, but {} keys", signatures.len(), keys.len())));
     }
     for ((signature, head), public) in signatures.into_iter().zip(keys) {
-        NodeKey { cluster: head.origin.cluster, node: node_of(&signature.name)?, public: *public }.verify(signature, head)?;
+        NodePublicKey { cluster: head.origin.cluster, node: node_of(&signature.name)?, public: *public }
+            .verify(signature, head)?;
     }
     trusted.map_or(Ok(()), |trusted| checkpoints.iter().try_for_each(|checkpoint| trusted.verify(checkpoint).map(drop)))
 }

@@ -11,7 +11,7 @@ use node_domain::command::{Command, Upkeep};
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
 use parking_lot::Mutex;
-use proto_proof::{Checkpoint, KeyFile, NodeKey, Origin, Quorum, TreeHead};
+use proto_proof::{Checkpoint, KeyFile, NodePublicKey, Origin, Quorum, TreeHead};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -190,7 +190,9 @@ pub(super) fn signed_note(state: &State, checkpoint: &SignedCheckpoint) -> Check
     let signatures = checkpoint.signatures.iter();
     Checkpoint {
         head: TreeHead { origin, size: checkpoint.size, root: checkpoint.root },
-        signatures: signatures.map(|one| NodeKey { cluster, node: one.node, public: one.key }.signature(&one.bytes)).collect(),
+        signatures: signatures
+            .map(|one| NodePublicKey { cluster, node: one.node, public: one.key }.signature(&one.bytes))
+            .collect(),
     }
 }
 
@@ -204,5 +206,5 @@ pub(super) fn key_file(state: &State) -> KeyFile {
         let (needed, nodes) = (voters.nodes.len() as u64 / 2 + 1, voters.nodes.clone());
         quorums.push(Quorum { needed, epoch: voters.epoch.into(), from: voters.from, to, nodes });
     }
-    KeyFile { cluster, keys: proofs.keys().map(|(node, public)| NodeKey { cluster, node, public }).collect(), quorums }
+    KeyFile { cluster, keys: proofs.keys().map(|(node, public)| NodePublicKey { cluster, node, public }).collect(), quorums }
 }

@@ -2,7 +2,7 @@
 
 use crate::merkle::path;
 use proto_proof::merkle::{Hash, consistency_ranges, leaf_hash, root};
-use proto_proof::{Checkpoint, Consistency, KeyFile, NodeKey, Origin, Proof, Quorum, TreeHead};
+use proto_proof::{Checkpoint, Consistency, KeyFile, NodePublicKey, Origin, Proof, Quorum, TreeHead};
 use storage_crypto::{Key, signing::Signer};
 
 const CLUSTER: [u8; 16] = [0xAB; 16];
@@ -11,8 +11,8 @@ fn signer(node: u64) -> Signer {
     Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", &node.to_be_bytes())
 }
 
-fn key(node: u64) -> NodeKey {
-    NodeKey { cluster: CLUSTER, node, public: signer(node).public().0 }
+fn key(node: u64) -> NodePublicKey {
+    NodePublicKey { cluster: CLUSTER, node, public: signer(node).public().0 }
 }
 
 fn leaves(size: u64) -> Vec<Hash> {

@@ -20,7 +20,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store refuses.
-    pub async fn put_object(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
+    pub async fn write_object(&self, name: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
         self.objects.put(&self.location(name), bytes.into()).await.map(drop).map_err(self.failed("write", name))
     }
 
@@ -28,7 +28,7 @@ impl Store {
     ///
     /// # Errors
     /// When it is missing, or the store refuses.
-    pub async fn get_object(&self, name: &str) -> Result<Bytes, StoreError> {
+    pub async fn read_object(&self, name: &str) -> Result<Bytes, StoreError> {
         self.get(name).await.map_err(self.failed("read", name))
     }
 

@@ -70,7 +70,7 @@ impl Archive {
         let encrypt = move || [&MAGIC[..], &sealed::seal(&key, 0, &file.binding(), &block.encode(), sealing.entropy())].concat();
         let contents = raft::offload(encrypt).await.map_err(|error| error.to_string())?;
         let bytes = contents.len() as u64;
-        store.put_object(&file.path(&self.engine.sealing.cluster()), contents).await.map_err(|error| error.to_string())?;
+        store.write_object(&file.path(&self.engine.sealing.cluster()), contents).await.map_err(|error| error.to_string())?;
         Ok(CopyFile { bytes, ..file })
     }
 
@@ -81,7 +81,7 @@ impl Archive {
         if file.bytes > BYTES_MAX {
             return Err(damaged("it is too large"));
         }
-        let (contents, key) = (store.get_object(&path).await.map_err(|error| error.to_string())?, self.copy_key());
+        let (contents, key) = (store.read_object(&path).await.map_err(|error| error.to_string())?, self.copy_key());
         let decrypt = move || {
             let blob = contents.strip_prefix(MAGIC).ok_or("it is not a copy of audit records")?;
             let plain = sealed::open_bulk(&key, &file.binding(), blob).map_err(|error| error.to_string())?;
