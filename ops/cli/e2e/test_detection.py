@@ -114,12 +114,13 @@ class Detection(Case):
         self.put("bait", "decoy")
         self.put("manual", "issued elsewhere")
         self.sh("holdfast put $APP/password --generate 32; holdfast detect canary add $APP/bait")
+        self.sh("holdfast put $APP/kept --generate 32; holdfast rotate schedule $APP/kept --never")
         self.assertIn(f"{self.app}/bait", self.sh("holdfast detect canary list"))
         self.tune("canary", "--action suspend,rotate --escalate-after 1s --escalate-action seal")
         token = self.reader("thief")
         watch = self.spawn("holdfast watch $APP/", HOLDFAST_TOKEN=token)
         until("the watch is open", lambda: self.records("--actor $APP-thief --operation secret.watch"))
-        for name in ["password", "manual", "bait"]:
+        for name in ["password", "manual", "kept", "bait"]:
             self.sh(f"holdfast get $APP/{name}", HOLDFAST_TOKEN=token)
         self.fails(4, "is suspended", "holdfast get $APP/manual", HOLDFAST_TOKEN=token)
         self.assertIn("read the canary", self.alerts("canary")[0]["text"])
@@ -133,7 +134,7 @@ class Detection(Case):
         self.assertEqual(
             {name: one["state"] for name, one in measures.items()}, {"suspend": "lifted", "rotate": "ended", "seal": "lifted"}
         )
-        self.assertEqual((measures["rotate"]["rotated"], measures["rotate"]["not_rotated"]), (1, 1))
+        self.assertEqual((measures["rotate"]["rotated"], measures["rotate"]["not_rotated"]), (1, 2))
         until("the password is rotated", lambda: self.json("holdfast get $APP/password")["version"]["version"] == 2)
 
     def test_a_finding_in_the_journal_imposes_its_measure_and_a_replay_shows_it(self):

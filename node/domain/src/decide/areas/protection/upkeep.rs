@@ -45,10 +45,12 @@ impl State {
         (found.newest == version && !is_rotating && !self.areas.protection.is_canary(secret)).then_some(&**found)
     }
 
-    /// Whether Holdfast can start a rotation of this secret.
+    /// Whether a measure can start a rotation of this secret. Nobody attends it, so a value that a person chose to keep stays.
     #[must_use]
     pub fn can_start_rotation(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.keys.check_open(environment).is_ok() && self.may_rotate_now(environment, &secret.path, false).is_ok()
+        self.keys.check_open(environment).is_ok()
+            && self.can_rotate_unattended(environment, secret)
+            && self.may_rotate_now(environment, &secret.path, false).is_ok()
     }
 
     fn is_acknowledged(&self, waiting: &Escalation) -> bool {
