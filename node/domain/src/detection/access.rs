@@ -78,6 +78,11 @@ impl<'a> Access<'a> {
         }
     }
 
+    /// Whether measures and limits apply to its principal. Records without a token are Holdfast's own work, such as a push to a store.
+    pub(super) fn is_restrictable(&self) -> bool {
+        !self.is_break_glass && self.leaf.accessor != [0; 12]
+    }
+
     /// Its environment and subject.
     pub(super) fn place(&self) -> (&'a str, &'a str) {
         (self.leaf.environment, self.leaf.subject)

@@ -65,7 +65,7 @@ impl<'a> Evaluation<'a> {
             at: access.now,
             subject: leaf.actor.to_owned(),
             text: text(rule),
-            principal: PrincipalName::parse(leaf.actor).ok().filter(|_| !access.is_break_glass),
+            principal: PrincipalName::parse(leaf.actor).ok().filter(|_| access.is_restrictable()),
             environment: EnvironmentName::parse(leaf.environment).ok().filter(|_| has_permission),
         });
         self.findings.last_mut()

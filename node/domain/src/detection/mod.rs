@@ -97,7 +97,8 @@ impl Detector {
             let text = |_: &Rule| Finding::canary_text(leaf.actor, access.place(), access.address());
             evaluation.raise(RuleKind::Canary, &mut Alarm::default(), text);
         }
-        if evaluation.is_on(RuleKind::DistinctSecrets) && !access.is_break_glass && is_over_limit(&mut self.counts, &evaluation) {
+        if evaluation.is_on(RuleKind::DistinctSecrets) && access.is_restrictable() && is_over_limit(&mut self.counts, &evaluation)
+        {
             let text = |rule: &Rule| Finding::limit_text(leaf.actor, leaf.environment, rule);
             evaluation.raise(RuleKind::DistinctSecrets, profile.alarm(RuleKind::DistinctSecrets), text);
         }

@@ -64,7 +64,7 @@ impl Journal {
             version: 1,
             secret: if outcome == Outcome::Done { secret } else { 0 },
             policies: 0,
-            accessor: [1; 12],
+            accessor: if actor.starts_with("store/") { [0; 12] } else { [1; 12] },
             request: [0; 16],
             actor,
             source,

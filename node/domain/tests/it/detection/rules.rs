@@ -34,6 +34,14 @@ fn the_eleventh_denial_is_one_finding_with_its_numbers() {
 }
 
 #[test]
+fn a_large_push_to_a_store_is_reported_without_a_principal_to_restrict() {
+    let mut journal = Journal::new(&[Rule { enabled: true, threshold: 5, ..RuleKind::DistinctSecrets.defaults() }]);
+    journal.read(0, ("store/aws", "1"), 1..=300);
+    assert!(journal.findings.iter().all(|finding| finding.principal.is_none()));
+    assert_eq!(journal.news(), ["new-secrets store/aws"]);
+}
+
+#[test]
 fn violations_are_counted_once_their_rule_is_on() {
     let mut journal = Journal::new(&[Rule { enabled: true, ..RuleKind::Violations.defaults() }]);
     journal.add_all(0, ANA, 1..=2, (Operation::SecretRead, Outcome::Violation, &[]));

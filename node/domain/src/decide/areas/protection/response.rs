@@ -106,7 +106,7 @@ impl Plan {
 /// The measure for one action, without its ids; or why there is none.
 fn measure(state: &State, now: Stamp, finding: &Finding, action: Action) -> Result<Measure, String> {
     let (known, rule) = (&state.areas.protection, state.areas.protection.rule(finding.rule));
-    let principal = finding.principal.as_ref().ok_or("it was caused by several principals, or under break-glass")?;
+    let principal = finding.principal.as_ref().ok_or("it was caused by several principals, by a store, or under break-glass")?;
     let environment = match action {
         Action::Seal => Some(finding.environment.clone().ok_or("the principal has read in no environment")?),
         _ => None,
