@@ -248,6 +248,20 @@ class Features(PostureCase):
         self.sh("holdfast get $APP/a -e production", HOLDFAST_TOKEN=token)
         self.fails(4, "may not", "holdfast policy review", HOLDFAST_TOKEN=token)
 
+    def test_a_review_keeps_promote_only_where_it_was_used_and_begins_with_the_cluster(self):
+        def environments():
+            (proposal,) = self.json("holdfast policy review $APP")["proposals"]
+            return {rule["environment"] for rule in proposal["rules"] if "promote" in rule["capabilities"]}
+
+        self.put("a", "promoted", "staging")
+        token = self.token("*:*:read,list,promote")
+        self.sh("holdfast promote list", HOLDFAST_TOKEN=token)
+        self.assertEqual(environments(), set())
+        self.sh("holdfast promote plan $APP/a --from staging --to production", HOLDFAST_TOKEN=token)
+        self.assertEqual(environments(), {"staging", "production"})
+        counted_from = datetime.fromisoformat(self.json("holdfast policy review $APP")["counted_from"])
+        self.assertLess(time.time() - counted_from.timestamp(), DAY_S)
+
     def test_a_new_cluster_rotates_generated_values_by_the_periods_that_are_set(self):
         self.sh("""set -e
             export HOLDFAST_ENV=production

@@ -39,6 +39,9 @@ impl Need {
 }
 
 pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
+    if let Some(needs) = of_promotion(state, requests) {
+        return needs;
+    }
     let Requests { operation, subject, .. } = *requests;
     let environment = EnvironmentName::parse(requests.environment).ok();
     let at = |capabilities: &[Capability], environment: &Option<EnvironmentName>, reach: &Reach| -> Vec<Need> {
@@ -68,6 +71,34 @@ pub(super) fn of(state: &State, requests: &Requests<'_>) -> Vec<Need> {
     needs.extend(at(unnamed_in_environment(operation), &environment, &Reach::Unknown));
     needs.extend(at(unnamed_anywhere(operation), &None, &Reach::Unknown));
     needs
+}
+
+/// A promotion needs permissions only in its two environments. `None` for other requests, and for a plan that is no longer stored.
+fn of_promotion(state: &State, requests: &Requests<'_>) -> Option<Vec<Need>> {
+    use Capability::{Approve, Promote, Read};
+    use Operation as O;
+    let Requests { operation, subject, version, .. } = *requests;
+    let need =
+        |capability: Capability, environment: Option<EnvironmentName>| Need { capability, environment, reach: Reach::Unknown };
+    match operation {
+        // Any token may list them. An approver does so to find work, but it promotes nothing.
+        O::PromotionRead | O::ApprovalList if subject.is_empty() => Some(vec![need(Approve, None)]),
+        O::PromotionRead => {
+            let id = subject.strip_prefix("promotion-")?.parse::<u64>().ok()?;
+            let plan = state.guard().promotions.plan(id)?;
+            Some(vec![need(Approve, Some(plan.to.clone())), need(Promote, Some(plan.to.clone()))])
+        }
+        // These records have the id in the place of a version.
+        O::PromotionPlan | O::PromotionApply if subject == "promotion" => {
+            let plan = state.guard().promotions.plan(version)?;
+            let in_both =
+                |capability: Capability| [need(capability, Some(plan.from.clone())), need(capability, Some(plan.to.clone()))];
+            Some(in_both(Promote).into_iter().chain(in_both(Read)).collect())
+        }
+        // A version that was written. The record of its promotion follows.
+        O::PromotionApply if version > 0 => Some(Vec::new()),
+        _ => None,
+    }
 }
 
 /// The index does not say whether a write changed metadata, or which kind of item of a transaction a record is.
