@@ -221,6 +221,12 @@ class Features(PostureCase):
         self.assertIn(("reused", guess), self.findings("-e development"))
         self.fails(4, "nothing could be checked", "holdfast posture", HOLDFAST_TOKEN=self.token("development:$APP/*:create"))
 
+    def test_a_fix_that_leads_to_a_rotation_says_so(self):
+        self.sh("holdfast put $APP/key --generate 32 -e staging; printf x | holdfast put $APP/typed - -e staging")
+        found = self.findings("-e staging --kind no-rotation")
+        warned = ["Holdfast rotates it" in found["no-rotation", f"{self.app}/{name}"]["detail"] for name in ["key", "typed"]]
+        self.assertEqual(warned, [True, False])
+
     def test_the_exit_code_follows_the_threshold_and_an_owners_text_stays_text_in_html(self):
         self.sh('for name in a b; do printf x | holdfast put $APP/$name - -e staging --owner "<b>$APP"; done')
         owned = 'holdfast posture --owner "<b>$APP" --limit 1'

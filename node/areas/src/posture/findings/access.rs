@@ -61,7 +61,8 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, token: &Token, surv
     let is_long_lived = token.expires.is_none_or(|end| end > now.plus_ms(LONG_LIVED_MS));
     if state.gives_root(token) {
         let severity = if is_long_lived { Severity::Critical } else { Severity::Warning };
-        return survey.findings.push(found(Kind::RootToken, severity, format!("has all permissions and {}", lifetime())));
+        let what = format!("has all permissions and {}; revoke it once another administrator can log in", lifetime());
+        return survey.findings.push(found(Kind::RootToken, severity, what));
     }
     if is_long_lived {
         survey.findings.push(found(Kind::LongLivedToken, Severity::Warning, lifetime()));

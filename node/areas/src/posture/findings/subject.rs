@@ -116,7 +116,10 @@ impl Subject<'_> {
             true => self.command("secret metadata", " --type password"),
             false => format!("holdfast expiry set --type {} --period 90d", about.kind.word()),
         };
-        let detail = "it has neither a rotation schedule nor a date when it is due".to_owned();
+        let mut detail = "it has neither a rotation schedule nor a date when it is due".to_owned();
+        if self.state.areas().posture.expiry().is_automatic() && self.can_rotate() {
+            detail.push_str("; with a date Holdfast rotates it, at once if it is old, so use `--ttl 0s` if it must not change");
+        }
         Some(self.finding(Kind::NoRotation, Severity::Note, detail, fix))
     }
 
