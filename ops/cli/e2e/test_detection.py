@@ -122,7 +122,8 @@ class Detection(Case):
         until("the watch is open", lambda: self.records("--actor $APP-thief --operation secret.watch"))
         for name in ["password", "manual", "kept", "bait"]:
             self.sh(f"holdfast get $APP/{name}", HOLDFAST_TOKEN=token)
-        self.fails(4, "is suspended", "holdfast get $APP/manual", HOLDFAST_TOKEN=token)
+        denied = self.fails(4, "is suspended", "holdfast get $APP/manual", HOLDFAST_TOKEN=token)
+        self.assertIn("another policy does not help", denied.stderr)
         self.assertIn("read the canary", self.alerts("canary")[0]["text"])
 
         until("the alert is escalated", lambda: self.alerts("escalation"))

@@ -11,9 +11,16 @@ use crate::{
 const SECRETS: [&str; 13] =
     ["template", "agent", "session", "secret", "get", "put", "ls", "rm", "run", "import", "export", "watch", "wrap"];
 
+/// How the server words the denials of protection. Stored records are recognized by the same words, so they never change.
+const RESTRICTIONS: [&str; 2] = ["the principal is suspended", "the limit on distinct secrets is reached"];
+
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
+    let is_restricted = RESTRICTIONS.iter().any(|words| failure.why().contains(*words));
     failure.or_next(|exit| match exit {
+        Exit::Denied if is_restricted => {
+            "another policy does not help: ask an administrator, who sees the cause with `holdfast alert list`".to_owned()
+        }
         Exit::NotAuthenticated if !["login", "unwrap"].contains(&noun) => token(),
         _ => after(exit, noun),
     })
