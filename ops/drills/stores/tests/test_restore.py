@@ -28,7 +28,7 @@ class Restore(StoreCase):
     def test_values_that_only_the_store_has_are_not_overwritten(self):
         remote, paths = self.store("aws"), ["app/ahead", "app/both", "app/same"]
         self.api.put_many(dict.fromkeys(paths, "old"))
-        self.route("apps", "--prefix app/ --to aws")
+        self.route("apps", "--prefix app/ --to aws --on-drift overwrite")
         self.sh("holdfast snapshot save --to backups")
         self.api.put_many({"app/ahead": "lost", "app/both": "lost"})
         self.check("apps")
@@ -39,7 +39,8 @@ class Restore(StoreCase):
         self.assertIn("paused", self.attempt("holdfast cluster health").stdout)
         self.assertEqual([remote.get(path) for path in paths], ["lost", "lost", "old"])
 
-        self.sh("holdfast store check aws")
+        self.fails(6, "route apps is set to overwrite drift", "holdfast store check aws")
+        self.sh("holdfast route put apps --prefix app/ --to aws && holdfast store check aws")
         self.check("apps", code=6)
         self.assertEqual([remote.get(path) for path in paths], ["lost", "lost", "new"])
         self.sh("holdfast route resolve app/ --keep theirs")

@@ -65,6 +65,13 @@ pub(super) fn check_store(
     if !store.is_paused || passed != Some(store.version) {
         return Ok(Vec::new());
     }
+    // The store's newer values look like drift, so such a route would replace them with the restored ones.
+    let home = desk.state.areas.stores.of(environment);
+    let mut pushes = home.routes_of(name).filter(|route| route.direction == Direction::Push);
+    if let Some(route) = pushes.find(|route| route.on_drift == OnDrift::Overwrite) {
+        let expected = format!("set to `--on-drift stop` before store {name} is resumed: the store may have newer values");
+        return Err(conflict(format!("route {}", route.name), "set to overwrite drift", expected));
+    }
     Ok(vec![store_event(environment, StoreStep::Resumed, Store { is_paused: false, ..Store::clone(store) })])
 }
 
