@@ -36,6 +36,8 @@ Examples:
 
 The exit code is 4 if a permission is missing, and 7 if the store cannot be reached or refuses the login.";
 
+const NO_CREDENTIAL: &str = "--credential is the path of a secret in that environment: `holdfast put PATH - --json` writes one";
+
 /// External secret stores.
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -164,7 +166,9 @@ impl Put {
         let credential = within(&client, &environment, &self.credential.unwrap_or_default()).await?;
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());
         let request = v1::PutStoreRequest { environment, name: name.clone(), kind, endpoint, credential, node_identity, options };
-        let store = client.stores().put(request).await.doing(|| format!("write store {name}"))?;
+        let store = client.stores().put(request).await.doing(|| format!("write store {name}"));
+        let store =
+            store.map_err(|failure| if failure.exit == Exit::NotFound { failure.next(NO_CREDENTIAL) } else { failure })?;
         let next = format!("`holdfast store check {name} -e {}` tests the login", store.environment);
         session.out.done(&document(&store), &format!("wrote store {name} at {}; {next}", store.address))
     }

@@ -95,3 +95,11 @@ class Routes(StoreCase):
         self.sh("holdfast route resume apps")
         until("the grace period has ended", lambda: self.api.get("app/key", 1) is None)
         self.assertEqual(self.remote.get("app/key"), self.api.get("app/key"))
+
+    def test_a_credential_that_is_given_instead_of_its_path_is_not_recorded(self):
+        for code, credential in ((2, "hvs.pasted"), (2, '{"token":"pasted"}'), (3, "s.pasted")):
+            done = self.fails(
+                code, "path of a secret", f"holdfast store put new {self.remote.flags()} --credential '{credential}'"
+            )
+            self.assertNotIn("pasted", done.stderr)
+        self.assertNotIn("pasted", json.dumps(self.audit("--operation store.put")))

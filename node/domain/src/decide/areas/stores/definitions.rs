@@ -2,7 +2,8 @@
 
 use super::{conflict, route_event, store_event};
 use crate::areas::stores::{
-    Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, RouteStep, Store, StoreStep, route_path, store_path,
+    Direction, OnDelete, OnDrift, Route, RouteAction, RouteStatus, RouteStep, STORES_FOLDER, Store, StoreStep, route_path,
+    store_path,
 };
 use crate::decide::Desk;
 use crate::event::Event;
@@ -20,7 +21,14 @@ pub(super) fn put_store(desk: &Desk<'_>, environment: &EnvironmentName, store: &
         permit.map_err(|rejection| rejection.because("; the node's identity is shared by all environments"))?;
     }
     // The credential will go to an address that the caller chose.
-    let read = store.credential.clone().map(|path| desk.read_one(environment.clone(), path, None, 0)).transpose()?;
+    let read = store.credential.clone().map(|path| desk.read_one(environment.clone(), path, None, 0)).transpose();
+    let read = read.map_err(|rejection| match rejection {
+        // What was given may be the credential itself, and a refusal is recorded for good.
+        Rejection::NotFound { what, name } if what == "secret" && !name.starts_with(STORES_FOLDER) => {
+            Rejection::not_found("the secret with the credential of store", &store.name)
+        }
+        other => other,
+    })?;
     permit_redirect(desk, environment, &store.name)?;
     // A credential is never routed.
     let is_new = |path: &&SecretPath| home.stores.values().all(|other| other.credential.as_ref() != Some(*path));
