@@ -158,10 +158,15 @@ impl Put {
             ("project", self.project),
             ("ca-cert", self.ca_cert.map(|file| input::pem_of(&file)).transpose()?.map(|pem| pem.to_string())),
             ("allow-http", self.allow_http.then(|| "true".to_owned())),
-            // An empty one comes from an unset variable, and must not select the public cloud.
             ("endpoint", self.endpoint),
         ];
-        let options: BTreeMap<_, _> = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        let options: BTreeMap<String, String> =
+            options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect();
+        // To the server an empty option is an absent one, which selects the public cloud, the default mount or no role.
+        if let Some((flag, _)) = options.iter().find(|(_, value)| value.trim().is_empty()) {
+            let (what, why) = (format!("cannot write store {name}"), format!("--{flag} is empty"));
+            return Err(Failure::usage(what, why, "check for an unset variable, or omit the flag"));
+        }
         let client = session.client().await?;
         let credential = within(&client, &environment, &self.credential.unwrap_or_default()).await?;
         let (kind, node_identity, endpoint) = (self.kind, self.node_identity, String::new());

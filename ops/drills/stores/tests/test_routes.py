@@ -103,3 +103,8 @@ class Routes(StoreCase):
             )
             self.assertNotIn("pasted", done.stderr)
         self.assertNotIn("pasted", json.dumps(self.audit("--operation store.put")))
+
+    def test_an_empty_setting_of_a_store_does_not_select_a_default(self):
+        for flag in ("--endpoint", "--role", "--kms-key"):
+            put = f"holdfast store put new --kind aws --region eu-west-1 --credential stores/aws {flag} ''"
+            self.fails(2, f"{flag} is empty", put)
