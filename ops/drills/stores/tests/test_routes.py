@@ -108,3 +108,9 @@ class Routes(StoreCase):
         for flag in ("--endpoint", "--role", "--kms-key"):
             put = f"holdfast store put new --kind aws --region eu-west-1 --credential stores/aws {flag} ''"
             self.fails(2, f"{flag} is empty", put)
+
+    def test_a_remote_prefix_may_be_given_without_its_slash(self):
+        self.api.put("app/db", "one")
+        for prefix, name in (("prod", "prod/db"), ("prod/", "prod/db"), ("prod-", "prod-db"), ("/", "db")):
+            plan = self.json(f"holdfast route put apps --prefix app --remote-prefix {prefix} --to aws --dry-run")
+            self.assertEqual([item["remote_name"] for item in plan["items"]], [name])

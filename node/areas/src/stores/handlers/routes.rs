@@ -154,6 +154,8 @@ pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, R
     let remote_prefix = match message.remote_prefix.as_str() {
         "" => prefix.clone(),
         show::NO_PREFIX => String::new(),
+        // As with `prefix`, a folder may be given without its slash. One that ends in another separator is used as it is.
+        text if text.ends_with(char::is_alphanumeric) => format!("{text}/"),
         text => text.to_owned(),
     };
     convert::check_count("tags", message.tags.len(), limits::TAGS_MAX)?;
