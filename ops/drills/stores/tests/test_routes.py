@@ -114,3 +114,8 @@ class Routes(StoreCase):
         for prefix, name in (("prod", "prod/db"), ("prod/", "prod/db"), ("prod-", "prod-db"), ("/", "db")):
             plan = self.json(f"holdfast route put apps --prefix app --remote-prefix {prefix} --to aws --dry-run")
             self.assertEqual([item["remote_name"] for item in plan["items"]], [name])
+
+    def test_a_path_inside_a_vault_mount_is_not_taken_for_the_mount(self):
+        remote = self.store("vault")
+        self.sh(f"holdfast store put inner {remote.flags()}/data --credential stores/vault")
+        self.fails(7, "is a path inside the mount", "holdfast store check inner")

@@ -172,7 +172,12 @@ impl Session {
         let request = self.request(Method::GET, &format!("sys/internal/ui/mounts/{mount}"), None, Some(&token.secret));
         let response = http::send(request, Effect::Reads).await?;
         let data = &response.body["data"];
+        // The server describes the mount that contains the path. In a namespace, its path lacks that of the namespace.
+        let (given, found) = (format!("{mount}/"), data["path"].as_str().unwrap_or_default());
         let problem = match data["type"].as_str() {
+            Some(_) if given.starts_with(found) && !given.ends_with(found) => {
+                format!("is a path inside the mount {found}. Use --mount {found}, and give a folder to a route's --remote-prefix")
+            }
             Some("kv" | "generic") if self.engine == "kv" && data["options"]["version"] != "2" => {
                 format!("is version 1 of the KV engine. Upgrade it with `vault kv enable-versioning {mount}`")
             }
