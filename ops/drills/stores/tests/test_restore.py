@@ -1,7 +1,7 @@
 """A cluster is restored from a snapshot that is older than the values in its store."""
 
 from fixture import Api, StoreCase
-from harness import Cluster, free_ports
+from harness import Cluster, free_ports, until
 
 
 class Restore(StoreCase):
@@ -46,3 +46,10 @@ class Restore(StoreCase):
         self.sh("holdfast route resolve app/ --keep theirs")
         self.check("apps")
         self.assertEqual([self.api.history(path) for path in paths], [["old", "lost"], ["old", "new", "lost"], ["old", "new"]])
+
+    def test_a_drill_passes_although_no_store_confirms_a_pulled_value(self):
+        self.store("aws").put("app/key", "one")
+        self.route("apps", "--prefix app/ --from aws --every 1s --stale-max 2s")
+        self.sh("holdfast route pause apps && holdfast snapshot save --to backups")
+        until("reads are refused", lambda: "is stale" in self.attempt("holdfast get app/key").stderr)
+        self.assertIn("a secret can be read", self.sh(f"holdfast drill --from backups --seal {self.cluster.home}/kit/node1 2>&1"))

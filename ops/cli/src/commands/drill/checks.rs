@@ -89,8 +89,12 @@ pub(super) async fn counts(
     let mut first = None;
     for (environment, expected) in &restored.environments {
         let found = secrets_below(client, environment, "").await?;
-        if first.is_none() {
-            let live = found.iter().find(|secret| !secret.deleted);
+        if first.is_none() && !found.is_empty() {
+            // No store confirms a pulled value here, so a read of one with `--stale-max` would be refused.
+            let listed = client.routes().list(v1::ListRoutesRequest { environment: environment.clone() }).await;
+            let routes = listed.map(|answer| answer.routes).unwrap_or_default();
+            let may_be_stale = |path: &str| routes.iter().any(|route| route.stale_max_ms > 0 && path.starts_with(&route.prefix));
+            let live = found.iter().find(|secret| !secret.deleted && !may_be_stale(&secret.path));
             first = live.map(|secret| (environment.clone(), secret.path.clone()));
         }
         let live = found.iter().filter(|secret| !secret.deleted).count() as u64;
