@@ -111,7 +111,9 @@ async fn migrate(session: &Session, client: &Client, route: &v1::Route, wait: Wa
     let settled = status::scan(client, &environment, &name, wait).await?;
     if let Err(failure) = status::verdict(&settled) {
         status::print(session, std::slice::from_ref(&settled))?;
-        session.out.note(&format!("route {name} stays; settle this, and run the same command again"));
+        session.out.note(&format!(
+            "route {name} stays: fix this and run the command again, or delete the route to keep what has arrived"
+        ));
         return Err(failure);
     }
     let request = v1::DeleteRouteRequest { environment, name: name.clone(), remove_copies: false };
