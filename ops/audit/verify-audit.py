@@ -2,6 +2,7 @@
 """Verifies proofs, checkpoints and reports of Holdfast's audit log. It needs only Python 3.8, and no network.
 
     verify-audit.py --keys KEYS --proof FILE...                    inclusion and consistency proofs
+    verify-audit.py --keys KEYS --proof FILE --checkpoint FILE     a consistency proof from a checkpoint that you kept
     verify-audit.py --keys KEYS --checkpoint FILE [--bundle FILE]  a checkpoint, and an export against it
     verify-audit.py --keys KEYS --report DIR                       the folder of a report
 
@@ -217,8 +218,8 @@ def decode_record(leaf: bytes) -> dict[str, Any]:
     return {**record, "cluster": cluster.hex(), "epoch": epoch}
 
 
-def verify_proof(path: Path, keys: Keys | None) -> dict[str, Any]:
-    """Returns the record of an inclusion proof, or the two sizes of a consistency proof."""
+def verify_proof(path: Path, keys: Keys | None, kept: list[Checkpoint] | None = None) -> dict[str, Any]:
+    """Returns the record of an inclusion proof, or the two sizes of a consistency proof, which must start from one of `kept`."""
     header, *parts = read_text(path).split("\n\n")
     kind, extra, rest = fields("(.*)\nextra (.*)((?:\n.*)*)", header, "the proof")
     require(
@@ -237,6 +238,7 @@ def verify_proof(path: Path, keys: Keys | None) -> dict[str, Any]:
         is_one_log = (old.cluster, old.first) == (new.cluster, new.first) and old.epoch <= new.epoch
         roots = both_roots(old.size, new.size, [unbase64(line, 32) for line in lines], old.root)
         require(is_one_log and not leaf and roots == (old.root, new.root), "the newer checkpoint does not extend the older one")
+        require(not kept or old.message in [one.message for one in kept], "its older checkpoint is not one of those given")
         return {"old_last": old.last, "new_last": new.last}
     index = int(fields(f"index {NUMBER}", lines[0], "the index")[0])
     root = root_from_leaf(leaf, index, new.size, [unbase64(line, 32) for line in lines[1:]])
@@ -248,20 +250,26 @@ def verify_proof(path: Path, keys: Keys | None) -> dict[str, Any]:
 
 
 # --- Exports and reports ---
+def chain_script() -> Path:
+    """It is beside this script, except in the source tree."""
+    folder = Path(__file__).resolve().parent
+    return (folder.parent if folder.parts[-2:] == ("ops", "audit") else folder) / "verify-journal.py"
+
+
 @functools.lru_cache(maxsize=1)
 def chain_verifier() -> dict[str, Any]:
-    beside, above = (folder / "verify-journal.py" for folder in list(Path(__file__).resolve().parents)[:2])
-    return runpy.run_path(str(above if above.exists() and not beside.exists() else beside))
+    return runpy.run_path(str(chain_script()))
 
 
 def verify_bundle(path: Path, checkpoint: Checkpoint) -> str:
     chain_verifier()["verify"](path, None, False)
     edge: list[bytes] = []  # the complete subtrees, largest first
-    count = 0
+    count = total = 0
     with path.open("rb") as bundle:
         for _ in ("header", "its check"):
             bundle.readline()
         for seq, leaf, _ in chain_verifier()["frames"](bundle):
+            total += 1
             if checkpoint.first <= seq <= checkpoint.last:
                 edge.append(sha256(b"\x00" + leaf))
                 count += 1
@@ -270,7 +278,7 @@ def verify_bundle(path: Path, checkpoint: Checkpoint) -> str:
     require(count == checkpoint.size, f"it has only {count} of the records of {checkpoint}")
     root = functools.reduce(lambda right, left: node(left, right), reversed(edge))
     require(root == checkpoint.root, "its records do not lead to the root hash of the checkpoint")
-    return f"it contains exactly the records of {checkpoint}"
+    return f"it matches {checkpoint}, which does not cover its {total - count} other records"
 
 
 def verify_report(folder: Path, keys: Keys | None) -> str:
@@ -299,25 +307,28 @@ INVALID = (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--keys", type=Path)
-    parser.add_argument("--bundle", type=Path)
-    mode = parser.add_mutually_exclusive_group(required=True)
-    mode.add_argument("--proof", type=Path, nargs="+", default=[])
-    mode.add_argument("--checkpoint", type=Path)
-    mode.add_argument("--report", type=Path)
+    for flag in ("--proof", "--checkpoint", "--bundle", "--report"):
+        parser.add_argument(flag, type=Path, nargs="+", action="extend", default=[], metavar="PATH")
     given = parser.parse_args()
+    if not (given.proof or given.checkpoint or given.report):
+        parser.error("give --proof, --checkpoint or --report")
     if (given.checkpoint and not given.keys) or (given.bundle and not given.checkpoint):
         parser.error("--checkpoint needs --keys, and --bundle needs --checkpoint")
+    if given.bundle and not chain_script().exists():
+        parser.error("--bundle needs verify-journal.py from the Holdfast package beside this script")
     path = given.keys
+    kept: list[Checkpoint] = []
     try:
         keys = Keys(path) if path else None
-        for path in given.proof:
-            print(f"{path}: valid: {json.dumps(verify_proof(path, keys))}")
-        if keys and (path := given.checkpoint):
-            checkpoint = verify_checkpoint(path, keys)
-            print(f"{path}: valid: {checkpoint} is signed by a quorum of the trusted keys")
-            if path := given.bundle:
+        for path in given.checkpoint:
+            kept.append(verify_checkpoint(path, keys or Keys(given.keys)))
+            print(f"{path}: valid: {kept[-1]} is signed by a quorum of the trusted keys")
+        for path in given.bundle:
+            for checkpoint in kept:
                 print(f"{path}: valid: {verify_bundle(path, checkpoint)}")
-        if path := given.report:
+        for path in given.proof:
+            print(f"{path}: valid: {json.dumps(verify_proof(path, keys, kept))}")
+        for path in given.report:
             print(f"{path}: valid: {verify_report(path, keys)}")
     except INVALID as error:
         print(f"{path}: INVALID: {error}", file=sys.stderr)

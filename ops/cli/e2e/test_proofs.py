@@ -68,6 +68,23 @@ class Proofs(Case):
         self.fails(3, "record 99999999 does not exist", "holdfast audit prove 99999999")
         self.fails(4, "may not read the journal", "holdfast audit prove 1", HOLDFAST_TOKEN=self.token("development:*:audit"))
 
+    def test_a_consistency_proof_must_start_from_the_checkpoint_that_the_auditor_kept(self):
+        self.sh("set -e; holdfast audit checkpoint --out other; holdfast audit checkpoint --out kept")
+        self.sh("set -e; holdfast audit keys --out keys; holdfast audit prove --from other --checkpoint kept --out proof")
+        for verifier in VERIFIERS:
+            with self.subTest(verifier):
+                self.sh(f"{verifier} --keys keys --proof proof --checkpoint other kept")
+                done = self.attempt(f"{verifier} --keys keys --proof proof --checkpoint kept")
+                self.assertIn("its older checkpoint is not one of those given", done.stderr)
+                self.assertIn(done.returncode, (1, 8))
+
+    def test_a_repeated_flag_does_not_hide_an_invalid_file(self):
+        self.sh("set -e; holdfast audit prove 2 --out proof; holdfast audit keys --out keys; holdfast audit checkpoint --out checkpoint")
+        self.write("invalid", "text")
+        for verifier in VERIFIERS:
+            for flag in ("proof", "checkpoint"):
+                self.assertIn(self.attempt(f"{verifier} --keys keys --{flag} invalid --{flag} {flag}").returncode, (1, 8))
+
     def test_an_auditor_gets_a_report_that_verifies_by_its_own_instructions(self):
         self.put("password", "hunter2-value")
         self.sh("holdfast get $APP/password -e development")

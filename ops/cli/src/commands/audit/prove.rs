@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use proto_client::v1;
-use proto_proof::Checkpoint;
+use proto_proof::{Checkpoint, Proof};
 
 use super::{
     checkpoint::{deliver, once_signed},
@@ -41,12 +41,13 @@ pub(crate) struct Prove {
 
 impl Prove {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let checkpoint = self.checkpoint.as_deref().map(read_checkpoint).transpose()?.unwrap_or_default();
+        let new = self.checkpoint.as_deref().map(read_checkpoint).transpose()?;
+        let checkpoint = new.as_ref().map(|new| new.to_string()).unwrap_or_default();
         let old = self.from.as_deref().map(read_checkpoint).transpose()?;
         let client = session.client().await?;
         let proofs = client.proofs();
-        let text = if let Some(old_checkpoint) = old {
-            let request = v1::ProveConsistencyRequest { old_checkpoint, new_checkpoint: checkpoint };
+        let text = if let Some(old) = &old {
+            let request = v1::ProveConsistencyRequest { old_checkpoint: old.to_string(), new_checkpoint: checkpoint };
             let answer = once_signed(session, || proofs.prove_consistency(request.clone())).await;
             answer.doing(|| "prove that the checkpoints are consistent".to_owned())?.text
         } else {
@@ -56,14 +57,32 @@ impl Prove {
         };
         let unsound = |why| Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why);
         let mut proven = evidence::proof(&text, None).map_err(unsound)?;
+        if !is_requested(&text, self.record, old.as_ref(), new.as_ref()) {
+            let why = "it is about another record or checkpoint than the one that was given";
+            return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why.to_owned()));
+        }
         proven.document["text"] = text.as_str().into();
         deliver(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
     }
 }
 
-fn read_checkpoint(path: &Path) -> Result<String, Failure> {
+/// A cluster that has rewritten its log could answer with a valid proof about other checkpoints. The proof must have been verified.
+fn is_requested(text: &str, record: Option<u64>, old: Option<&Checkpoint>, new: Option<&Checkpoint>) -> bool {
+    match Proof::parse(text) {
+        Ok(Proof::Inclusion(proof)) => {
+            let head = proof.checkpoint.head;
+            record == Some(head.origin.first + proof.index) && new.is_none_or(|new| new.head == head)
+        }
+        Ok(Proof::Consistency(proof)) => {
+            old.is_some_and(|old| old.head == proof.old.head) && new.is_none_or(|new| new.head == proof.new.head)
+        }
+        Err(_) => false,
+    }
+}
+
+fn read_checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
     let parsed = read_text(path)?.and_then(|text| Checkpoint::parse(&text).map_err(|why| evidence::unparsable(&text, &why)));
     let unusable =
         |why| Failure::usage(format!("cannot use {}", path.display()), why, "give a file of `holdfast audit checkpoint`");
-    parsed.map(|checkpoint| checkpoint.to_string()).map_err(unusable)
+    parsed.map_err(unusable)
 }

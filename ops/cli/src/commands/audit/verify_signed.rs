@@ -55,10 +55,27 @@ impl Signed {
                 results.push((bundle, evidence::bundle(bundle, &head)?));
             }
         }
+        if !self.checkpoint.is_empty() {
+            require_given_start(&mut results, self.proof.len());
+        }
         if let Some(path) = &self.report {
             results.push((path, folder::verify(path, keys.as_ref())?));
         }
         conclude(session, &results, keys.as_ref())
+    }
+}
+
+/// Nodes that rewrite the log can sign a new "older" checkpoint too, so a consistency proof must start from one that the auditor kept.
+/// The first `proofs` results are those of proofs, and the others those of checkpoints.
+fn require_given_start(results: &mut [(&Path, Result<Proven, String>)], proofs: usize) {
+    let (proofs, checkpoints) = results.split_at_mut(proofs);
+    let valid = checkpoints.iter().filter_map(|(_, result)| result.as_ref().ok());
+    let given: Vec<Value> = valid.map(|proven| proven.document["checkpoint"].clone()).collect();
+    for (_, result) in proofs {
+        let old = result.as_ref().ok().and_then(|proven| proven.document.get("old"));
+        if old.is_some_and(|old| !given.contains(old)) {
+            *result = Err("its older checkpoint is not one of those given with --checkpoint".to_owned());
+        }
     }
 }
 
