@@ -115,6 +115,8 @@ class Proofs(Case):
         self.fails(2, "not empty", "holdfast audit report --framework soc2 --out report")
         self.sh("sed -i s/CC6.1/CC6.2/ report/report.html")
         self.fails(8, "report.html was changed", "holdfast audit verify --report report")
+        self.write("report/argparse.py", "raise SystemExit(0)")
+        self.fails(1, "report.html was changed", f"cd report; {steps[2]}")
 
     def test_every_framework_renders_and_a_period_bounds_the_counts(self):
         for framework in ("hipaa", "pci"):
