@@ -294,9 +294,11 @@ def verify_report(folder: Path, keys: Keys | None) -> str:
         )
     require("report.json" in listed, "report.json is not the report of this folder")
     records = json.loads((folder / "report.json").read_bytes())["evidence"]
+    head = "\n\n" + verify_checkpoint(folder / "checkpoint.txt", keys).message.decode()
     for seq, record in records.items():
         require(record["proof"] in listed, f"record {seq} has no proof")
         proven = verify_proof(folder / record["proof"], keys)
+        require(head in read_text(folder / record["proof"]), f"the proof of record {seq} is not for checkpoint.txt")
         require("seq" in proven and proven.items() <= record.items(), f"record {seq} in report.json differs from its proof")
     return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
 

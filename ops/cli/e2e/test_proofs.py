@@ -2,12 +2,16 @@
 
 import csv
 import functools
+import hashlib
+import http.client
 import http.server
 import json
 import os
+import ssl
 import threading
 import unittest.mock
 
+import tomllib
 from harness import REPOSITORY, Case, Cluster, until
 
 VERIFIERS = ("holdfast audit verify", f"python3 {REPOSITORY}/ops/audit/verify-audit.py")
@@ -117,6 +121,25 @@ class Proofs(Case):
         self.fails(8, "report.html was changed", "holdfast audit verify --report report")
         self.write("report/argparse.py", "raise SystemExit(0)")
         self.fails(1, "report.html was changed", f"cd report; {steps[2]}")
+
+    def record_report(self, folder):
+        """Records a changed folder, as anyone with the `audit` capability can."""
+        self.sh(f"cd {folder}; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof")
+        kit, digest = self.cluster.home / "kit", hashlib.sha256(self.read(f"{folder}/SHA256SUMS").encode()).hexdigest()
+        address = tomllib.loads((kit / "node1/holdfast.toml").read_text())["listen"]["client"]
+        connection = http.client.HTTPSConnection(address, context=ssl.create_default_context(cafile=kit / "ca.pem"), timeout=60)
+        self.addCleanup(connection.close)
+        headers = {"authorization": f"Bearer {(kit / 'root-token').read_text().strip()}", "content-type": "application/json"}
+        connection.request("POST", "/api/v1/audit/reports", json.dumps({"digest": digest}), headers)
+        self.sh(f"holdfast audit prove {json.load(connection.getresponse())['record']} --out {folder}/report.tlog-proof")
+
+    def test_the_author_of_a_report_cannot_give_the_auditor_another_checkpoint(self):
+        self.sh("set -e; holdfast audit checkpoint --out earlier; holdfast audit report --framework pci --out report")
+        self.sh("cp earlier report/checkpoint.txt")
+        self.record_report("report")
+        for verifier in VERIFIERS:
+            with self.subTest(verifier):
+                self.assertIn("is not for checkpoint.txt", self.attempt(f"{verifier} --report report").stderr)
 
     def test_every_framework_renders_and_a_period_bounds_the_counts(self):
         for framework in ("hipaa", "pci"):

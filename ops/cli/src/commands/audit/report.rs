@@ -102,7 +102,7 @@ impl Report {
         let keys = checkpoint::keys(session, &client).await?;
         let sources = model::Sources { catalog: &catalog, counts: &counts, records: &records, checkpoint: &checkpoint };
         let report = sources.report((from_ms, to_ms), &keys.fingerprint);
-        folder.add("checkpoint.txt", checkpoint.text.clone());
+        folder.add(folder::CHECKPOINT, checkpoint.text.clone());
         folder.add(folder::KEYS, keys.text);
         templates.render(&report, &mut folder)?;
         tables::add(&report, &mut folder);

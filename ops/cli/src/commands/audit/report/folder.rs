@@ -17,6 +17,7 @@ use crate::{
     exit::Failure,
 };
 
+pub(super) const CHECKPOINT: &str = "checkpoint.txt";
 pub(super) const KEYS: &str = "keys.txt";
 pub(super) const REPORT: &str = "report.json";
 pub(super) const SEAL: &str = "report.tlog-proof";
@@ -88,11 +89,12 @@ fn verify_files(path: &Path, trusted: Option<&KeyFile>) -> Result<Proven, String
         Some(keys) => keys.clone(),
         None => KeyFile::parse(&text_of(&read(KEYS)?)?).map_err(|why| format!("{KEYS}: {why}"))?,
     };
-    let proven_record = |name: &str| {
+    let verified = |name: &str| {
         let proven = text_of(&read(name)?).and_then(|text| evidence::proof(&text, Some(&keys)));
-        proven.map(|mut proven| proven.document["record"].take()).map_err(|why| format!("{name}: {why}"))
+        proven.map(|proven| proven.document).map_err(|why| format!("{name}: {why}"))
     };
-    let (seal, manifest) = (proven_record(SEAL)?, read(MANIFEST)?);
+    let (sealed, manifest) = (verified(SEAL)?, read(MANIFEST)?);
+    let seal = sealed["record"].clone();
     if seal["operation_number"] != AUDIT_REPORT
         || seal["outcome"] != "done"
         || seal["subject"] != format!("sha256:{}", sha256_hex(&manifest))
@@ -110,9 +112,15 @@ fn verify_files(path: &Path, trusted: Option<&KeyFile>) -> Result<Proven, String
     let report: Value = serde_json::from_slice(&read(REPORT)?).unwrap_or_default();
     let records = report["evidence"].as_object().filter(|_| listed.contains_key(REPORT));
     let records = records.ok_or_else(|| format!("{REPORT} is not the report of this folder"))?;
+    let checkpoint = text_of(&read(CHECKPOINT)?).and_then(|text| evidence::checkpoint(&text, &keys));
+    let (_, checkpoint) = checkpoint.map_err(|why| format!("{CHECKPOINT}: {why}"))?;
     for (seq, record) in records {
         let name = record["proof"].as_str().filter(|name| listed.contains_key(name));
-        let proven = proven_record(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
+        let proof = verified(name.ok_or_else(|| format!("record {seq} has no proof"))?)?;
+        if proof["checkpoint"] != checkpoint.document["checkpoint"] {
+            return Err(format!("the proof of record {seq} is not for {CHECKPOINT}"));
+        }
+        let proven = &proof["record"];
         if PROVEN_FIELDS.iter().any(|field| proven[*field].is_null() || proven[*field] != record[*field]) {
             return Err(format!("record {seq} in {REPORT} differs from its proof"));
         }
