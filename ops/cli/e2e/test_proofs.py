@@ -7,6 +7,7 @@ import http.client
 import http.server
 import json
 import os
+import re
 import ssl
 import threading
 import unittest.mock
@@ -140,6 +141,21 @@ class Proofs(Case):
         for verifier in VERIFIERS:
             with self.subTest(verifier):
                 self.assertIn("is not for checkpoint.txt", self.attempt(f"{verifier} --report report").stderr)
+
+    def test_a_report_counts_the_changes_of_a_transaction(self):
+        self.write("values.env", "A=1\nB=2\n")
+        self.sh("holdfast import values.env --atomic --prefix $APP/ -e development")
+        self.sh("holdfast audit report --framework soc2 --out report")
+        report = json.loads(self.read("report/report.json"))
+        listed = [report["evidence"][str(seq)]["subject"] for seq in report["questions"]["changes"]["evidence"]]
+        self.assertEqual(listed[-2:], [f"{self.app}/A", f"{self.app}/B"])
+
+    def test_every_operation_that_changes_a_value_is_in_the_question_about_changes(self):
+        reference = (REPOSITORY / "ops/docs/reference/operations.md").read_text()
+        changes = set(re.findall(r"(?m)^\| `(secret\.[a-z-]+)` \| `(?:create|update|delete|destroy)` ", reference))
+        questions = tomllib.loads((REPOSITORY / "ops/cli/report/controls.toml").read_text())["questions"]
+        self.assertIn("secret.put", changes)
+        self.assertLessEqual(changes, set(questions["changes"]["operations"]))
 
     def test_every_framework_renders_and_a_period_bounds_the_counts(self):
         for framework in ("hipaa", "pci"):
