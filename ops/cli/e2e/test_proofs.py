@@ -163,6 +163,8 @@ class Proofs(Case):
                 "totals"
             ]
             self.assertEqual(totals["records"], 0)
+        period = self.json("holdfast audit report --framework soc2 --until 30d --out early")["period"]
+        self.assertEqual((period["since"], period["begins_before_records"]), (period["until"], True))
         controls = (REPOSITORY / "ops/cli/report/controls.toml").read_text()
         self.write("controls.toml", controls.replace('"secret.read"', '"secret.raed"'))
         self.fails(2, 'no operation "secret.raed"', "holdfast audit report --framework gdpr --template . --out own")

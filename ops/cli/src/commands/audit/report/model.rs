@@ -30,8 +30,8 @@ impl Sources<'_> {
         let signed_ms = self.checkpoint.signed_at_ms;
         let oldest = self.records.get(&self.counts.oldest).cloned().unwrap_or_default();
         let oldest_ms = oldest["time"].as_str().and_then(|text| time::parse_moment(text).ok()).unwrap_or(from_ms);
-        let (since_ms, until_ms) =
-            (if from_ms == 0 { oldest_ms } else { from_ms }, if to_ms == 0 { signed_ms } else { to_ms.min(signed_ms) });
+        let until_ms = if to_ms == 0 { signed_ms } else { to_ms.min(signed_ms) };
+        let since_ms = if from_ms == 0 { oldest_ms.min(until_ms) } else { from_ms };
         let bars = Bars::new(since_ms, until_ms);
         let questions: Map<_, _> =
             self.catalog.questions.iter().map(|(id, one)| (id.clone(), self.question(one, &bars))).collect();
@@ -57,7 +57,7 @@ impl Sources<'_> {
                 "oldest_record": self.counts.oldest,
                 "oldest_record_at": oldest["time"],
                 "is_incomplete": self.counts.oldest > 1 && from_ms < oldest_ms,
-                "begins_before_records": from_ms > 0 && from_ms < oldest_ms,
+                "begins_before_records": since_ms < oldest_ms,
                 "bar_days": bars.days,
                 "bars": bars.labels(),
             },
