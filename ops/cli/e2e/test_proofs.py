@@ -95,7 +95,7 @@ class Proofs(Case):
         self.sh("holdfast get $APP/password -e development")
         auditor = self.token("*:*:audit")
         self.fails(4, "", "holdfast get $APP/password -e development", HOLDFAST_TOKEN=auditor)
-        hostile = "=HYPERLINK(1)<script>alert(1)</script>"
+        hostile = "=HYPERLINK(1);=2;<script>alert(1)</script>"
         self.sh(f"holdfast audit query --subject '{hostile}'")
         self.sh("holdfast audit report --framework soc2 --since 1d --out report", HOLDFAST_TOKEN=auditor)
         steps = [line.strip() for line in self.read("report/README.txt").splitlines() if line.startswith(" " * 7)]
@@ -114,7 +114,7 @@ class Proofs(Case):
         self.assertIn("&lt;script&gt;", page)
         self.assertNotIn("<script", page)
         with (self.home / "report/evidence.csv").open(encoding="utf-8-sig", newline="") as file:
-            self.assertIn(f"'{hostile}", [row["subject"] for row in csv.DictReader(file)])
+            self.assertIn("'" + hostile.replace(";=", ";'="), [row["subject"] for row in csv.DictReader(file)])
         self.assertEqual(self.attempt("grep -r hunter2-value report").returncode, 1)
 
         self.fails(2, "not empty", "holdfast audit report --framework soc2 --out report")

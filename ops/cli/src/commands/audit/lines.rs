@@ -85,7 +85,7 @@ fn cell(value: &Value) -> String {
     }
 }
 
-/// Texts are always quoted, so that a spreadsheet that splits at semicolons finds no formula inside one.
+/// Texts are always quoted.
 fn csv_line(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::new());
     writer.write_record(cells).expect("a vector takes every byte");

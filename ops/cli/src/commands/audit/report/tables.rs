@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::folder::Folder;
-use crate::output::spreadsheet::text_cell;
+use crate::output::{mask::harmless, spreadsheet::text_cell};
 
 const RECORD_COLUMNS: [&str; 11] =
     ["seq", "time", "actor", "source", "operation", "environment", "subject", "version", "outcome", "reason", "proof"];
@@ -51,12 +51,12 @@ fn cells(item: &Value, columns: &[&str]) -> Vec<String> {
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => text_cell(text).into_owned(),
+        Value::String(text) => text_cell(&harmless(text)).into_owned(),
         other => other.to_string(),
     }
 }
 
-/// Every cell is quoted, so that a spreadsheet that splits at semicolons finds no formula inside one.
+/// Every cell is quoted.
 fn text(rows: &[Vec<String>]) -> String {
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(Vec::new());
     for row in rows {
