@@ -84,7 +84,8 @@ class Proofs(Case):
                 self.assertIn(done.returncode, (1, 8))
 
     def test_a_repeated_flag_does_not_hide_an_invalid_file(self):
-        self.sh("set -e; holdfast audit prove 2 --out proof; holdfast audit keys --out keys; holdfast audit checkpoint --out checkpoint")
+        self.sh("set -e; holdfast audit prove 2 --out proof; holdfast audit keys --out keys")
+        self.sh("holdfast audit checkpoint --out checkpoint")
         self.write("invalid", "text")
         for verifier in VERIFIERS:
             for flag in ("proof", "checkpoint"):
@@ -125,7 +126,9 @@ class Proofs(Case):
 
     def record_report(self, folder):
         """Records a changed folder, as anyone with the `audit` capability can."""
-        self.sh(f"cd {folder}; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof")
+        self.sh(
+            f"cd {folder}; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof"
+        )
         kit, digest = self.cluster.home / "kit", hashlib.sha256(self.read(f"{folder}/SHA256SUMS").encode()).hexdigest()
         address = tomllib.loads((kit / "node1/holdfast.toml").read_text())["listen"]["client"]
         connection = http.client.HTTPSConnection(address, context=ssl.create_default_context(cafile=kit / "ca.pem"), timeout=60)

@@ -59,7 +59,7 @@ impl Prove {
         let mut proven = evidence::proof(&text, None).map_err(unsound)?;
         if !is_requested(&text, self.record, old.as_ref(), new.as_ref()) {
             let why = "it is about another record or checkpoint than the one that was given";
-            return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why.to_owned()));
+            return Err(Failure::new(Exit::Integrity, "the cluster sent an invalid proof", why));
         }
         proven.document["text"] = text.as_str().into();
         deliver(session, self.out.as_deref(), (&text, proven.document), &format!("a proof that {}", proven.claim))
