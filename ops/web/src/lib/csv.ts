@@ -1,7 +1,13 @@
-/** Quotes a cell. A spreadsheet would run text that starts like a formula, so that gets an apostrophe. */
+const isFormula = (text: string): boolean => /^[\t\r]|^[\s"]*[=+\-@]/.test(text);
+
+/**
+ * Quotes a cell. A spreadsheet would run text that starts like a formula, so that gets an apostrophe. Where the list separator
+ * is a semicolon, a spreadsheet begins a new cell after each one, also inside the quotes.
+ */
 function cell(value: string | number): string {
   if (typeof value === "number") return String(value);
-  return `"${(/^[\t\r]|^\s*[=+\-@]/.test(value) ? `'${value}` : value).replaceAll('"', '""')}"`;
+  const parts = value.split(";").map((part) => (isFormula(part) ? `'${part}` : part));
+  return `"${parts.join(";").replaceAll('"', '""')}"`;
 }
 
 /** CSV as in RFC 4180. The byte order mark makes Excel read it as UTF-8. */
