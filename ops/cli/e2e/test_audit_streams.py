@@ -98,6 +98,12 @@ class AuditStreams(Case):
         self.assertEqual(records[0]["operation"], "audit-stream.put")
         self.assertNotIn("file/", self.api.call("GET", "/v1/sys/audit")["data"])
 
+    def test_a_vault_file_device_warns_of_the_options_that_it_ignores(self):
+        options = {"file_path": "ignored.log", "log_raw": "true", "mode": "0600", "prefix": "vault"}
+        answer = self.api.call("PUT", "/v1/sys/audit/ignored", {"type": "file", "options": options})
+        self.api.call("DELETE", "/v1/sys/audit/ignored", expect=204)
+        self.assertIn("[options.log_raw options.mode options.prefix]", answer["warnings"][0])
+
     def test_unusable_streams_and_callers_without_permission_are_refused(self):
         for words, flags in [
             ("journal.stream_directory", f"--file {self.home}/outside.log"),
