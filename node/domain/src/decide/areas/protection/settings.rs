@@ -59,7 +59,21 @@ pub(super) fn silence(
         created_by: desk.token.principal.clone(),
         ends: now.plus_ms(duration_ms),
     };
-    Ok(vec![recorded(ProtectionEvent::Silenced { silence: Arc::new(silence) })])
+    let raised = silence_alert(desk, &silence);
+    let silenced = recorded(ProtectionEvent::Silenced { silence: Arc::new(silence) });
+    Ok(std::iter::once(silenced).chain(raised).collect())
+}
+
+/// A silence for all principals switches its rule off. The subject has the id, so that a narrow silence cannot hide a later, wider one.
+fn silence_alert(desk: &Desk<'_>, silence: &Silence) -> Option<Event> {
+    if !silence.principal.trim_matches('*').is_empty() {
+        return None;
+    }
+    let name = silence.rule.word();
+    let scope = if silence.secrets.is_empty() { String::new() } else { format!(" on {}", silence.secrets) };
+    let text = format!("{} silenced the detection rule {name} for all principals{scope}", desk.token.principal);
+    let subject = format!("detection rule {name}: silence {}", silence.id);
+    alert(desk.state, AlertKind::Governance, Severity::Warning, &subject, text)
 }
 
 fn check_secrets_pattern(desk: &Desk<'_>, rule: RuleKind, pattern: &str) -> Result<(), Rejection> {

@@ -41,6 +41,14 @@ fn switching_a_rule_off_raises_an_alert_and_a_reset_restores_its_defaults() {
 }
 
 #[test]
+fn a_silence_for_all_principals_raises_an_alert() {
+    for who in ["", "*"] {
+        let world = given([done(silence(RuleKind::Canary, who, "")), done(silence(RuleKind::Volume, "m*", ""))]);
+        assert_eq!(last_alert(&world).text, "root silenced the detection rule canary for all principals");
+    }
+}
+
+#[test]
 fn a_silence_that_could_match_nothing_is_refused() {
     for (rule, who, secrets, words) in [
         (RuleKind::Volume, "two words", "", "no principal can match"),
