@@ -145,11 +145,13 @@ fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Reje
     if !message.endpoint.is_empty() && options.insert(show::ENDPOINT.to_owned(), message.endpoint.clone()).is_some() {
         return Err(Rejection::invalid("the endpoint is given twice: as a field, and as an option"));
     }
-    // Any later refusal would quote it as a path, in the audit log too.
+    // The usual refusals would quote a pasted credential as a path, in the audit log too.
+    let not_a_path = || Rejection::invalid("the credential must be the path of a secret, such as stores/bao, and not its value");
     if ["hvs.", "hvb.", "{"].into_iter().any(|start| message.credential.starts_with(start)) {
-        return Err(Rejection::invalid("the credential must be the path of a secret, such as stores/bao, and not its value"));
+        return Err(not_a_path());
     }
-    let (credential, node_identity) = (convert::optional(&message.credential, convert::path)?, message.node_identity);
+    let credential = convert::optional(&message.credential, convert::path).map_err(|_| not_a_path())?;
+    let node_identity = message.node_identity;
     let store =
         Store { name, kind, options, credential, node_identity, version: 0, updated: Stamp(0), is_paused: false, outage: None };
     client::settings(&store).map_err(Rejection::invalid)?;
