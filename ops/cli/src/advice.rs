@@ -14,9 +14,24 @@ const SECRETS: [&str; 13] =
 /// How the server words the denials of protection. Stored records are recognized by the same words, so they never change.
 const RESTRICTIONS: [&str; 2] = ["the principal is suspended", "the limit on distinct secrets is reached"];
 
+/// How the server words conflicts and missing things that are not about a version or a name, each with what helps.
+const CAUSES: [(&str, &str); 7] = [
+    (" is sealed: run holdfast env unseal ", "ask an administrator to unseal the environment with `holdfast env unseal`"),
+    (" is sealed: it was sealed ", "ask an administrator, who sees the cause with `holdfast protect list`"),
+    (" is pulled from store ", "change the secret in its store; `holdfast route list` shows which folders are pulled"),
+    (" is in the folder of pull route ", "create the secret in the store, or choose a path outside the route's folder"),
+    (" is stale: store ", "`holdfast route status` shows the store's error; reads work again once the store confirms the value"),
+    (" does not exist: the journal has records ", "`holdfast audit query` shows the number of each record"),
+    ("the journal has no checkpoint yet", "run `holdfast audit checkpoint` without --latest to sign the first one"),
+];
+
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
     let is_restricted = RESTRICTIONS.iter().any(|words| failure.why().contains(*words));
+    let cause = CAUSES.into_iter().find(|cause| failure.why().contains(cause.0));
+    if let (Exit::Conflict | Exit::NotFound, Some((_, advice))) = (failure.exit, cause) {
+        return failure.or_next(|_| advice.to_owned());
+    }
     failure.or_next(|exit| match exit {
         Exit::Denied if is_restricted => {
             "another policy does not help: ask an administrator, who sees the cause with `holdfast alert list`".to_owned()
@@ -86,5 +101,17 @@ mod tests {
         }
         assert!(after(Exit::NotAuthenticated, "token").contains("holdfast login"));
         assert!(!after(Exit::NotAuthenticated, "login").contains("HOLDFAST_TOKEN"));
+    }
+
+    #[test]
+    fn only_a_conflict_of_versions_gets_the_advice_about_versions() {
+        for (why, words) in [
+            ("environment production is sealed: run holdfast env unseal production", "next: ask an administrator to unseal"),
+            ("rds/main v1 is stale: store aws last confirmed it 90 s ago", "next: `holdfast route status`"),
+            ("db/a is at v2, not v1", "next: `holdfast secret history PATH`"),
+        ] {
+            let said = given(Failure::new(Exit::Conflict, "cannot use it", why), "get", String::new).to_string();
+            assert!(said.contains(words), "{said}");
+        }
     }
 }

@@ -51,6 +51,7 @@ class Routes(StoreCase):
         self.route("rds", "--prefix rds/ --from aws --every 1s")
         self.assertEqual(self.json("holdfast get rds/main")["source"]["store"], "aws")
         self.fails(6, "pulled from store aws", "echo two | holdfast put rds/main -")
+        self.fails(6, "next: create the secret in the store", "echo two | holdfast put rds/other -")
         self.remote.inject("error", count=1_000_000)
         until("the breaker is open", lambda: self.api.status("rds")["state"] == "down")
         self.assertEqual(self.fails(0, "may be stale", "holdfast get rds/main").stdout, "one")
@@ -97,7 +98,7 @@ class Routes(StoreCase):
         self.assertEqual(self.remote.get("app/key"), self.api.get("app/key"))
 
     def test_a_credential_that_is_given_instead_of_its_path_is_not_recorded(self):
-        for code, credential in ((2, "hvs.pasted"), (2, '{"token":"pasted"}'), (3, "s.pasted")):
+        for code, credential in ((2, "hvs.pasted"), (2, '{"token":"pasted"}'), (2, "pasted//a b"), (3, "s.pasted")):
             done = self.fails(
                 code, "path of a secret", f"holdfast store put new {self.remote.flags()} --credential '{credential}'"
             )
