@@ -54,6 +54,9 @@ pub(crate) struct Run {
     /// Take the actions that are allowed.
     #[arg(long)]
     apply: bool,
+    /// Only show what would be done. This is the default.
+    #[arg(long, conflicts_with = "apply")]
+    dry_run: bool,
     /// Allow these actions in this cycle, besides those of `pdca settings`.
     #[arg(long, value_name = "ACTION", value_delimiter = ',')]
     allow: Vec<String>,
@@ -80,7 +83,7 @@ impl Command {
 impl Run {
     async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (pdca, request) = (client.pdca(), v1::PlanPdcaRequest { apply: self.apply, allow: self.allow });
+        let (pdca, request) = (client.pdca(), v1::PlanPdcaRequest { apply: self.apply && !self.dry_run, allow: self.allow });
         let id = pdca.plan_phase(request).await.doing(|| "plan the PDCA cycle".to_owned())?.id;
         let (request, doing) = (v1::PdcaCycleRequest { id }, |phase| move || format!("run the {phase} phase of cycle {id}"));
         pdca.do_phase(request).await.doing(doing("do"))?;

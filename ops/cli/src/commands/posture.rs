@@ -52,12 +52,31 @@ pub(crate) struct Posture {
     /// How many findings to list, the most severe first. The counts and the exit code cover all.
     #[arg(long, value_name = "COUNT", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
-    /// Write a document in this format instead of a table [default: by the extension of --out].
+    /// The format of the report [default: table, or by the extension of --out].
     #[arg(long, value_enum)]
-    format: Option<ReportFormat>,
+    format: Option<PostureFormat>,
     /// Write the report to this file, replacing it.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum PostureFormat {
+    Table,
+    #[value(alias = "md")]
+    Markdown,
+    Html,
+    Json,
+}
+
+impl From<ReportFormat> for PostureFormat {
+    fn from(format: ReportFormat) -> PostureFormat {
+        match format {
+            ReportFormat::Markdown => PostureFormat::Markdown,
+            ReportFormat::Html => PostureFormat::Html,
+            ReportFormat::Json => PostureFormat::Json,
+        }
+    }
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -71,7 +90,7 @@ enum Threshold {
 impl Posture {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let format = match (self.format, &self.out) {
-            (None, Some(path)) => Some(report_file::format_of(path)?),
+            (None, Some(path)) => Some(PostureFormat::from(report_file::format_of(path)?)),
             (format, _) => format,
         };
         let request = v1::PostureReportRequest {
@@ -104,14 +123,19 @@ impl Posture {
 fn write(
     session: &Session,
     report: &v1::PostureReport,
-    format: Option<ReportFormat>,
+    format: Option<PostureFormat>,
     out: Option<PathBuf>,
 ) -> Result<(), Failure> {
     let text = match format {
         None => return session.out.show(&content::document(report), |out| content::table(out, report)),
-        Some(ReportFormat::Markdown) => page::markdown(&content::blocks(report)),
-        Some(ReportFormat::Html) => page::html(&content::blocks(report)),
-        Some(ReportFormat::Json) => document::json(&content::document(report)) + "\n",
+        Some(PostureFormat::Table) => {
+            let mut bytes: Vec<u8> = Vec::new();
+            content::table(&mut bytes, report)?;
+            String::from_utf8_lossy(&bytes).into_owned()
+        }
+        Some(PostureFormat::Markdown) => page::markdown(&content::blocks(report)),
+        Some(PostureFormat::Html) => page::html(&content::blocks(report)),
+        Some(PostureFormat::Json) => document::json(&content::document(report)) + "\n",
     };
     let Some(path) = out else { return session.out.text(&text) };
     report_file::write(&path, &text)?;
