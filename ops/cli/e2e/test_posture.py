@@ -221,6 +221,12 @@ class Features(PostureCase):
         self.assertIn(("reused", guess), self.findings("-e development"))
         self.fails(4, "nothing could be checked", "holdfast posture", HOLDFAST_TOKEN=self.token("development:$APP/*:create"))
 
+    def test_defaults_can_be_spelled_out_and_hidden_effects_are_stated(self):
+        self.assertIn("findings: ", self.sh("holdfast posture --format table --fail-on never"))
+        self.fails(2, "cannot be used with", "holdfast pdca run --dry-run --apply")
+        self.fails(0, "the type generic has no period", "holdfast expiry set --type generic --lead 3d")
+        self.fails(0, "Holdfast rotates this value itself", "holdfast put $APP/key --generate 32 --type password -e staging")
+
     def test_a_fix_that_leads_to_a_rotation_says_so(self):
         self.sh("holdfast put $APP/key --generate 32 -e staging; printf x | holdfast put $APP/typed - -e staging")
         found = self.findings("-e staging --kind no-rotation")

@@ -25,6 +25,9 @@ Examples:
 
 --type sets when a rotation is due, and never makes a value unreadable. --ttl does: the version cannot be read after it expires.";
 
+const AUTOMATIC_ROTATION: &str = "Holdfast rotates this value itself before it is due, unless the secret has a schedule or \
+    `holdfast expiry status` shows that automatic rotation is off";
+
 /// Adds a version.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -67,6 +70,8 @@ impl Put {
             // The value is written either way, for example by a cluster that is too old for this call.
             if let Err(error) = client.rotations().set_generator(request).await {
                 session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
+            } else if answer.rotation_due_at_ms > 0 && answer.expires_at_ms == 0 {
+                session.out.note(AUTOMATIC_ROTATION);
             }
         }
         wrote(session, &path, &environment, &answer)
