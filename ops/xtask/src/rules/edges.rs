@@ -9,17 +9,17 @@ use crate::{
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
     ("proto-record", Some(&[])),
-    ("proto-proof", Some(&["proto-record", "storage-crypto"])),
     ("proto-text", Some(&[])),
     ("proto-client", Some(&["proto", "proto-text"])),
     ("storage-crypto", Some(&[])),
+    ("proto-proof", Some(&["proto-record", "storage-crypto"])),
     ("storage", Some(&["storage-crypto", "proto-record"])),
     ("storage-backup", Some(&["storage", "storage-crypto"])),
     ("raft", Some(&["storage", "storage-crypto", "proto", "proto-record"])),
     ("node-domain", Some(&["proto-record"])),
     ("node-domain-tests", Some(&["node-domain", "proto-record"])),
-    ("node-kms", Some(&["storage-crypto", "node-adapters"])),
     ("node-adapters", Some(&["storage-crypto"])),
+    ("node-kms", Some(&["storage-crypto", "node-adapters"])),
     (
         "node-core",
         Some(&[
