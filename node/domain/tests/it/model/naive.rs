@@ -82,6 +82,7 @@ pub(super) struct Policy {
 struct Receipt {
     request: u64,
     token: Option<u8>,
+    principal: String,
     content: u64,
     record: u64,
     stamp: u64,
@@ -184,6 +185,7 @@ impl Model {
             self.receipts.push(Receipt {
                 request: asking.request,
                 token: asking.token,
+                principal: self.who.clone(),
                 content: asking.content,
                 record,
                 stamp,
@@ -205,7 +207,7 @@ impl Model {
         self.who.clone_from(&token.principal);
         if let Some(receipt) = self.receipts.iter().find(|receipt| receipt.request == asking.request) {
             // Another token of the same name is another caller.
-            if receipt.content != asking.content || receipt.token != asking.token {
+            if receipt.content != asking.content || receipt.token != asking.token || receipt.principal != token.principal {
                 return Err(No::Reused(receipt.record));
             }
             return Ok((receipt.told.clone(), 1, false));
