@@ -58,6 +58,8 @@ phase_packages() { partly "security advisories; ops/deny.sh says why" ops/deny.s
 phase_alerts() { partly "the alert rules; ops/check-alerts.sh says why" ops/check-alerts.sh; }
 phase_rust() {
     export HOLDFAST_KILLS=${HOLDFAST_KILLS:-10} HOLDFAST_POWER_CUTS=${HOLDFAST_POWER_CUTS:-10} HOLDFAST_WALKS=${HOLDFAST_WALKS:-96}
+    # The same commit gets the same cases here. Other runs of the property tests draw new ones.
+    export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
     nextest "not (($timed) | $slow | $with_moto | $with_mysql | $with_kubernetes)"
 }
 phase_stress() { nextest "$slow | $repeated"; }
