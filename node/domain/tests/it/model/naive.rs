@@ -654,6 +654,12 @@ impl Model {
         self.may(me, "delete", Some(place), from)?;
         self.may(me, "read", Some(place), from)?;
         self.may(me, "create", Some(place), to)?;
+        let is_own = |token: &&Token| token.number == me.number || self.descends(me.number, token.number);
+        for token in self.tokens.iter().filter(is_own).filter(|token| token.principal == me.principal) {
+            if self.is_easier_to_destroy(token, place, from, to) {
+                self.may(token, "destroy", Some(place), from)?;
+            }
+        }
         let secret = self.stands(place, from)?;
         if self.find(place, to).is_some() {
             return Err(No::Exists);
@@ -669,6 +675,19 @@ impl Model {
         moved.path = to.to_owned();
         moved.updated = now;
         Ok((Told::Versions(vec![secret.newest]), 1, true))
+    }
+
+    /// Whether the move takes a secret under a rule that allows `destroy`, or out of one that denies it, and none denies it there.
+    fn is_easier_to_destroy(&self, token: &Token, place: &str, from: &str, to: &str) -> bool {
+        let held = self.policies.iter().filter(|policy| token.policies.contains(&policy.name)).flat_map(|policy| &policy.rules);
+        let rules: Vec<&Allow> = held
+            .filter(|rule| rule.words.contains(&"destroy") && rule.environment.as_deref().is_none_or(|only| only == place))
+            .collect();
+        let is_gain = |rule: &&Allow| match rule.deny {
+            true => fits(&rule.pattern, from),
+            false => fits(&rule.pattern, to) && !fits(&rule.pattern, from),
+        };
+        !rules.iter().any(|rule| rule.deny && fits(&rule.pattern, to)) && rules.iter().any(is_gain)
     }
 
     /// The versions that are meant, in order, each once; all of them must be there.
