@@ -36,7 +36,7 @@ class Restore(StoreCase):
 
         # The first of these has the same version number as the lost value.
         self.api.put_many({"app/both": "new", "app/same": "new"})
-        self.assertIn("paused", self.attempt("holdfast cluster health").stdout)
+        until("health reports the paused store", lambda: "paused" in self.attempt("holdfast cluster health").stdout)
         self.assertEqual([remote.get(path) for path in paths], ["lost", "lost", "old"])
 
         self.fails(6, "route apps is set to overwrite drift", "holdfast store check aws")
