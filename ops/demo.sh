@@ -20,7 +20,7 @@ elif [ -x "$bin/holdfastd" ] && [ -x "$bin/holdfast" ]; then
     echo "A cluster of three in less than a minute, and the time that it takes to build what has changed."
 else
     cores=$(nproc 2> /dev/null || echo 2)
-    echo "A cluster of three in about $((13 / cores + 1)) minutes with $cores cores. Nearly all of that is for building it, the first time only."
+    echo "A cluster of three in about $((14 / cores + 1)) minutes with $cores cores. Nearly all of that is for building it, the first time only."
 fi
 
 if [ -z "${HOLDFAST_BIN:-}" ]; then
