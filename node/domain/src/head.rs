@@ -146,7 +146,7 @@ fn made(events: &[Event]) -> Option<Accessor> {
     events.iter().filter(|event| event.is_login()).find_map(Event::new_token).map(|token| token.accessor)
 }
 
-/// Who stands in the record: a store, the cluster itself, who logged in just now, or the holder of the token shown.
+/// The actor of the record: a store, the cluster itself, the principal that just logged in, or the owner of the token.
 fn actor(command: &Command, token: Option<&Token>, events: &[Event]) -> Option<PrincipalName> {
     if let Command::Upkeep(upkeep) = command
         && let Upkeep::Area(AreaUpkeep::Stores(upkeep)) = &**upkeep

@@ -43,7 +43,7 @@ impl SecretActivity {
         if count <= rule.threshold {
             return;
         }
-        // Whoever happens to come last is not to blame for the others.
+        // The last caller is not responsible for the accesses of the others.
         let is_to_blame = tally.leader == principal && tally.lead > count / 2;
         let (who, (environment, path)) = (access.leaf.actor, access.place());
         let raised = evaluation.raise(kind, &mut tally.alarm, |rule| {
