@@ -2,7 +2,9 @@
 
 use node_domain::State;
 use node_domain::members::Build;
-use node_domain::operation::{ARCHIVE_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL};
+use node_domain::operation::{
+    ACL_LEVEL, ARCHIVE_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL,
+};
 use storage::{planted, snapshot};
 
 /// The feature level that this build understands. It goes up by one with a release that writes records which the one before cannot read, or
@@ -18,7 +20,8 @@ use storage::{planted, snapshot};
 /// 6: a rotation that was cancelled waits until its schedule comes round again; what is wanted while one is given up is done after it;
 /// people log in by a directory.
 /// 7: the journal does not record role ids.
-const LEVEL: u32 = 7;
+/// 8: Vault policies are evaluated on the request's own path; external groups have policies.
+const LEVEL: u32 = 8;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
@@ -44,11 +47,12 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
 /// The format of a snapshot of this state, or of what led to it: one that every member reads.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
     match state.members().level() {
-        ROLE_IDS_LEVEL.. => snapshot::FORMAT,
-        KEEPING_LEVEL.. => snapshot::FORMAT - 1,
-        ENTITIES_LEVEL.. => snapshot::FORMAT - 2,
-        ARCHIVE_LEVEL.. => snapshot::FORMAT - 3,
-        ROTATION_LEVEL.. => snapshot::FORMAT - 4,
+        ACL_LEVEL.. => snapshot::FORMAT,
+        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 1,
+        KEEPING_LEVEL.. => snapshot::FORMAT - 2,
+        ENTITIES_LEVEL.. => snapshot::FORMAT - 3,
+        ARCHIVE_LEVEL.. => snapshot::FORMAT - 4,
+        ROTATION_LEVEL.. => snapshot::FORMAT - 5,
         _ => snapshot::FORMAT_MIN,
     }
 }
@@ -68,6 +72,6 @@ mod tests {
             state.apply(&unasked(Stamp(1), Event::Members(MembersEvent::LevelRaised { level }))).unwrap();
             snapshot_format(&state)
         };
-        assert_eq!([1, 2, 3, 4, 5, 6, LEVEL].map(format), [2, 2, 3, 4, 5, 6, snapshot::FORMAT]);
+        assert_eq!([1, 2, 3, 4, 5, 6, 7, LEVEL].map(format), [2, 2, 3, 4, 5, 6, 7, snapshot::FORMAT]);
     }
 }

@@ -183,13 +183,13 @@ fn what_is_wrong_is_said_in_words() {
     let not_one = open(&damaged(b"something else entirely", |_| ())).err().unwrap().to_string();
     assert_eq!(not_one, "/snapshots/1.snap is not a holdfast snapshot");
     let newer = damaged(&whole, |bytes| {
-        bytes[15] = 9;
+        bytes[15] = 99;
         let end = 12 + u32::from_be_bytes(bytes[8..12].try_into().unwrap()) as usize;
         let crc = crc32fast::hash(&bytes[..end - 4]);
         bytes[end - 4..end].copy_from_slice(&crc.to_be_bytes());
     });
     let newer = open(&newer).err().unwrap().to_string();
-    assert!(newer.ends_with("was written by a newer holdfast (format 9, this one reads up to 7)"), "{newer}");
+    assert!(newer.ends_with(&format!("was written by a newer holdfast (format 99, this one reads up to {FORMAT})")), "{newer}");
 }
 
 #[test]

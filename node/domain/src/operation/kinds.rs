@@ -32,10 +32,14 @@ pub const SINK_ROUTING_LEVEL: u32 = 7;
 pub const DIRECTORIES_LEVEL: u32 = 6;
 /// From this feature level on, the journal does not record role ids.
 pub const ROLE_IDS_LEVEL: u32 = 7;
+/// The feature level of operations 412 to 619: break-glass, pipelines, other stores, proofs, protection and posture.
+const BREAK_GLASS_LEVEL: u32 = 7;
+/// From this feature level on, Vault policies are evaluated on the request's own path, and external groups have policies.
+pub const ACL_LEVEL: u32 = 8;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 7;
+pub const NEWEST_LEVEL: u32 = 8;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -80,7 +84,8 @@ impl Operation {
             400..412 => SSH_LEVEL,
             380..400 => PKI_LEVEL,
             360..380 => ENTITIES_LEVEL,
-            412.. => NEWEST_LEVEL,
+            412..620 => BREAK_GLASS_LEVEL,
+            620.. => NEWEST_LEVEL,
             _ => 0,
         }
     }
