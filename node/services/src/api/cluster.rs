@@ -151,8 +151,12 @@ impl ClusterService {
     }
 
     async fn health(&self, call: Call<v1::HealthRequest>) -> Reply<v1::HealthResponse> {
-        let report = self.health.report().await;
-        let report = if self.door.is_known(&call) { report.in_full() } else { report.for_strangers() };
+        // The cache bounds the work that unauthenticated clients can cause.
+        let report = if self.door.is_known(&call) {
+            self.health.current_report().await.in_full()
+        } else {
+            self.health.report().await.for_strangers()
+        };
         let indicators = report.indicators.into_iter().map(|indicator| v1::Indicator {
             name: indicator.name.to_owned(),
             status: indicator.status.word().to_owned(),

@@ -209,6 +209,11 @@ impl Health {
         {
             return report.clone();
         }
+        self.current_report().await
+    }
+
+    /// Bypasses the cache, so that the report includes every change that this node has already shown to the caller.
+    pub(crate) async fn current_report(&self) -> Arc<Report> {
         let report = Arc::new(self.look().await);
         let before = self.newest.lock().replace((Instant::now(), report.clone()));
         report.log_news(before.as_ref().map(|(_, before)| &**before));
