@@ -18,8 +18,8 @@ exclusive=(build rust timing)
 first_lane=(doctests aws rotation chaos sdk delivery web sync)
 second_lane=(verify scripts packages alerts scan released newcomer compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
-# The first two do not fit the time budget. The others need micromamba, and download several hundred MB.
-optional=(stress stores pipelines mysql kubernetes)
+# The first three do not fit the time budget. The others need micromamba, and download several hundred MB.
+optional=(stress stores policies terraform pipelines mysql kubernetes)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
@@ -77,6 +77,8 @@ phase_web() { ops/checks/web.sh | tee "$target/web.log"; not_checked_in "$target
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
 phase_sync() { ops/drills/stores.sh short 2>&1 | tee "$target/sync.log"; not_checked_in "$target/sync.log"; }
 phase_stores() { ops/drills/stores.sh 2>&1 | tee "$target/stores.log"; not_checked_in "$target/stores.log"; }
+phase_policies() { ops/drills/vault-policies.sh 10000 1; }
+phase_terraform() { ops/drills/terraform.sh | tee "$target/terraform.log"; not_checked_in "$target/terraform.log"; }
 phase_pipelines() { ops/drills/pipelines.sh | tee "$target/pipelines.log"; not_checked_in "$target/pipelines.log"; }
 phase_mysql() { with_conda MYSQL_BIN "$with_mysql" mysql-server=8.4 mysql-client=8.4; }
 phase_kubernetes() { with_conda KUBERNETES_BIN "$with_kubernetes" kubernetes-server etcd; }
