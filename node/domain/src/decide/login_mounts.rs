@@ -3,7 +3,7 @@
 use super::Desk;
 use crate::command::{TransactChange, TransactItem};
 use crate::folder::Folder;
-use crate::identity::mount_names::{BUILT_IN, USERPASS, names_overlap, start_of_names};
+use crate::identity::mount_names::{BUILT_IN, USERPASS, name_in_mount, names_overlap};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::Capability;
 use crate::policy::vault_settings::{HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, OFF, is_mount};
@@ -121,17 +121,21 @@ impl Desk<'_> {
             })?;
         }
         self.check_vault_setting(Capability::Update, &home.about.name, &format!("{LOGINS_ELSEWHERE}{covered}"))?;
-        let start = start_of_names(covered);
-        let names = self.state.identity.issuers().map(|issuer| issuer.name.to_string()).filter(|name| name.starts_with(&start));
+        let names = self
+            .state
+            .identity
+            .issuers()
+            .map(|issuer| issuer.name.to_string())
+            .filter(|name| name_in_mount(covered, name).is_some());
         let others = if type_at(home, covered) == Some(LDAP) { Vec::new() } else { self.issuers_of_no_mount(home)? };
         self.check_could_say_who(Capability::Update, names.chain(others))
     }
 
     /// Names of the issuers that people come by at any mount for signed tokens.
     fn issuers_of_no_mount(&self, home: &Environment) -> Result<Vec<String>, Rejection> {
-        let starts: Vec<String> = mounts(home)?.map(start_of_names).collect();
+        let paths: Vec<&str> = mounts(home)?.collect();
         let names = self.state.identity.issuers().map(|issuer| issuer.name.to_string());
-        Ok(names.filter(|name| !starts.iter().any(|start| name.starts_with(start))).collect())
+        Ok(names.filter(|name| !paths.iter().any(|path| name_in_mount(path, name).is_some())).collect())
     }
 
     /// Whether people whom others vouch for can log in at this path.

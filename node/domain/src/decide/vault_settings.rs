@@ -10,7 +10,7 @@ use crate::identity::{Grants, IssuerKeys, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp};
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, FOLDER, FORMER, Giving, HOME, MACHINE, MOUNTS, OFF, PKI, Place, ROLES_ELSEWHERE, SECRET, SSH,
-    STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, folder_at, folders, giving_by, identities_of, is_about_mount,
+    STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, all_identities_of, folder_at, folders, giving_by, is_about_mount,
     is_checked_when_written, is_of_environment, is_of_server, is_same_mount, is_signed, names_in, note_names,
 };
 use crate::policy::{Capability, Policy};
@@ -63,11 +63,11 @@ impl Desk<'_> {
                 let user = IdentityName::parse(name).ok().and_then(|name| self.state.identity.user(&name));
                 user.map_or(Ok(()), |user| self.check_lets_in(&user_principal(&user.name), &user.grants))
             }
-            Giving::Role(kept) => self.check_could_say_who(capability, identities_of(kept)),
+            Giving::Role(kept) => self.check_could_say_who(capability, all_identities_of(kept)),
             Giving::Roles(mount) => {
                 let folder = Folder::parse(&format!("{ROLES_ELSEWHERE}{mount}"))?;
                 let kept = self.state.environment(environment)?.under(&folder, "").filter(|role| role.live().is_some());
-                let kept = kept.flat_map(|role| identities_of(&role.path.as_str()[ROLES_ELSEWHERE.len()..]));
+                let kept = kept.flat_map(|role| all_identities_of(&role.path.as_str()[ROLES_ELSEWHERE.len()..]));
                 // The roles of a directory count whether their entries are there or not.
                 let keys = IssuerKeys::of_directory(mount);
                 let of_directory = self.state.identity.issuers().filter(|issuer| issuer.keys == keys).collect::<Vec<_>>();
@@ -293,7 +293,10 @@ impl State {
     /// `production`. With several others, and none of that name, there is no such environment.
     #[must_use]
     pub fn usual_environment(&self) -> Option<&Environment> {
-        let mut shown = self.environments.values().filter(|environment| environment.about.name.as_str() != HOME);
+        let all = || self.environments.values().filter(|environment| environment.about.name.as_str() != HOME);
+        // Creating a namespace must not change what `secret/` means outside it.
+        let has_native = all().any(|environment| environment.namespace_path().is_none());
+        let mut shown = all().filter(|environment| !has_native || environment.namespace_path().is_none());
         match (shown.next(), shown.next()) {
             (Some(only), None) => Some(only),
             _ => self.environments.get(USUAL),

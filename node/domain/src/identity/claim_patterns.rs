@@ -12,6 +12,8 @@ const SUBJECT_KINDS: [&str; 2] = ["repo:", "project_path:"];
 pub(super) fn is_open_ended(wanted: &str) -> bool {
     let is_open =
         |start: &str| start.is_empty() || (SUBJECT_KINDS.iter().any(|kind| start.starts_with(kind)) && !start.contains('/'));
-    wanted.starts_with(GLOB_PREFIX)
-        && wanted.split('"').filter_map(|pattern| pattern.split_once('*')).any(|(start, _)| is_open(start))
+    // `*@example.org` names an organization, as `shop/*` does.
+    let is_mail_domain = |end: &str| end.starts_with('@') && end.contains('.') && !end.contains('*');
+    let mut patterns = wanted.split('"').filter_map(|pattern| pattern.split_once('*'));
+    wanted.starts_with(GLOB_PREFIX) && patterns.any(|(start, end)| is_open(start) && !is_mail_domain(end))
 }

@@ -110,6 +110,48 @@ pub enum IdentityCommand {
     RevokeAlone {
         accessor: Accessor,
     },
+    /// Changes what future logins get. As in Vault, the tokens of earlier logins stay valid.
+    UpdateRole(Box<RoleUpdate>),
+    /// Revokes a wrapping token, together with what it wraps.
+    RevokeWrapped {
+        accessor: Accessor,
+    },
+}
+
+/// New settings of a user, machine, certificate role or issuer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum RoleUpdate {
+    User { name: IdentityName, grants: Grants },
+    Machine { name: IdentityName, grants: Grants },
+    CertRole { name: IdentityName, names: Vec<NameGlob>, common_names: Vec<String>, grants: Grants },
+    Issuer(Issuer),
+}
+
+impl RoleUpdate {
+    /// The same change as a command that revokes the tokens of earlier logins.
+    #[must_use]
+    pub fn revoking(self) -> IdentityCommand {
+        match self {
+            RoleUpdate::User { name, grants } => IdentityCommand::SetUserGrants { name, grants },
+            RoleUpdate::Machine { name, grants } => IdentityCommand::SetMachineGrants { name, grants },
+            RoleUpdate::CertRole { name, names, common_names, grants } => {
+                IdentityCommand::PutCertRole { name, names, common_names, grants }
+            }
+            RoleUpdate::Issuer(issuer) => IdentityCommand::PutIssuer(Box::new(issuer)),
+        }
+    }
+
+    /// The operation, and the name of what is changed.
+    #[must_use]
+    pub fn describe(&self) -> (Operation, String) {
+        match self {
+            RoleUpdate::User { name, .. } => (Operation::UserGrant, name.to_string()),
+            RoleUpdate::Machine { name, .. } => (Operation::MachineGrant, name.to_string()),
+            RoleUpdate::CertRole { name, .. } => (Operation::CertRolePut, name.to_string()),
+            RoleUpdate::Issuer(issuer) => (Operation::IssuerPut, issuer.name.to_string()),
+        }
+    }
 }
 
 /// A secret id that somebody asks for.
@@ -244,7 +286,8 @@ impl IdentityCommand {
             C::SetMachineGrants { name, .. } => (Operation::MachineGrant, name.to_string()),
             C::IssueSecretIdWith(wish) => (Operation::MachineSecretId, wish.machine.to_string()),
             C::CreateToken(noted) => (Operation::TokenCreate, noted.wish.principal.to_string()),
-            C::RevokeAlone { accessor } => (Operation::TokenRevoke, accessor.to_string()),
+            C::RevokeAlone { accessor } | C::RevokeWrapped { accessor } => (Operation::TokenRevoke, accessor.to_string()),
+            C::UpdateRole(update) => update.describe(),
             C::Cubbyhole(wish) => match wish {
                 CubbyholeWish::Write { path, .. } => (Operation::CubbyholeWrite, path.to_string()),
                 CubbyholeWish::Read { path } => (Operation::CubbyholeRead, path.to_string()),

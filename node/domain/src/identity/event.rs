@@ -177,6 +177,26 @@ pub enum IdentityEvent {
         accessor: Accessor,
         principal: PrincipalName,
     },
+    /// As `UserGrantsSet`, but no token is revoked.
+    UserGrantsUpdated {
+        name: IdentityName,
+        before: Box<Grants>,
+        after: Box<Grants>,
+    },
+    /// As `MachineGrantsSet`, but no token is revoked.
+    MachineGrantsUpdated {
+        name: IdentityName,
+        before: Box<Grants>,
+        after: Box<Grants>,
+    },
+    /// As `CertRolePut` for a role that exists, but no token is revoked.
+    CertRoleUpdated {
+        role: Box<CertRole>,
+    },
+    /// As `IssuerPut` for an issuer that keeps its URL and keys, but no token is revoked.
+    IssuerUpdated {
+        issuer: Box<Issuer>,
+    },
 }
 
 /// What was wrong with a login.
@@ -259,14 +279,14 @@ impl IdentityEvent {
             E::Wrapped { .. } | E::SecretWrapped { .. } => Operation::Wrap,
             E::Unwrapped { .. } => Operation::Unwrap,
             E::WrappedEnded { .. } => Operation::WrapEnd,
-            E::CertRolePut { .. } => Operation::CertRolePut,
+            E::CertRolePut { .. } | E::CertRoleUpdated { .. } => Operation::CertRolePut,
             E::CertRoleDeleted { .. } => Operation::CertRoleDelete,
-            E::IssuerPut { .. } => Operation::IssuerPut,
+            E::IssuerPut { .. } | E::IssuerUpdated { .. } => Operation::IssuerPut,
             E::IssuerDeleted { .. } => Operation::IssuerDelete,
             E::CertificateLoggedIn { .. } => Operation::LoginCertificate,
             E::JwtLoggedIn { .. } => Operation::LoginJwt,
-            E::UserGrantsSet { .. } => Operation::UserGrant,
-            E::MachineGrantsSet { .. } => Operation::MachineGrant,
+            E::UserGrantsSet { .. } | E::UserGrantsUpdated { .. } => Operation::UserGrant,
+            E::MachineGrantsSet { .. } | E::MachineGrantsUpdated { .. } => Operation::MachineGrant,
             E::CubbyholeWritten { .. } => Operation::CubbyholeWrite,
             E::CubbyholeDeleted { .. } => Operation::CubbyholeDelete,
             E::TokenCreatedWith { .. } => Operation::TokenCreate,
@@ -311,10 +331,10 @@ impl IdentityEvent {
             IdentityEvent::Wrapped { wrapped } | IdentityEvent::SecretWrapped { wrapped, .. } => {
                 wrapped.payload.len() + wrapped.about.len()
             }
-            IdentityEvent::CertRolePut { role } => {
+            IdentityEvent::CertRolePut { role } | IdentityEvent::CertRoleUpdated { role } => {
                 (role.names.len() + role.common_names.len()) * (limits::CERTIFICATE_NAME_BYTES_MAX + 2) + role.grants.size_hint()
             }
-            IdentityEvent::IssuerPut { issuer } => {
+            IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer } => {
                 let keys = match &issuer.keys {
                     IssuerKeys::Inline(keys) => keys.len(),
                     IssuerKeys::Url(url) => url.len(),
@@ -322,9 +342,10 @@ impl IdentityEvent {
                 let claims: usize = issuer.bound_claims.iter().map(|(name, value)| name.len() + value.len() + 4).sum();
                 keys + claims + issuer.url.len() + issuer.audience.len() + issuer.grants.size_hint()
             }
-            IdentityEvent::UserGrantsSet { before, after, .. } | IdentityEvent::MachineGrantsSet { before, after, .. } => {
-                before.size_hint() + after.size_hint()
-            }
+            IdentityEvent::UserGrantsSet { before, after, .. }
+            | IdentityEvent::MachineGrantsSet { before, after, .. }
+            | IdentityEvent::UserGrantsUpdated { before, after, .. }
+            | IdentityEvent::MachineGrantsUpdated { before, after, .. } => before.size_hint() + after.size_hint(),
             IdentityEvent::SecretIdIssuedWith { terms, .. } => {
                 let metadata: usize = terms.metadata.iter().map(|(name, value)| name.len() + value.len() + 8).sum();
                 metadata + terms.networks.len() * 20
@@ -398,11 +419,14 @@ impl IdentityEvent {
             E::SecretIdRevoked { machine, .. } | E::SecretIdUsed { machine, .. } => machine.as_str(),
             E::Wrapped { wrapped } | E::SecretWrapped { wrapped, .. } => &wrapped.about,
             E::Unwrapped { about, .. } | E::WrappedEnded { about, .. } => about,
-            E::CertRolePut { role } => role.name.as_str(),
-            E::IssuerPut { issuer } => issuer.name.as_str(),
+            E::CertRolePut { role } | E::CertRoleUpdated { role } => role.name.as_str(),
+            E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => issuer.name.as_str(),
             E::CertificateLoggedIn { shown, .. } => shown,
             E::JwtLoggedIn { subject, .. } => subject,
-            E::UserGrantsSet { name, .. } | E::MachineGrantsSet { name, .. } => name.as_str(),
+            E::UserGrantsSet { name, .. }
+            | E::MachineGrantsSet { name, .. }
+            | E::UserGrantsUpdated { name, .. }
+            | E::MachineGrantsUpdated { name, .. } => name.as_str(),
             E::CubbyholeWritten { kept } => kept.path.as_str(),
             E::CubbyholeDeleted { path, .. } => path.as_str(),
         })

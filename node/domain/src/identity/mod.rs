@@ -22,7 +22,8 @@ pub(crate) use certificates::folded;
 pub use certificates::{CertificateLogin, NameGlob, SIGNED_BY};
 pub use claim_patterns::GLOB_PREFIX;
 pub use command::{
-    CubbyholeWish, IdentityAnswer, IdentityCommand, IdentityUpkeep, PasswordChange, SecretIdWish, TotpWish, UserWish, WrapWish,
+    CubbyholeWish, IdentityAnswer, IdentityCommand, IdentityUpkeep, PasswordChange, RoleUpdate, SecretIdWish, TotpWish, UserWish,
+    WrapWish,
 };
 pub use cubbyhole::Kept;
 pub use event::{FailedBy, IdentityEvent};

@@ -1,6 +1,16 @@
 //! Names of the users, machines and roles that belong to an auth mount of Vault. Those of the mount `team/ldap` begin with `team.ldap.`
+//!
+//! Vault allows longer names than Holdfast. Where path and name do not fit together, the path is shortened first and then the name, each
+//! with a hash of the whole. Names that fit are never changed, because they are stored.
 
 use super::IdentityState;
+use crate::limits::IDENTITY_NAME_BYTES_MAX;
+
+/// The longest that [`short_start`] is.
+const START_BYTES_MAX: usize = 20;
+/// Hexadecimal digits of the hash in a shortened path, and in a shortened name.
+const PATH_DIGITS: usize = 12;
+const NAME_DIGITS: usize = 16;
 
 /// The type of auth mount at which users log in with a password.
 pub const USERPASS: &str = "userpass";
@@ -15,21 +25,61 @@ pub fn start_of_names(path: &str) -> String {
     format!("{}.", path.replace('/', "."))
 }
 
+/// As [`start_of_names`], shortened if that leaves too little room for a name.
+#[must_use]
+pub fn short_start(path: &str) -> String {
+    let start = start_of_names(path);
+    if start.len() <= START_BYTES_MAX {
+        return start;
+    }
+    let kept = &start[..start.floor_char_boundary(START_BYTES_MAX - PATH_DIGITS - 2)];
+    format!("{}@{}.", kept.replace('.', "-"), &blake3::hash(start.as_bytes()).to_hex()[..PATH_DIGITS])
+}
+
+/// The name in Holdfast of what the mount at `path` stores as `name`.
+#[must_use]
+pub fn identity_in_mount(path: &str, name: &str) -> String {
+    let whole = format!("{}{name}", start_of_names(path));
+    if whole.len() <= IDENTITY_NAME_BYTES_MAX { whole } else { format!("{}{name}", short_start(path)) }
+}
+
+/// The opposite of [`identity_in_mount`]. `None` for a name of another mount.
+#[must_use]
+pub fn name_in_mount<'a>(path: &str, identity: &'a str) -> Option<&'a str> {
+    // Every login asks this of every mount, so the hash is computed only where it can match.
+    let shortened = || identity.contains('@').then(|| identity.strip_prefix(&short_start(path))).flatten();
+    identity.strip_prefix(&start_of_names(path)).or_else(shortened)
+}
+
+/// A name that no other name and no other mount has. It fits after `start_bytes` bytes.
+#[must_use]
+pub fn hashed_name(path: &str, name: &str, start_bytes: usize) -> String {
+    let room = IDENTITY_NAME_BYTES_MAX.saturating_sub(start_bytes + NAME_DIGITS + 1);
+    let hash = blake3::hash(format!("{path} {name}").as_bytes()).to_hex();
+    format!("{}@{}", &name[..name.floor_char_boundary(room)], &hash[..NAME_DIGITS])
+}
+
+/// Whether a name has the form of a [`hashed_name`].
+#[must_use]
+pub fn is_hashed(name: &str) -> bool {
+    name.rsplit_once('@').is_some_and(|(_, end)| end.len() == NAME_DIGITS && end.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
 /// Whether a path or a name of one mount could also be one of the other mount.
 #[must_use]
 pub fn names_overlap(one: &str, other: &str) -> bool {
-    let (one, other) = (start_of_names(one), start_of_names(other));
-    one.starts_with(&other) || other.starts_with(&one)
+    let starts = |path: &str| [start_of_names(path), short_start(path)];
+    let others = starts(other);
+    starts(one).iter().any(|one| others.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
 }
 
 impl IdentityState {
     /// Whether users or machines exist that would belong to a mount of this type at this path.
     #[must_use]
     pub fn has_names_of_mount(&self, kind: &str, path: &str) -> bool {
-        let start = start_of_names(path);
         match kind {
-            USERPASS => self.users().any(|user| user.name.as_str().starts_with(&start)),
-            APPROLE => self.machines().any(|machine| machine.name.as_str().starts_with(&start)),
+            USERPASS => self.users().any(|user| name_in_mount(path, user.name.as_str()).is_some()),
+            APPROLE => self.machines().any(|machine| name_in_mount(path, machine.name.as_str()).is_some()),
             _ => false,
         }
     }

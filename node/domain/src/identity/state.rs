@@ -184,6 +184,12 @@ impl IdentityState {
         self.secret_id(self.secret_ids_of.get(&(machine.clone(), accessor))?)
     }
 
+    /// The wrapping token with this accessor, if it can still be unwrapped at `now`.
+    #[must_use]
+    pub fn wrapped_by_accessor(&self, accessor: &Accessor, now: Stamp) -> Option<&Wrapped> {
+        self.wrapped(self.wrapped_by.get(accessor)?).filter(|wrapped| wrapped.unwrapped.is_none() && now < wrapped.expires)
+    }
+
     /// Everything that is wrapped, what was handed over included.
     pub(crate) fn all_wrapped(&self) -> impl Iterator<Item = &Wrapped> {
         self.wrapped.values().map(|wrapped| &**wrapped)
@@ -302,18 +308,18 @@ impl IdentityState {
             E::Wrapped { .. } | E::SecretWrapped { .. } | E::Unwrapped { .. } | E::WrappedEnded { .. } => {
                 self.fold_wrapped(event, at, digest)
             }
-            E::CertRolePut { role } => {
+            E::CertRolePut { role } | E::CertRoleUpdated { role } => {
                 self.cert_roles.put(role.name.clone(), CertRole { updated: at.stamp, ..CertRole::clone(role) }, digest);
                 Ok(())
             }
             E::CertRoleDeleted { name } => self.cert_roles.remove(name, digest).map(drop),
-            E::IssuerPut { issuer } => {
+            E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => {
                 self.issuers.put(issuer.name.clone(), Issuer { updated: at.stamp, ..Issuer::clone(issuer) }, digest);
                 Ok(())
             }
             E::IssuerDeleted { name } => self.issuers.remove(name, digest).map(drop),
             E::CertificateLoggedIn { .. } | E::JwtLoggedIn { .. } => Ok(()),
-            E::MachineGrantsSet { name, after, .. } => {
+            E::MachineGrantsSet { name, after, .. } | E::MachineGrantsUpdated { name, after, .. } => {
                 self.machines.change(name, digest, |machine| machine.grants = Grants::clone(after))
             }
             event => self.fold_user(event, at, digest),
@@ -325,7 +331,9 @@ impl IdentityState {
         match event {
             E::UserCreated { user } => self.users.add(user.name.clone(), User { created: at.stamp, ..User::clone(user) }, digest),
             E::UserDeleted { name } => self.users.remove(name, digest).map(drop),
-            E::UserGrantsSet { name, after, .. } => self.users.change(name, digest, |user| user.grants = Grants::clone(after)),
+            E::UserGrantsSet { name, after, .. } | E::UserGrantsUpdated { name, after, .. } => {
+                self.users.change(name, digest, |user| user.grants = Grants::clone(after))
+            }
             E::UserDisabled { name } => self.users.change(name, digest, |user| user.disabled = true),
             E::UserEnabled { name } => self.users.change(name, digest, |user| user.disabled = false),
             E::UserUnlocked { name } => self.users.change(name, digest, |user| user.failures = super::Failures::default()),

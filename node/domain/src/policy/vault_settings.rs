@@ -9,6 +9,7 @@ use super::Capability::{
     Audit, Create, Delete, Destroy, Environments, Governance, Identities, Metadata, Policies, Promote, Read, Tokens, Update,
 };
 use super::{Capability, ROOT, Rule};
+use crate::identity::mount_names::short_start;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::limits::CUSTOM_VALUE_BYTES_MAX;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +108,7 @@ const OWN_ISSUER: &str = "oidc/config";
 const SETTINGS: &str = "config/";
 
 /// Each folder, with the capabilities of which one is needed to change what is in it.
-const FOLDERS: [(&str, &[Capability]); 12] = [
+const FOLDERS: [(&str, &[Capability]); 13] = [
     (MACHINES, &[Identities]),
     ("audits/", &[Audit]),
     (LOGINS, &[Identities, Policies]),
@@ -115,6 +116,7 @@ const FOLDERS: [(&str, &[Capability]); 12] = [
     (MOUNTS, &[Environments, Policies]),
     (OIDC, &[Identities]),
     (TEXTS, &[Policies]),
+    ("namespaces/", &[Environments]),
     ("quotas/", &[Environments]),
     (ROLE_IDS, &[Identities]),
     (ROLES_ELSEWHERE, &[Identities]),
@@ -423,6 +425,13 @@ pub fn identities_of(kept: &str) -> [String; 2] {
         Some((mount, name)) if PLAIN.contains(&mount) => [name.to_owned(), whole],
         _ => [whole.clone(), whole],
     }
+}
+
+/// As [`identities_of`], with the names that the role has if the path of its mount is shortened. The path may end at any slash.
+pub(crate) fn all_identities_of(kept: &str) -> Vec<String> {
+    let shortened =
+        kept.match_indices('/').map(|(at, _)| format!("{}{}", short_start(&kept[..at]), kept[at + 1..].replace('/', ".")));
+    identities_of(kept).into_iter().chain(shortened).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn changes(capability: Capability) -> bool {

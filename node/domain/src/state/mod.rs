@@ -6,6 +6,7 @@ mod break_glass;
 mod entities;
 mod keys;
 mod members;
+pub mod namespaces;
 mod pieces;
 mod protection;
 mod receipts;

@@ -4,7 +4,7 @@
 
 use super::State;
 use crate::folder::Folder;
-use crate::identity::mount_names::{APPROLE, BUILT_IN, USERPASS, start_of_names};
+use crate::identity::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::ids::{EnvironmentName, Stamp};
 use crate::policy::vault_settings::{
     DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, ROLES_ELSEWHERE, USERS,
@@ -71,7 +71,7 @@ impl MountTtls {
 #[derive(Default)]
 pub(crate) struct TokenLimits<'a> {
     mount: Option<&'a Settings>,
-    role: Option<&'a Settings>,
+    pub(crate) role: Option<&'a Settings>,
 }
 
 impl TokenLimits<'_> {
@@ -124,7 +124,7 @@ impl State {
         let enabled = self.vault_mounts(LOGINS).into_iter().find_map(|(path, settings)| {
             let kind = settings.get(LOGIN_TYPE)?.as_str();
             let has_prefix = kinds.contains(&kind) && !(kind == path && BUILT_IN.contains(&kind));
-            Some((path, name.strip_prefix(&start_of_names(path)).filter(|_| has_prefix)?))
+            Some((path, name_in_mount(path, name).filter(|_| has_prefix)?))
         });
         // Roles of the built-in mounts have no prefix. Only its entry tells a role of `kubernetes` from one of `jwt`.
         let has_role = |mount: &str| self.vault_setting(&format!("{ROLES_ELSEWHERE}{mount}/{name}")).is_some();

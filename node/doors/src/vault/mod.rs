@@ -346,6 +346,7 @@ impl Vault {
 
     /// A namespace may stand before the path, too: `production/secret/data/db`.
     fn find_namespace(&self, call: &mut Call) -> Result<(), Refusal> {
+        self.enter_nested(call);
         // To strangers every name is that of an environment, or they would learn which there are.
         if let Some((first, rest)) = call.path.split_once('/')
             && call.namespace.is_none()
@@ -360,12 +361,13 @@ impl Vault {
             && ["sys/", "auth/", "identity/", "secret/", "transit/", "ssh/", "pki/", "database/"]
                 .iter()
                 .any(|start| rest.starts_with(start))
-            && self.has_environment(first)
+            && self.has_namespace(first)
         {
             (call.namespace, call.path) = (Some(first.to_owned()), rest.to_owned());
         }
+        self.clean_path(call);
         match &call.namespace {
-            Some(name) if !self.is_open(&call.path) && !self.has_environment(name) => {
+            Some(name) if !self.is_open(&call.path) && !self.has_namespace(name) => {
                 Err(Refusal::unsupported(format!("no handler for route: namespace {name:?} is not an environment")))
             }
             _ => Ok(()),

@@ -221,7 +221,9 @@ impl Vault {
         }
         let view = self.door.view();
         // An environment called `secret` has no mount of its name: `secret/` would change its meaning when that environment is made.
-        for name in environments(&view.state).filter(|name| *name != "secret" && is_wanted(name)) {
+        for name in
+            environments(&view.state).filter(|name| *name != "secret" && is_wanted(name) && !self.is_deleted_namespace(name))
+        {
             let path = format!("{name}/");
             mounts.insert(path.clone(), Mount::of_environment(&path, name));
         }

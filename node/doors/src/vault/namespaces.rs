@@ -4,10 +4,13 @@
 use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::SHELF;
+use super::paths::to_holdfast;
 use super::sys::policies::{is_written, meant};
 use super::{Vault, auth};
+use node_domain::folder::Folder;
 use node_domain::policy::Policy;
 use node_domain::policy::vault_settings::{FOLDER, OFF};
+use node_domain::state::namespaces::environment_name;
 use serde_json::Value;
 
 /// Fields that name policies.
@@ -15,7 +18,71 @@ const POLICIES: [&str; 3] = ["identity_policies", "policies", "token_policies"];
 /// Policies that are the same everywhere.
 const EVERYWHERE: [&str; 2] = ["default", "root"];
 
+/// The kind of entries for namespaces, by the name of their environment. Not every namespace has one.
+pub(super) const ENTRIES: &str = "namespaces";
+/// Setting of a namespace: it was deleted. Environments are permanent, so its empty one remains, hidden from Vault clients.
+pub(super) const DELETED: &str = "deleted";
+
 impl Vault {
+    /// Whether Vault clients can use this environment as a namespace.
+    pub(super) fn has_namespace(&self, environment: &str) -> bool {
+        self.has_environment(environment) && !self.is_deleted_namespace(environment)
+    }
+
+    pub(super) fn is_deleted_namespace(&self, environment: &str) -> bool {
+        self.shelved(ENTRIES, environment).is_some_and(|entry| entry.contains_key(DELETED))
+    }
+
+    /// The path of the namespace of an environment, such as `team/app`.
+    pub(super) fn namespace_path(&self, environment: &str) -> String {
+        self.door.view().state.namespace_path(environment).to_owned()
+    }
+
+    /// The environment of the namespace at `path`, if that exists.
+    pub(super) fn namespace_at(&self, path: &str) -> Option<String> {
+        Some(environment_name(path)).filter(|name| self.has_namespace(name) && self.namespace_path(name) == path)
+    }
+
+    /// Gives a request the environment of a namespace whose path is not its name. That path may be in the header, before the request's
+    /// path, or partly in each.
+    pub(super) fn enter_nested(&self, call: &mut Call) {
+        call.path = call.path.trim_start_matches('/').to_owned();
+        let mut path = call.namespace.clone();
+        if let Some(found) = path.as_deref().and_then(|path| self.namespace_at(path)) {
+            call.namespace = Some(found);
+        }
+        let whole = call.path.clone();
+        let mut rest = whole.as_str();
+        while let Some((first, after)) = rest.split_once('/') {
+            let below = path.map_or_else(|| first.to_owned(), |path| format!("{path}/{first}"));
+            let Some(found) = self.namespace_at(&below) else { return };
+            if found != below {
+                (call.namespace, call.path) = (Some(found), after.to_owned());
+            }
+            (path, rest) = (Some(below), after);
+        }
+    }
+
+    /// Collapses repeated slashes. Vault redirects to that path. Secrets that an earlier release has stored with them keep their paths.
+    pub(super) fn clean_path(&self, call: &mut Call) {
+        if !call.path.contains("//") || self.has_secrets_at(call) {
+            return;
+        }
+        let end = if call.path.ends_with('/') { "/" } else { "" };
+        call.path = call.path.split('/').filter(|segment| !segment.is_empty()).collect::<Vec<_>>().join("/") + end;
+    }
+
+    fn has_secrets_at(&self, call: &Call) -> bool {
+        let Some((mount, rest)) = self.mount_of(call, &call.path).filter(|(mount, _)| mount.engine().is_none()) else {
+            return false;
+        };
+        let Some(home) = self.environment(&mount.place.environment) else { return false };
+        let rest = if mount.is_versioned { rest.split_once('/').map_or("", |(_, rest)| rest) } else { &rest };
+        let path = format!("{}{}", mount.place.folder, to_holdfast(rest.strip_suffix('/').unwrap_or(rest)));
+        let is_folder = || Folder::parse(&path).is_ok_and(|folder| home.under(&folder, "").next().is_some());
+        home.secrets.contains_key(path.as_str()) || is_folder()
+    }
+
     /// Gives a request the whole path of what its namespace has of its own: then it needs no namespace.
     pub(super) fn lead(&self, call: &mut Call) {
         let Some(namespace) = call.namespace.clone() else { return };
@@ -28,6 +95,9 @@ impl Vault {
         let is_new = |path: &str| is_writing && !path.is_empty() && !path.ends_with("/tune");
         let parts: Vec<&str> = path.splitn(3, '/').collect();
         let whole = match parts.as_slice() {
+            ["sys", "mounts", path] if path.strip_prefix("auth/").is_some_and(is_login) => {
+                format!("sys/mounts/auth/{namespace}/{}", &path["auth/".len()..])
+            }
             ["sys", "mounts", path] if is_mount(path) => format!("sys/mounts/{namespace}/{path}"),
             ["sys", "auth", path] if is_login(path) || is_new(path) => format!("sys/auth/{namespace}/{path}"),
             ["auth", "token", work] if work.starts_with("create") => return self.name_policies(call, &namespace, false),

@@ -2,6 +2,7 @@
 
 pub mod browsers;
 pub mod certificate;
+pub mod certificate_rules;
 pub mod claims;
 pub(crate) mod codes;
 pub mod directories;

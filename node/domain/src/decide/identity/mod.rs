@@ -9,6 +9,7 @@ pub(crate) mod login;
 mod machines;
 mod notes;
 mod password;
+mod role_updates;
 mod tokens;
 mod users;
 mod vault_settings;
@@ -55,6 +56,8 @@ impl Desk<'_> {
             C::Cubbyhole(wish) => self.ask_cubbyhole(wish),
             C::CreateToken(noted) => self.create_noted_token(*noted),
             C::RevokeAlone { accessor } => self.revoke_alone(accessor),
+            C::UpdateRole(update) => self.update_role(*update),
+            C::RevokeWrapped { accessor } => self.revoke_wrapped(accessor),
             C::ListSecretIds { machine } => self.list_secret_ids(&machine),
             C::RevokeSecretId { machine, accessor } => self.revoke_secret_id(machine, accessor),
             C::Wrap(wish) | C::WrapGiven(wish) => self.wrap(wish),

@@ -45,6 +45,7 @@ impl Desk<'_> {
         if !token.is_valid_at(now) {
             return Err(Rejection::not_found("token", token.accessor));
         }
+        self.check_policies_unchanged(token)?;
         let longest = token.terms.renewal_ms;
         let increment = if increment_ms == 0 { longest } else { increment_ms.min(longest) };
         let parents = token.terms.parent.and_then(|parent| self.state.token_by_accessor(&parent)?.expires);

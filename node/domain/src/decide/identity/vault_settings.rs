@@ -22,6 +22,7 @@ pub(super) fn settled(state: &State, mut token: Token) -> Token {
     let said = match token.login {
         Login::Machine => name.strip_prefix("machine/").and_then(|name| said_of(state, MACHINES, name)),
         Login::Password => said_of(state, USERS, name),
+        Login::Jwt | Login::Certificate => state.token_limits(&token).role,
         _ => None,
     };
     token.terms.uses_left = said.and_then(|said| said.get(TOKEN_USES)?.parse().ok()).filter(|uses| *uses > 0);

@@ -8,6 +8,7 @@ use crate::identity::{IdentityAnswer, IdentityEvent, WrapWish, Wrapped, WrappedO
 use crate::ids::{Accessor, Stamp, TokenHash};
 use crate::limits;
 use crate::operation::Operation;
+use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::secret::VersionState;
 use crate::state::State;
@@ -65,6 +66,14 @@ impl Desk<'_> {
             }
         }));
         Ok((events, Answer::Done))
+    }
+
+    /// A wrapping token has no principal of its own, so this takes the permission to revoke any token.
+    pub(super) fn revoke_wrapped(&self, accessor: Accessor) -> Decided {
+        self.permit_system(Capability::Tokens, "")?;
+        let wrapped = self.state.identity.wrapped_by_accessor(&accessor, self.context.stamp);
+        let wrapped = wrapped.ok_or_else(|| Rejection::not_found("token", accessor))?;
+        Ok((vec![ended_event(wrapped)], Answer::Done))
     }
 }
 

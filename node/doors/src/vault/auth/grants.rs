@@ -1,42 +1,39 @@
 //! What a login gives: how clients of Vault write it in roles and users, and how they are shown it.
 
 use super::ROOT;
+use super::lifetimes::Lifetimes;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
-use crate::vault::mounts::LEASE_SECONDS;
 use node_domain::identity::Grants;
 use node_services::api::identity;
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// What a login gives, as a client says it. What the client leaves out stays as it was `before`.
+/// The policies and networks of a login, as a client says them. What the client leaves out stays as it was `before`.
 pub(super) fn grants(call: &Call, before: Option<&Grants>) -> Result<v1::Grants, Refusal> {
     let before = before.map(identity::show_grants).unwrap_or_default();
-    let networks = named_networks(call)?;
-    let longest_ms = LEASE_SECONDS * 1000;
-    let span = |names: [&str; 2], before_ms: u64| {
-        let said = call.span_ms(names[0])?.or(call.span_ms(names[1])?);
-        Ok::<_, Refusal>(match said.unwrap_or(before_ms) {
-            0 => longest_ms,
-            ms => ms.min(longest_ms),
-        })
-    };
-    let ttl_ms_max = span(["token_max_ttl", "max_ttl"], before.ttl_ms_max)?;
-    let explicit_ms = call.span_ms("token_explicit_max_ttl")?.filter(|ms| *ms > 0);
-    let is_max_said = call.field("token_max_ttl").is_some() || call.field("max_ttl").is_some();
-    if !is_max_said && explicit_ms.is_some_and(|ms| ms.min(longest_ms) > ttl_ms_max) {
-        return Err(Refusal::bad("token_explicit_max_ttl and token_max_ttl are the same in Holdfast: name token_max_ttl, too"));
-    }
-    let ttl_ms_max = explicit_ms.map_or(ttl_ms_max, |ms| ms.min(ttl_ms_max));
-    let ttl_ms = span(["token_ttl", "ttl"], before.ttl_ms)?.min(ttl_ms_max);
     Ok(v1::Grants {
         policies: named_policies(call, &["token_policies", "policies"])?.unwrap_or(before.policies),
-        ttl_ms,
-        ttl_ms_max,
-        networks: networks.unwrap_or(before.networks),
+        networks: named_networks(call)?.unwrap_or(before.networks),
         ..before
     })
+}
+
+/// What a login gives by a role that has all its settings in `role`.
+pub(super) fn grants_of_role(role: &Call) -> Result<v1::Grants, Refusal> {
+    let mut grants = grants(role, None)?;
+    Lifetimes::default().updated(role)?.apply(&mut grants, period_ms(role)?.unwrap_or(0));
+    Ok(grants)
+}
+
+/// The token settings of such a role, as they were written.
+pub(super) fn show_role(role: &Call) -> Result<Value, Refusal> {
+    let mut shown = show_grants(&grants(role, None)?);
+    Lifetimes::default().updated(role)?.show(&mut shown);
+    shown["token_period"] = (period_ms(role)?.unwrap_or(0) / 1000).into();
+    shown["token_num_uses"] = role.number("token_num_uses")?.unwrap_or(0).into();
+    Ok(shown)
 }
 
 /// The policies that a client names.
@@ -67,25 +64,9 @@ pub(super) fn named_networks(call: &Call) -> Result<Option<Vec<String>>, Refusal
     }
 }
 
-/// Refuses a maximum number of requests for each token. Only tokens of machines and users can have one.
-pub(super) fn check_uncounted(call: &Call) -> Result<(), Refusal> {
-    if call.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
-        return Err(Refusal::bad("token_num_uses is supported only for AppRole and userpass: use a short token_max_ttl instead"));
-    }
-    Ok(())
-}
-
 /// The period in which tokens of a login have to be renewed, where the request has one. 0 stands for no period.
 pub(super) fn period_ms(call: &Call) -> Result<Option<u64>, Refusal> {
     Ok(call.span_ms("token_period")?.or(call.span_ms("period")?))
-}
-
-/// Lets tokens of a login last for the maximum time, if they are renewed in each period. A period of 0 changes nothing.
-pub(super) fn renewed_each(grants: &mut v1::Grants, period_ms: u64) {
-    let longest_ms = LEASE_SECONDS * 1000;
-    if period_ms > 0 {
-        (grants.ttl_ms, grants.ttl_ms_max) = (period_ms.min(longest_ms), longest_ms);
-    }
 }
 
 /// The answer to whoever has written a role or user.
@@ -95,7 +76,7 @@ pub(super) fn written(call: &Call) -> Result<Answer, Refusal> {
     Ok(Answer::done(warning.into_iter().collect()))
 }
 
-/// Whether a login gives exactly this already. To set it again would end the tokens of all who are logged in.
+/// Whether a login gives exactly this already.
 pub(super) fn is_given(known: &Grants, wanted: &v1::Grants) -> bool {
     let Ok(wanted) = identity::grants(Some(wanted)) else { return false };
     // The order of networks makes no difference.
@@ -103,19 +84,16 @@ pub(super) fn is_given(known: &Grants, wanted: &v1::Grants) -> bool {
     networks(known) == networks(&wanted) && *known == Grants { networks: known.networks.clone(), ..wanted }
 }
 
-/// What a login gives, as Vault shows it.
+/// What a login gives, as Vault shows it, without its [`Lifetimes`].
 pub(super) fn show_grants(grants: &v1::Grants) -> Value {
-    let seconds = |ms: u64| if ms == LEASE_SECONDS * 1000 { 0 } else { ms / 1000 };
     json!({
         "token_bound_cidrs": grants.networks.iter().map(|network| plain_address(network)).collect::<Vec<_>>(),
         "token_explicit_max_ttl": 0,
-        "token_max_ttl": seconds(grants.ttl_ms_max),
         "token_no_default_policy": false,
         "token_num_uses": 0,
         "token_period": 0,
         "token_policies": grants.policies,
         "token_strictly_bind_ip": false,
-        "token_ttl": seconds(grants.ttl_ms),
         "token_type": "default",
     })
 }

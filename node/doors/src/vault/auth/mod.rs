@@ -4,12 +4,15 @@ mod approle;
 mod elsewhere;
 mod grants;
 mod known;
+mod lifetimes;
+mod role_updates;
 mod token_creation;
 mod token_roles;
 mod token_settings;
 mod tokens;
 mod userpass;
 
+pub(super) use token_roles::SHELF as TOKEN_ROLES;
 pub(super) use tokens::{find, path_of, revoke};
 
 use super::Vault;
@@ -17,7 +20,9 @@ use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
 use super::shelf::{Entry, entry};
 use known::Holder;
-use node_domain::identity::mount_names::{BUILT_IN, start_of_names};
+use node_domain::identity::mount_names::{
+    BUILT_IN, hashed_name, identity_in_mount, is_hashed, name_in_mount, short_start, start_of_names,
+};
 use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
@@ -40,6 +45,12 @@ const DEFAULT: &str = "default";
 
 /// The policy that allows everything.
 const ROOT: &str = "root";
+
+/// Setting of a user or role that is stored under a hashed name: the name as it was written.
+const NAME: &str = "name";
+
+/// The longest name of a user or role.
+const NAME_BYTES_MAX: usize = 256;
 
 /// Whether there is a way to log in of this type.
 pub(super) fn is_kind(kind: &str) -> bool {
@@ -80,7 +91,8 @@ pub(super) fn login_of(vault: &Vault, call: &Call) -> Option<(String, String)> {
     let of_path = rest.strip_prefix("login")?.trim_matches('/');
     let named = |field: &str| call.text(field).ok().flatten();
     let role = match mount.kind {
-        "approle" => mount.name_of(approle::machine_of(vault, &named("role_id")?)?.name.as_str(), &logins)?,
+        "approle" => mount
+            .written_name(vault, mount.name_of(approle::machine_of(vault, &named("role_id")?)?.name.as_str(), &logins)?.as_str()),
         "userpass" | LDAP => of_path.to_owned(),
         "cert" => named("name")?,
         _ => named("role")?,
@@ -125,19 +137,54 @@ impl<'a> Mount<'a> {
         self.path == self.kind && BUILT_IN.contains(&self.kind)
     }
 
-    /// The name in Holdfast of a user, machine or role of this mount. It begins with the path of the mount, unless that is there from
-    /// the start.
-    fn identity(&self, name: &str) -> String {
-        if self.is_first() { name.to_owned() } else { format!("{}{name}", start_of_names(self.path)) }
+    /// The name under which the mount stores a user or role: the client's, or a hashed one if Holdfast does not allow that.
+    fn stored_name(&self, name: &str) -> String {
+        let is_valid = |name: &str| IdentityName::parse(name).is_ok();
+        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
+        // Other names are refused where they are used. One that looks hashed must not stand for the role that it is the hash of.
+        let can_hash = name.len() <= NAME_BYTES_MAX && name.bytes().all(is_legal) && name.get(..1).is_some_and(is_valid);
+        if can_hash && (is_hashed(name) || !is_valid(&self.identity(name))) { self.hashed(name) } else { name.to_owned() }
     }
 
-    /// The name in this mount of a user or machine with the name `identity` in Holdfast. `None` if it belongs to another mount.
+    fn hashed(&self, name: &str) -> String {
+        hashed_name(self.path, name, if self.is_first() { 0 } else { short_start(self.path).len() })
+    }
+
+    /// The opposite of [`Mount::stored_name`].
+    fn written_name(&self, vault: &Vault, stored: &str) -> String {
+        let entry = || match self.kind {
+            "approle" => vault.shelved(approle::ROLES, &self.identity(stored)),
+            "userpass" => vault.shelved(userpass::KEPT, &self.identity(stored)),
+            _ => vault.shelved(elsewhere::ROLES, &format!("{}/{stored}", self.path)),
+        };
+        let written = is_hashed(stored).then(entry).flatten().and_then(|mut entry| entry.remove(NAME));
+        written.filter(|name| self.hashed(name) == stored).unwrap_or_else(|| stored.to_owned())
+    }
+
+    /// The name in Holdfast of a user, machine or role with this stored name. It begins with the path of the mount, unless that is there
+    /// from the start.
+    fn identity(&self, stored: &str) -> String {
+        if self.is_first() { stored.to_owned() } else { identity_in_mount(self.path, stored) }
+    }
+
+    /// The stored name of a user or machine with the name `identity` in Holdfast. `None` if it belongs to another mount.
     fn name_of(&self, identity: &str, logins: &BTreeMap<String, Entry>) -> Option<String> {
         if !self.is_first() {
-            return identity.strip_prefix(&start_of_names(self.path)).map(str::to_owned);
+            return name_in_mount(self.path, identity).map(str::to_owned);
         }
-        let is_elsewhere = |path: &String| path != self.kind && identity.starts_with(&start_of_names(path));
+        let is_elsewhere = |path: &String| path != self.kind && name_in_mount(path, identity).is_some();
         (!logins.keys().any(is_elsewhere)).then(|| identity.to_owned())
+    }
+
+    /// Refuses a name by which a built-in mount would reach a user or role of another mount. Policies name the path of that one.
+    fn check_own(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
+        let logins = vault.logins();
+        let (owner, _) = tokens::place_of(&logins, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
+        if !self.is_first() || owner.is_first() {
+            return Ok(());
+        }
+        let (start, path) = (start_of_names(owner.path), owner.path);
+        Err(Refusal::bad(format!("names that begin with {start:?} belong to auth/{path}: use that path, or choose another name")))
     }
 }
 
@@ -177,7 +224,7 @@ pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option
 
 /// The user whom an alias with this name is about. Case makes no difference there, unless two users differ in nothing else.
 fn user_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<IdentityName> {
-    let name = IdentityName::parse(&mount.identity(name)).ok()?;
+    let name = IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok()?;
     let (view, logins) = (vault.door.view(), vault.logins());
     let identity = view.state.identity();
     let is_meant = |user: &&IdentityName| {

@@ -107,7 +107,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     let role = match role {
         Some(name) => {
             vault.check_may(call, "tokens", "", &principal).await?;
-            Role::of(vault, name).ok_or_else(|| Refusal::bad(format!("unknown role {name}")).recorded())?
+            Role::of(vault, call, name).ok_or_else(|| Refusal::bad(format!("unknown role {name}")).recorded())?
         }
         None => Role::default(),
     };

@@ -1,15 +1,19 @@
 //! `auth/token/roles/`: roles by which tokens are made. A role says what its tokens have, and what their makers may choose.
 
-use super::{DEFAULT, only_without_namespace};
+use super::DEFAULT;
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::shelf::{Entry, count, entry, number, put};
 use node_domain::glob;
+use node_domain::operation::ACL_LEVEL;
 use serde_json::{Value, json};
 
 /// The kind of entries for these roles.
-const SHELF: &str = "token-roles";
+pub(in crate::vault) const SHELF: &str = "token-roles";
+
+/// Setting of a role: its namespace. It is stored as `NAMESPACE/NAME`, and the policies that it names are those of the namespace.
+const NAMESPACE: &str = "namespace";
 
 /// Settings that are lists, by their names in Vault.
 const LISTS: [&str; 6] = [
@@ -32,8 +36,13 @@ const TIMES: [(&str, &str); 2] = [("period", "token_period"), ("explicit_max_ttl
 pub(super) struct Role(Entry);
 
 impl Role {
-    pub(super) fn of(vault: &Vault, name: &str) -> Option<Role> {
-        vault.shelved(SHELF, name).map(Role)
+    /// The role of the request's namespace, or else that of the cluster.
+    pub(super) fn of(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
+        Role::own(vault, call, name).or_else(|| Role::own(vault, &call.within(None), name))
+    }
+
+    fn own(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
+        vault.shelved(SHELF, &call.whole(name)).filter(|role| role.get(NAMESPACE) == call.namespace.as_ref()).map(Role)
     }
 
     pub(super) fn is_none(&self) -> bool {
@@ -80,6 +89,18 @@ impl Role {
     /// The policies of a new token: those that its maker names, if the role allows them. Where he names none, the token gets
     /// those of the role, or else his own.
     pub(super) fn choose(&self, named: Option<Vec<String>>, own: impl FnOnce() -> Vec<String>) -> Result<Vec<String>, Refusal> {
+        let Some(namespace) = self.0.get(NAMESPACE) else { return self.choose_as_written(named, own) };
+        let start = format!("{namespace}/");
+        let short = |names: &[String]| -> Vec<String> {
+            names.iter().map(|name| name.strip_prefix(&start).unwrap_or(name).to_owned()).collect()
+        };
+        let mut inherited: Option<Vec<String>> = None;
+        let chosen = self.choose_as_written(named.as_deref().map(short), || short(inherited.insert(own()).as_slice()))?;
+        let whole = |name: String| if name == DEFAULT { name } else { format!("{start}{name}") };
+        Ok(inherited.unwrap_or_else(|| chosen.into_iter().map(whole).collect()))
+    }
+
+    fn choose_as_written(&self, named: Option<Vec<String>>, own: impl FnOnce() -> Vec<String>) -> Result<Vec<String>, Refusal> {
         let (allowed, globs) = (self.list("allowed_policies"), self.list("allowed_policies_glob"));
         let is_free = allowed.is_empty() && globs.is_empty();
         let fits = |name: &str| fit(&globs, name) || fit(&self.folded("allowed_policies_glob"), name);
@@ -179,25 +200,32 @@ fn fit(globs: &[String], name: &str) -> bool {
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
-    if matches!(call.verb, Verb::Write | Verb::Delete) {
-        only_without_namespace(call)?;
+    let whole = call.whole(name);
+    let is_own = |role: &Entry| role.get(NAMESPACE) == call.namespace.as_ref();
+    if matches!(call.verb, Verb::Write | Verb::Delete) && vault.shelved(SHELF, &whole).is_some_and(|role| !is_own(&role)) {
+        return Err(Refusal::bad(format!("the token role {whole:?} belongs to another namespace: change it there")));
     }
     match (call.verb, name) {
         (Verb::List, "") => {
             vault.check_may(call, "tokens", "", "").await?;
-            Answer::keys(vault.shelf(SHELF).into_iter().map(|(name, _)| name).collect())
+            let (own, start) = (vault.shelf(SHELF).into_iter().filter(|(_, role)| is_own(role)), call.whole(""));
+            Answer::keys(own.filter_map(|(name, _)| name.strip_prefix(&start).map(str::to_owned)).collect())
         }
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Read, name) => {
-            vault.check_may(call, "tokens", "", name).await?;
-            Role::of(vault, name).map(|role| Answer::data(role.shown(name))).ok_or_else(Refusal::missing)
+            vault.check_may(call, "tokens", "", &whole).await?;
+            Role::of(vault, call, name).map(|role| Answer::data(role.shown(name))).ok_or_else(Refusal::missing)
         }
-        (Verb::Delete, name) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
+        (Verb::Delete, _) => vault.unshelve(call, SHELF, &whole).await.map(|()| Answer::Nothing),
         (Verb::Write, name) => {
-            let mut role = Role::of(vault, name).unwrap_or_default().written(call)?;
+            if call.namespace.is_some() {
+                // An earlier release would take its policies for those of the cluster.
+                vault.check_level(ACL_LEVEL, "namespaces can have their own token roles").await?;
+            }
+            let mut role = Role::own(vault, call, name).unwrap_or_default().written(call)?;
             // An empty entry would stand for no role.
-            role.extend(entry([("name", name.to_owned())]));
-            vault.shelve(call, SHELF, name, role, "").await.map(|()| Answer::Nothing)
+            role.extend(entry([("name", name.to_owned()), (NAMESPACE, call.namespace.clone().unwrap_or_default())]));
+            vault.shelve(call, SHELF, &whole, role, "").await.map(|()| Answer::Nothing)
         }
         _ => Err(Refusal::unsupported_path()),
     }

@@ -1,11 +1,14 @@
 //! Settings of tokens that machines and users do not have themselves, and only clients of Vault write. They are kept in an entry
 //! for each machine or user. The domain reads it at each login: see `node_domain::policy::vault_settings`.
 
+use super::NAME;
 use super::grants::period_ms;
+use super::lifetimes::{USER_PERIOD, WRITTEN};
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::shelf::{Entry, count, entry, mark, number, put};
+use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
 use node_domain::state::AuthMount;
 use proto::v1;
@@ -15,18 +18,25 @@ use serde_json::{Value, json};
 /// shown then.
 const UNNAMED: &str = "no_policies";
 
+/// `token_policies` in the order in which they were written, which grants do not keep. Clients compare the lists.
+const POLICY_ORDER: &str = "policy_order";
+
 /// Changes the settings as the request says. `wanted` has the policies that the request names, or else those from before.
 pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> Result<(), Refusal> {
-    put(settings, TOKEN_USES, call.number("token_num_uses")?.map(|uses| count(uses.min(u32::MAX.into()))));
     update_limits(call, settings)?;
     let is_unnamed = wanted.policies.is_empty();
     let is_said = ["token_policies", "policies"].iter().any(|name| call.field(name).is_some());
     put(settings, UNNAMED, (is_said || is_unnamed).then(|| mark(is_unnamed)));
+    let order = wanted.policies.join(",");
+    let has_order =
+        call.field("token_policies").is_some() && !wanted.policies.is_sorted() && order.len() <= CUSTOM_VALUE_BYTES_MAX;
+    put(settings, POLICY_ORDER, is_said.then(|| if has_order { order } else { String::new() }));
     Ok(())
 }
 
 /// Changes the settings that the roles of every auth method have.
 pub(super) fn update_limits(call: &Call, settings: &mut Entry) -> Result<(), Refusal> {
+    put(settings, TOKEN_USES, call.number("token_num_uses")?.map(|uses| count(uses.min(u32::MAX.into()))));
     put(settings, BARE, call.flag("token_no_default_policy")?.map(mark));
     put(settings, AuthMount::BIND_IP, call.flag("token_strictly_bind_ip")?.map(mark));
     put(settings, AuthMount::EXPLICIT_MAX_MS, call.span_ms("token_explicit_max_ttl")?.map(count));
@@ -67,7 +77,8 @@ pub(super) fn warn_of_durations(call: &Call, mount: &Entry) {
 
 /// Whether an entry has any of these settings.
 pub(super) fn says_something(settings: &Entry) -> bool {
-    limits(settings) || [UNNAMED, AuthMount::NO_TTL].iter().any(|name| settings.contains_key(*name))
+    limits(settings)
+        || [UNNAMED, POLICY_ORDER, NAME, WRITTEN, USER_PERIOD, AuthMount::NO_TTL].iter().any(|name| settings.contains_key(*name))
 }
 
 /// Whether an entry has a setting that restricts tokens.
@@ -83,6 +94,9 @@ pub(super) fn show(shown: &mut Value, settings: &Entry) {
     show_limits(shown, settings);
     if settings.contains_key(UNNAMED) {
         shown["token_policies"] = json!([]);
+    }
+    if let (Some(order), Some(policies)) = (settings.get(POLICY_ORDER), shown["token_policies"].as_array_mut()) {
+        policies.sort_by_key(|policy| order.split(',').position(|name| policy == name));
     }
 }
 

@@ -2,17 +2,19 @@
 
 use super::known::Holder;
 use super::token_creation::create;
-use super::{LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, start_of_names, token_roles};
+use super::{LDAP, Mount, OIDC, ROOT, granted, is_renewable, policies, seconds_left, token_roles};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::shelf::Entry;
+use crate::vault::sys::wrapping::creation_path;
 use crate::vault::times::moment_ms;
 use crate::vault::{Vault, client};
 use node_domain::Command;
 use node_domain::identity::IdentityCommand;
+use node_domain::identity::mount_names::name_in_mount;
 use node_domain::ids::Accessor;
-use node_domain::operation::Operation;
+use node_domain::operation::{ACL_LEVEL, Operation};
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -27,13 +29,16 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("lookup-self", "") => Ok(Answer::data(described(vault, call, &vault.look_at_self(call).await?, &call.token))),
         ("lookup", "") => lookup(vault, call).await,
         ("lookup-accessor", "") if is_write => {
-            let found = find(call, &named(call)?).await.map_err(|status| unknown(status, "invalid accessor"))?;
-            Ok(Answer::data(described(vault, call, &found, "")))
+            let accessor = named(call)?;
+            match find(call, &accessor).await {
+                Ok(found) => Ok(Answer::data(described(vault, call, &found, ""))),
+                Err(status) => wrapping_token(vault, call, &accessor, &status).ok_or_else(|| unknown(status, "invalid accessor")),
+            }
         }
         ("renew-self" | "renew" | "renew-accessor", "") if is_write => renew(vault, call, operation).await,
         ("revoke-self", "") if is_write => revoke(call, String::new()).await,
         ("revoke", "") if is_write => revoke(call, accessor(vault, &call.text("token")?.unwrap_or_default())).await,
-        ("revoke-accessor", "") if is_write => revoke_named(call).await,
+        ("revoke-accessor", "") if is_write => revoke_named(vault, call).await,
         ("revoke-orphan", "") if is_write => revoke_alone(vault, call).await,
         ("accessors", "") if call.verb == Verb::List => {
             let all = client!(call.asker(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
@@ -87,6 +92,33 @@ fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value
     shown
 }
 
+/// The wrapping token with this accessor, for a caller whose lookup of other tokens was allowed and has `failed`.
+fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -> Option<Answer> {
+    let (view, accessor) = (vault.door.view(), Accessor::parse(accessor).ok()?);
+    let wrapped = view.state.identity().wrapped_by_accessor(&accessor, call.now).filter(|_| failed.code() == Code::NotFound)?;
+    let (created_ms, expires_ms) = (wrapped.created.as_ms(), wrapped.expires.as_ms());
+    let seconds_from = |ms: u64| (expires_ms.saturating_sub(ms) + 500) / 1000;
+    Some(Answer::data(json!({
+        "accessor": accessor.to_string(),
+        "creation_time": created_ms / 1000,
+        "creation_ttl": seconds_from(created_ms),
+        "display_name": "",
+        "entity_id": "",
+        "expire_time": moment_ms(expires_ms),
+        "explicit_max_ttl": seconds_from(created_ms),
+        "id": "",
+        "issue_time": moment_ms(created_ms),
+        "meta": null,
+        "num_uses": 1,
+        "orphan": true,
+        "path": creation_path(&wrapped.about),
+        "policies": ["response-wrapping"],
+        "renewable": false,
+        "ttl": seconds_from(call.now.as_ms()),
+        "type": "service",
+    })))
+}
+
 /// Whether a token lasts for as long as it is renewed.
 fn is_periodic(token: &v1::Token) -> bool {
     token.renewal_ms > 0 && token.expires_latest_at_ms == 0
@@ -94,10 +126,18 @@ fn is_periodic(token: &v1::Token) -> bool {
 
 /// What Vault says of a login besides its token.
 fn metadata(vault: &Vault, token: &v1::Token) -> Value {
+    let logins = vault.logins();
+    let written = |(mount, stored): (Mount<'_>, &str)| mount.written_name(vault, stored);
     match (token.login.as_str(), token.principal.strip_prefix("machine/")) {
-        ("machine", Some(name)) => json!({ "role_name": name }),
-        ("password", _) => json!({ "username": token.principal }),
-        ("jwt" | "certificate", _) => json!({ "role": role_of(&vault.logins(), token).1 }),
+        ("machine", Some(name)) => json!({ "role_name": written(place_of(&logins, "approle", name)) }),
+        ("password", _) => json!({ "username": written(place_of(&logins, "userpass", &token.principal)) }),
+        ("jwt" | "certificate", _) => {
+            let (mount, stored) = role_of(&logins, token);
+            // Only its entry tells a role of `kubernetes/` from one of `jwt/`.
+            let name = written((mount, stored));
+            let of_kubernetes = || written((Mount { kind: "kubernetes", path: "kubernetes" }, stored));
+            json!({ "role": if name == stored { of_kubernetes() } else { name } })
+        }
         _ => Value::Null,
     }
 }
@@ -137,7 +177,7 @@ pub(super) fn place_of<'a>(logins: &'a BTreeMap<String, Entry>, kind: &'a str, n
         if !is_of_kind || mount.is_first() {
             return None;
         }
-        Some((mount, name.strip_prefix(&start_of_names(path))?))
+        Some((mount, name_in_mount(path, name)?))
     });
     own.unwrap_or((Mount { kind, path: kind }, name))
 }
@@ -220,9 +260,18 @@ pub(in crate::vault) async fn revoke(call: &Call, accessor: String) -> Result<An
 }
 
 /// Ends the token whose accessor the client names. That there is none is no failure.
-async fn revoke_named(call: &Call) -> Result<Answer, Refusal> {
+async fn revoke_named(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     let asked = v1::RevokeTokenRequest { accessor: named(call)? };
-    match client!(call.asker(), tokens_client::TokensClient).revoke(asked).await {
+    let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(asked.clone()).await;
+    let is_wrapping = |accessor: &Accessor| vault.door.view().state.identity().wrapped_by_accessor(accessor, call.now).is_some();
+    if let Some(accessor) = Accessor::parse(&asked.accessor).ok().filter(is_wrapping) {
+        vault.check_level(ACL_LEVEL, "a wrapping token can be revoked").await?;
+        let (caller, asked) = vault.door.receive_change(vault.asked_by(call, &call.token, asked), Operation::TokenRevoke);
+        let command = Command::Identity(Box::new(IdentityCommand::RevokeWrapped { accessor }));
+        vault.door.submit(&caller, &asked, Ok(command)).await?;
+        return Ok(Answer::Nothing);
+    }
+    match revoked {
         Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
             Ok(Answer::done(vec!["No token found with this accessor".to_owned()]))
         }

@@ -38,14 +38,14 @@ pub(in crate::vault) fn check_path(path: &str, known: &BTreeMap<String, Mount>) 
     }
 }
 
-/// The same request, about the environment `vault` and with the prefix before names.
-fn inside(call: &Call, start: &str) -> Call {
+/// The same request, about the environment of the mount and with the prefix before names.
+fn inside(call: &Call, mount: &Mount, start: &str) -> Call {
     let mut body = call.body.clone();
     if let Some(Value::String(name)) = body.get_mut("db_name") {
         name.insert_str(0, start);
     }
     let mut inside = call.rewritten(body);
-    inside.namespace = Some(HOME.to_owned());
+    inside.namespace = Some(mount.place.environment.clone());
     inside
 }
 
@@ -55,7 +55,7 @@ pub(in crate::vault) async fn answer(vault: &Vault, call: &Call, mount: &Mount, 
         Some((operation, name)) => format!("{operation}/{start}{name}"),
         None => rest.to_owned(),
     };
-    let answer = of_environment(vault, &inside(call, &start), &path).await?;
+    let answer = of_environment(vault, &inside(call, mount, &start), &path).await?;
     outside(answer, mount, &start)
 }
 
@@ -96,7 +96,7 @@ pub(in crate::vault) async fn of_leases(
             _ => Err(Refusal::bad("name the role of the leases: MOUNT/creds/ROLE")),
         };
     };
-    let answer = leases::answer(vault, &inside(call, &start), operation, &format!("{CREDENTIALS}{start}{name}")).await?;
+    let answer = leases::answer(vault, &inside(call, mount, &start), operation, &format!("{CREDENTIALS}{start}{name}")).await?;
     let Answer::Enveloped(mut envelope) = answer else { return Ok(answer) };
     if let Some(id) = envelope.data.get("id").and_then(Value::as_str).map(|id| lease_outside(id, mount, &start)) {
         envelope.data["id"] = id.into();
@@ -111,13 +111,14 @@ pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mou
     remove(vault, call, mount, "static-roles").await?;
     remove(vault, call, mount, "roles").await?;
     let start = mount.names_begin();
-    for role in lending(vault, &start) {
+    let home = mount.place.environment.as_str();
+    for role in lending(vault, home, &start) {
         let named = format!("{CREDENTIALS}{role}");
-        leases::answer(vault, &inside(&asking(call, Verb::Write), &start), "revoke-prefix", &named).await?;
+        leases::answer(vault, &inside(&asking(call, Verb::Write), mount, &start), "revoke-prefix", &named).await?;
     }
     // The node needs the connections to delete these users.
     let until = Instant::now() + PATIENCE;
-    while !lending(vault, &start).is_empty() && Instant::now() < until {
+    while !lending(vault, home, &start).is_empty() && Instant::now() < until {
         tokio::time::sleep(LOOK).await;
     }
     remove(vault, call, mount, "config").await?;
@@ -161,8 +162,8 @@ async fn remove(vault: &Vault, call: &Call, mount: &Mount, kind: &str) -> Result
 }
 
 /// Roles with this prefix that have leases.
-fn lending(vault: &Vault, start: &str) -> BTreeSet<String> {
-    let Ok(home) = EnvironmentName::parse(HOME) else { return BTreeSet::new() };
+fn lending(vault: &Vault, environment: &str, start: &str) -> BTreeSet<String> {
+    let Ok(home) = EnvironmentName::parse(environment) else { return BTreeSet::new() };
     vault.door.view().state.areas().leases.under(&home, start, "").map(|lease| lease.name.role().to_owned()).collect()
 }
 
@@ -182,7 +183,7 @@ mod tests {
         let start = mount.names_begin();
         assert_eq!(start, "team.db.");
         let call = Call::writing(json!({ "db_name": "orders" })).await;
-        assert_eq!(inside(&call, &start).body["db_name"], "team.db.orders");
+        assert_eq!(inside(&call, &mount, &start).body["db_name"], "team.db.orders");
         let lease_id = format!("{CREDENTIALS}team.db.readers/184");
         let told = |data: Value| {
             let told = outside(Envelope { data, lease_id: lease_id.clone(), ..Envelope::default() }.into(), &mount, &start);

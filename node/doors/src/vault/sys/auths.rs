@@ -41,6 +41,9 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         vault.recognize(call).await?;
         return Ok(Answer::open(all(vault, call)));
     }
+    if call.verb == Verb::Delete && call.namespace.is_some() && !vault.logins().contains_key(path) {
+        return vault.recognize(call).await.map(|_| Answer::Nothing);
+    }
     if call.verb != Verb::Read {
         super::mounts::only_at_root(call, "auth methods")?;
     }

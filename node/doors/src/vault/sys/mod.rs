@@ -5,6 +5,7 @@ mod auths;
 mod capabilities;
 mod leases;
 mod mounts;
+mod namespaces;
 pub(super) mod policies;
 mod quotas;
 mod raft;
@@ -14,7 +15,7 @@ mod snapshots;
 mod tuning;
 pub(super) mod wrapping;
 
-use super::answer::{Answer, Envelope, Refusal, done_or};
+use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::{Vault, client, transit};
 use proto::v1;
@@ -45,6 +46,15 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("seal", "", Verb::Write) => seal::seal(vault, call).await,
         ("health", "", Verb::Read) => seal::health_of_running(vault, call).await,
         ("seal-status" | "init" | "unseal" | "leader", "", _) => seal::of_running(call, area).await,
+        ("mounts", _, Verb::Read) if path.starts_with("auth/") => auths::answer(vault, call, &path["auth/".len()..]).await,
+        ("remount", "", Verb::Write)
+            if call.sent("from").is_some_and(|from| from.as_str().is_some_and(|from| from.starts_with("auth/"))) =>
+        {
+            Err(Refusal::bad(
+                "an auth method cannot be moved, because the names of its users and roles contain its path: enable a new one (in \
+                 Terraform, set disable_remount = true)",
+            ))
+        }
         ("mounts", path, Verb::Write) if !path.trim_matches('/').ends_with("/tune") => {
             mounts::answer(vault, call, path).await?;
             Ok(Answer::done(policies::put_again(vault, call, policies::awaiting(vault)).await))
@@ -69,7 +79,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("policy", ..) => policies::answer(vault, call, path, false).await,
         ("wrapping", ..) => wrapping::answer(vault, call, path).await,
         ("storage", ..) => raft::answer(call, path).await,
-        ("namespaces", ..) => namespaces(vault, call, path.trim_end_matches('/')).await,
+        ("namespaces", ..) => namespaces::answer(vault, call, path.trim_end_matches('/')).await,
         ("key-status", "", Verb::Read) => {
             let status = client!(call.asker(), keys_client::KeysClient).status(v1::KeyStatusRequest {}).await?;
             let term = status.into_inner().root_version;
@@ -110,32 +120,5 @@ fn without_equal(area: &str) -> Refusal {
     match WITHOUT_EQUAL.iter().find(|(name, _)| *name == area) {
         Some((name, instead)) => Refusal::bad(format!("sys/{name} is not supported by Holdfast: {instead}")),
         None => Refusal::unsupported_path(),
-    }
-}
-
-/// Environments, as namespaces.
-async fn namespaces(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
-    let mut environments = client!(call.asker(), environments_client::EnvironmentsClient);
-    let told = |name: &str| serde_json::json!({ "id": name, "path": format!("{name}/"), "custom_metadata": {} });
-    match (call.verb, name) {
-        (Verb::Write, name) if !name.is_empty() => {
-            let asked = v1::CreateEnvironmentRequest { name: name.to_owned(), description: String::new() };
-            // In Vault, this changes what is said of a namespace that exists.
-            done_or(environments.create(asked).await, tonic::Code::AlreadyExists)?;
-            if vault.door.view().state.usual_environment().is_some_and(|usual| usual.about.name.as_str() == name) {
-                call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
-            }
-            let warnings = policies::put_again(vault, call, policies::outdated(vault)).await;
-            Ok(Envelope { data: told(name), warnings, ..Envelope::default() }.into())
-        }
-        (Verb::List | Verb::Read, name) => {
-            let known = environments.list(v1::ListEnvironmentsRequest {}).await?.into_inner().environments;
-            if name.is_empty() {
-                return Answer::keys(known.into_iter().map(|environment| format!("{}/", environment.name)).collect());
-            }
-            let found = known.iter().find(|environment| environment.name == name);
-            found.map(|found| Answer::data(told(&found.name))).ok_or_else(Refusal::missing)
-        }
-        _ => Err(Refusal::bad("an environment cannot be deleted")),
     }
 }

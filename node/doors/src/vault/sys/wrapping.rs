@@ -21,6 +21,11 @@ const ANSWER: &str = "answer to ";
 /// What a client is told of everything else.
 const GIVEN: &str = "sys/wrapping/wrap";
 
+/// The path whose response was wrapped, by the description of the wrapping.
+pub(in crate::vault) fn creation_path(about: &str) -> &str {
+    about.strip_prefix(ANSWER).unwrap_or(GIVEN)
+}
+
 /// Whether the answer can wait so long: asked before anything is done that it would tell of.
 pub(in crate::vault) fn check_ttl(call: &Call) -> Result<(), Refusal> {
     match call.wrap_ms {
@@ -38,7 +43,8 @@ pub(in crate::vault) async fn wrapped(vault: &Vault, call: &Call, answer: Answer
     let made = whole["auth"]["client_token"].as_str().filter(|_| auth::is_login(vault, &call.path));
     let token = made.unwrap_or(call.token.as_str());
     let mut info = wrap(vault, call, token, (&call.path, of), (whole.to_string(), ttl_ms)).await?;
-    if let Some(accessor) = whole["auth"]["accessor"].as_str() {
+    let of_secret_id = whole["data"]["secret_id_accessor"].as_str().filter(|_| call.path.starts_with("auth/"));
+    if let Some(accessor) = whole["auth"]["accessor"].as_str().or(of_secret_id) {
         info["wrapped_accessor"] = accessor.into();
     }
     Ok(Envelope { wrap_info: info, ..Envelope::default() }.into())
@@ -92,7 +98,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         "lookup" => {
             let found = look_up(call).await?;
             Ok(Answer::data(json!({
-                "creation_path": found.about.strip_prefix(ANSWER).unwrap_or(GIVEN),
+                "creation_path": creation_path(&found.about),
                 "creation_time": moment_ms(found.created_at_ms),
                 "creation_ttl": found.expires_at_ms.saturating_sub(found.created_at_ms) / 1000,
             })))

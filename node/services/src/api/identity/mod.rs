@@ -11,6 +11,7 @@ mod wrapping;
 
 pub use login::{LoginService, ShownCode, ShownToDirectory};
 pub(crate) use machines::MachinesService;
+pub use roles::parse_issuer;
 pub(crate) use roles::{CertRolesService, IssuersService};
 pub(crate) use users::UsersService;
 pub(crate) use wrapping::{WrappingService, check_ttl};

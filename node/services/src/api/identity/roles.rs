@@ -48,7 +48,11 @@ fn show_issuer(issuer: &Issuer) -> v1::Issuer {
     }
 }
 
-fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
+/// The issuer that a request describes.
+///
+/// # Errors
+/// When a field is invalid, or everyone could log in and the request does not say so.
+pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
     let unusable = |cause: String| Rejection::invalid(format!("the key set of the issuer: {cause}"));
     let keys = match message.keys.as_ref().ok_or_else(|| unusable("it is missing".into()))? {
         v1::issuer::Keys::Jwks(json) => {

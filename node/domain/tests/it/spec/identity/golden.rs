@@ -188,6 +188,10 @@ fn events() -> Vec<IdentityEvent> {
         E::CubbyholeDeleted { token: accessor, path: path("a/b") },
         E::TokenCreatedWith { token: Box::new(token()), note: Box::new(note()) },
         E::TokenRevokedAlone { accessor, principal: ana() },
+        E::UserGrantsUpdated { name: name(), before: Box::new(grants()), after: Box::new(Grants::default()) },
+        E::MachineGrantsUpdated { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
+        E::CertRoleUpdated { role: Box::new(cert_role()) },
+        E::IssuerUpdated { issuer: Box::new(issuer(IssuerKeys::Inline("{}".into()))) },
     ]);
     events
 }
@@ -203,7 +207,7 @@ fn name(event: &IdentityEvent) -> &'static str {
         TotpRemoved UserUnlocked LoginFailed UserLoggedIn MachineCreated MachineDeleted SecretIdIssued SecretIdRevoked SecretIdUsed
         Wrapped Unwrapped WrappedEnded CertRolePut CertRoleDeleted IssuerPut IssuerDeleted CertificateLoggedIn JwtLoggedIn
         UserGrantsSet MachineGrantsSet SecretWrapped SecretIdIssuedWith CubbyholeWritten CubbyholeDeleted
-        TokenCreatedWith TokenRevokedAlone)
+        TokenCreatedWith TokenRevokedAlone UserGrantsUpdated MachineGrantsUpdated CertRoleUpdated IssuerUpdated)
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -213,7 +217,7 @@ fn hex(bytes: &[u8]) -> String {
 #[test]
 fn the_bytes_of_every_event_of_identities_never_drift() {
     let seen: BTreeSet<_> = events().iter().map(name).collect();
-    assert_eq!(seen.len(), 35, "every variant has an example");
+    assert_eq!(seen.len(), 39, "every variant has an example");
     let line = |(at, event): (usize, &IdentityEvent)| {
         let bytes = codec::encode(Kind::Event, &Event::Identity(event.clone()));
         assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), Event::Identity(event.clone()));

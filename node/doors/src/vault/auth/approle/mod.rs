@@ -3,19 +3,21 @@
 mod role_ids;
 mod secret_ids;
 
-use super::grants::{grants, is_given, period_ms, renewed_each, show_as_older, show_grants, written};
+use super::grants::{grants, is_given, period_ms, show_as_older, show_grants, written};
 use super::known::meet;
+use super::lifetimes::Lifetimes;
 use super::tokens::place_of;
-use super::{Mount, await_policies, granted, not_logged_in, only_without_namespace, token_settings};
+use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::shelf::{Entry, count, entry, mark, number, put};
 use crate::vault::{Vault, client};
 use axum::http::StatusCode;
 use node_domain::Command;
-use node_domain::identity::{IdentityCommand, Machine};
+use node_domain::identity::mount_names::is_hashed;
+use node_domain::identity::{IdentityCommand, Machine, RoleUpdate};
 use node_domain::ids::{Accessor, IdentityName};
-use node_domain::operation::ENTITIES_LEVEL;
+use node_domain::operation::{ENTITIES_LEVEL, Operation};
 use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE, NO_SECRET_ID};
 use node_domain::state::AuthMount;
 use node_services::api::{convert, identity};
@@ -28,7 +30,7 @@ use tonic::Code;
 
 /// The kinds of entries for settings of a role that its machine does not have (`vault_settings::MACHINES` in the domain), and for role
 /// ids that somebody chose.
-const ROLES: &str = "approles";
+pub(super) const ROLES: &str = "approles";
 const ROLE_IDS: &str = "role-ids";
 
 /// Says of a role that it was made by this API.
@@ -101,10 +103,11 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     let mut segments = rest.splitn(4, '/');
     let mut next = || segments.next().unwrap_or_default();
     let (area, name, part, more) = (next(), next(), next(), next());
-    let role = Role { vault, call, name, machine: mount.identity(name) };
+    let role = Role { vault, call, name, machine: mount.identity(&mount.stored_name(name)) };
     if area == "role" && !name.is_empty() {
         // The first call of a service is often a read, and its denial would not say what the client wanted.
         vault.check_any(call, "", &[("identities", role.machine.as_str())]).await?;
+        mount.check_own(vault, &role.machine)?;
     }
     match (area, part, more, call.verb) {
         ("login", "", "", Verb::Write) => login(vault, call, mount).await,
@@ -189,14 +192,15 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
     let known_as = machine.or_else(|| machine_of(vault, &role_id)).map_or(role_id, |machine| role_id_of(vault, &machine));
     let role_name = token.principal.strip_prefix("machine/").unwrap_or(&token.principal).to_owned();
     let logins = vault.logins();
-    let (own, _) = place_of(&logins, mount.kind, &role_name);
+    let (own, stored) = place_of(&logins, mount.kind, &role_name);
     if own.path != mount.path {
         call.warn(format!("the role belongs to auth/{}, not to auth/{}: the settings of that mount apply", own.path, mount.path));
     }
     meet(vault, &own, &token, &known_as).await?;
     let said = said.or_else(|| metadata_of(vault, &asked)).unwrap_or_default();
-    let mut metadata: Map<String, Value> = said.into_iter().map(|(name, value)| (name, value.into())).collect();
-    metadata.insert("role_name".to_owned(), role_name.into());
+    let said = said.into_iter().filter(|(name, _)| name != secret_ids::NETWORK_FIELDS);
+    let mut metadata: Map<String, Value> = said.map(|(name, value)| (name, value.into())).collect();
+    metadata.insert("role_name".to_owned(), own.written_name(vault, stored).into());
     Ok(granted(vault, &made.token, &token, metadata.into(), call.now))
 }
 
@@ -216,7 +220,7 @@ async fn machines(call: &Call) -> Result<Vec<v1::Machine>, Refusal> {
 async fn list(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
     let logins = vault.logins();
     let names = machines(call).await?.into_iter().filter_map(|machine| mount.name_of(&machine.name, &logins));
-    Answer::keys(names.collect())
+    Answer::keys(names.map(|name| mount.written_name(vault, &name)).collect())
 }
 
 async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
@@ -241,10 +245,10 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         return Err(Refusal::bad("local_secret_ids can only be modified during role creation"));
     }
     put(&mut settings, LOCAL, is_local.map(mark));
-    let mut before = known.as_ref().map(|machine| machine.grants.clone());
-    if let Some(grants) = before.as_mut().filter(|_| has_no_ttl(&settings)) {
-        grants.ttl_ms = 0;
-    }
+    put(&mut settings, NAME, is_hashed(&role.machine).then(|| role.name.to_owned()));
+    let before = known.as_ref().map(|machine| &machine.grants);
+    let lifetimes =
+        before.map(|grants| Lifetimes::of(&identity::show_grants(grants), &settings)).unwrap_or_default().updated(call)?;
     update_settings(call, &mut settings)?;
     // The kept settings do not decide this. Somebody may have written them before the machine was made, and everybody could log in as it.
     let is_open = call.flag("bind_secret_id")?.map_or(was_open, |is_bound| !is_bound);
@@ -252,9 +256,10 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     // Nodes of an older release know one list of networks for both secret ids and tokens.
     let is_apart = role.vault.door.view().state.members().level() >= ENTITIES_LEVEL;
     let of_tokens = if is_apart { Some(apart(call, &mut settings)?) } else { None };
-    let mut wanted = grants(of_tokens.as_ref().unwrap_or(call), before.as_ref())?;
+    let mut wanted = grants(of_tokens.as_ref().unwrap_or(call), before)?;
     token_settings::update(call, &wanted, &mut settings)?;
-    renewed_each(&mut wanted, number(&settings, PERIOD));
+    lifetimes.apply(&mut wanted, number(&settings, PERIOD));
+    lifetimes.store(&wanted, &mut settings);
     if is_open && wanted.networks.is_empty() && !settings.contains_key(LOGIN_NETWORKS) {
         return Err(Refusal::bad("at least one constraint should be enabled on the role: bind_secret_id, or token_bound_cidrs"));
     }
@@ -277,8 +282,9 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         }
         // Nothing changes. Whether the caller may ask for it is for the service to say.
         Some(known) if is_given(&known.grants, &wanted) => drop(secret_ids(role).await?),
-        Some(_) => {
-            machines.set_grants(v1::SetGrantsRequest { name: role.machine.clone(), grants: Some(wanted) }).await?;
+        Some(known) => {
+            let update = identity::grants(Some(&wanted)).map(|grants| RoleUpdate::Machine { name: known.name, grants });
+            role_updates::submit(role.vault, call, (Operation::MachineGrant, &role.machine), update).await?;
         }
     }
     if lasting.is_some() {
@@ -366,13 +372,9 @@ async fn read(role: &Role<'_>) -> Result<Answer, Refusal> {
     Ok(Answer::data(shown(&role.listed().await?, &role.settings())))
 }
 
-/// Whether a role sets no TTL for its tokens, or a period instead.
-fn has_no_ttl(settings: &Entry) -> bool {
-    settings.contains_key(NO_TTL) || settings.contains_key(PERIOD)
-}
-
 fn shown(machine: &v1::Machine, settings: &Entry) -> Value {
-    let mut shown = show_grants(&machine.grants.clone().unwrap_or_default());
+    let grants = machine.grants.clone().unwrap_or_default();
+    let mut shown = show_grants(&grants);
     for (name, value) in [
         ("bind_secret_id", json!(!settings.contains_key(NO_SECRET_ID))),
         (LOCAL, json!(settings.contains_key(LOCAL))),
@@ -384,9 +386,7 @@ fn shown(machine: &v1::Machine, settings: &Entry) -> Value {
         shown[name] = value;
     }
     token_settings::show(&mut shown, settings);
-    if has_no_ttl(settings) {
-        shown["token_ttl"] = json!(0);
-    }
+    Lifetimes::of(&grants, settings).show(&mut shown);
     show_as_older(&mut shown, OLD_NAMES.into_iter().filter(|(old, _)| settings.contains_key(*old)));
     shown
 }

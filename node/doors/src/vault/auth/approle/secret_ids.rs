@@ -10,6 +10,11 @@ use proto::v1;
 use serde_json::json;
 use tonic::Code;
 
+/// Holdfast has one list of networks for `cidr_list` and `token_bound_cidrs`. This key in the metadata of a secret id names the fields that
+/// were written, unless that was `cidr_list` alone. Vault clients are not shown it.
+pub(super) const NETWORK_FIELDS: &str = "holdfast.network_fields";
+const FIELDS: [&str; 2] = ["cidr_list", "token_bound_cidrs"];
+
 /// Makes a secret id: with this text, or a random one.
 pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusal> {
     let networks = [role.call.texts("cidr_list")?, role.call.texts("token_bound_cidrs")?];
@@ -18,7 +23,12 @@ pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusa
     if named.any(|other| other != networks) {
         return Err(Refusal::bad("cidr_list and token_bound_cidrs are the same in Holdfast: name them once"));
     }
-    let metadata = role.call.named_texts("metadata")?;
+    let mut metadata = role.call.named_texts("metadata")?;
+    metadata.remove(NETWORK_FIELDS);
+    if role.call.asks_for(FIELDS[1]) {
+        let written: Vec<&str> = FIELDS.into_iter().filter(|name| role.call.asks_for(name)).collect();
+        metadata.insert(NETWORK_FIELDS.to_owned(), written.join(","));
+    }
     role.check().await?;
     if !networks.is_empty() || !metadata.is_empty() {
         role.vault.risen().await;
@@ -52,7 +62,7 @@ pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusa
 
 /// How long a secret id lasts from when it was made; 0 where it has no end.
 fn ttl_seconds(secret: &v1::SecretId) -> u64 {
-    secret.expires_at_ms.saturating_sub(secret.created_at_ms) / 1000
+    secret.expires_at_ms.saturating_sub(secret.created_at_ms).saturating_add(500) / 1000
 }
 
 pub(super) async fn secret_ids(role: &Role<'_>) -> Result<Vec<v1::SecretId>, Refusal> {
@@ -72,7 +82,7 @@ fn named(role: &Role<'_>, part: &str) -> Result<String, Refusal> {
 pub(super) async fn find(role: &Role<'_>, part: &str) -> Result<Answer, Refusal> {
     let accessor = named(role, part)?;
     let found = secret_ids(role).await?.into_iter().find(|secret| secret.accessor == accessor);
-    let Some(found) = found else {
+    let Some(mut found) = found else {
         let why = "failed to find accessor entry for secret_id_accessor".into();
         return if part == "secret-id" {
             Ok(Answer::Nothing)
@@ -80,8 +90,10 @@ pub(super) async fn find(role: &Role<'_>, part: &str) -> Result<Answer, Refusal>
             Err(Refusal::new(StatusCode::NOT_FOUND, vec![why]).recorded())
         };
     };
+    let written = found.metadata.remove(NETWORK_FIELDS).unwrap_or_else(|| FIELDS[0].to_owned());
+    let [of_logins, of_tokens] = FIELDS.map(|name| if written.contains(name) { found.networks.as_slice() } else { &[] });
     Ok(Answer::data(json!({
-        "cidr_list": found.networks,
+        "cidr_list": of_logins,
         "creation_time": moment_ms(found.created_at_ms),
         "expiration_time": if found.expires_at_ms == 0 { "0001-01-01T00:00:00Z".into() } else { moment_ms(found.expires_at_ms) },
         "last_updated_time": moment_ms(found.created_at_ms),
@@ -89,8 +101,7 @@ pub(super) async fn find(role: &Role<'_>, part: &str) -> Result<Answer, Refusal>
         "secret_id_accessor": found.accessor,
         "secret_id_num_uses": found.uses_left,
         "secret_id_ttl": ttl_seconds(&found),
-        // Holdfast has one list of networks for both fields. Clients that wrote one field find it in one field.
-        "token_bound_cidrs": [],
+        "token_bound_cidrs": of_tokens,
     })))
 }
 

@@ -1,7 +1,7 @@
 //! Logins in a browser (OpenID Connect): where somebody is to go, and who he is when he comes back.
 
 use super::issuers::CLIENT_SECRET;
-use super::{MOUNTS, ROLES, logins, naming, secrets};
+use super::{MOUNTS, ROLES, logins, naming, role_names, secrets};
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::{Mount, not_logged_in};
@@ -71,11 +71,12 @@ async fn begin(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
     };
     let role = call.nonempty_text("role")?.or_else(|| logins::usual_role(vault, mount));
     let role = role.ok_or_else(|| Refusal::bad("missing role"))?;
-    let said = said_of(vault, call, ROLES, &format!("{}/{role}", mount.path)).await?;
+    let stored = role_names::stored(vault, mount, &role);
+    let said = said_of(vault, call, ROLES, &format!("{}/{stored}", mount.path)).await?;
     let said = said.ok_or_else(|| Refusal::bad(format!("role {role:?} could not be found")))?;
     let redirect = call.nonempty_text("redirect_uri")?.ok_or_else(|| Refusal::bad("missing redirect_uri"))?;
     let is_allowed = may_return(&redirect, &said.texts("allowed_redirect_uris")?.unwrap_or_default());
-    let is_in_force = IdentityName::parse(&mount.identity(&role))
+    let is_in_force = IdentityName::parse(&mount.identity(&stored))
         .is_ok_and(|name| vault.door.view().state.identity().issuer(&name).is_some_and(Issuer::is_of_browser));
     if !is_allowed || !is_in_force {
         let to = quoted(&redirect);
@@ -112,7 +113,8 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
     let state = call.text("state")?.unwrap_or_default();
     let begun = Begun::read(&state, call.now, &hash).filter(|begun| begun.mount == mount.path);
     let begun = begun.ok_or_else(|| failed("Expired or missing OAuth state."))?;
-    let kept_at = format!("{}/{}", mount.path, begun.role);
+    let stored = role_names::stored(vault, mount, &begun.role);
+    let kept_at = format!("{}/{stored}", mount.path);
     let role = said_of(vault, call, ROLES, &kept_at).await?.ok_or_else(|| failed("Role could not be found"))?;
     if let Some(error) = call.nonempty_text("error")? {
         let more = call.text("error_description")?.unwrap_or_default();
@@ -132,7 +134,7 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
     let wrong_name = |_| failed("Role could not be found");
     let max_age = seconds(&role, "max_age")?;
     let shown = ShownCode {
-        role: IdentityName::parse(&mount.identity(&begun.role)).map_err(wrong_name)?,
+        role: IdentityName::parse(&mount.identity(&stored)).map_err(wrong_name)?,
         settings: format!("{MOUNTS}/{}", to_holdfast(mount.path)),
         secret: secrets::path_of(mount),
         code: Code::new(code, begun.redirect, &state, &hash),

@@ -1,11 +1,15 @@
 //! Roles of client certificates. Nodes let those certificates in that lead to an authority of `tls.client_ca`; a role says which of them log in.
 
+use super::issuers::as_lists;
 use crate::vault::Vault;
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
-use node_domain::glob;
-use node_domain::identity::CertRole;
+use node_domain::identity::{CertRole, NameGlob, RoleUpdate};
+use node_domain::ids::IdentityName;
+use node_domain::{Rejection, glob};
+use node_services::api::identity;
 use node_services::authn::certificate::{FINGERPRINT, login, of_authority};
+use node_services::authn::certificate_rules;
 use proto::v1;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -19,8 +23,8 @@ use x509_parser::prelude::FromDer;
 const NAMES: [(&str, bool); 4] =
     [("allowed_common_names", true), ("allowed_dns_sans", false), ("allowed_email_sans", false), ("allowed_uri_sans", false)];
 
-/// What narrows a role in Vault, and cannot be said in Holdfast.
-const WITHOUT_EQUAL: [&str; 3] = ["allowed_names", "allowed_organizational_units", "required_extensions"];
+/// Conditions that only a role with [rules](certificate_rules) can have.
+const OF_RULES: [&str; 3] = ["allowed_names", "allowed_organizational_units", "required_extensions"];
 
 /// The certificate role that lets in whom the client means, and nobody else.
 pub(super) fn role(vault: &Vault, name: String, said: &Call, grants: v1::Grants) -> Result<v1::CertRole, Refusal> {
@@ -33,10 +37,21 @@ pub(super) fn role(vault: &Vault, name: String, said: &Call, grants: v1::Grants)
 pub(super) fn is_said(said: &Call, known: &CertRole) -> Result<bool, Refusal> {
     // Which authorities the nodes trust by now makes no difference.
     let (certificate, _) = certificate(said)?;
-    let (sans, common_names) = names(said, &[certificate])?;
-    let folded = |name: String| name.to_lowercase();
-    let has_names = known.names().map(ToString::to_string).map(folded).eq(sans.into_iter().map(folded));
-    Ok(has_names && known.common_names == common_names)
+    let is_known = |(sans, common_names): (Vec<String>, Vec<String>)| {
+        let folded = |name: String| name.to_lowercase();
+        known.names().map(ToString::to_string).map(folded).eq(sans.into_iter().map(folded)) && known.common_names == common_names
+    };
+    Ok(is_known(names(said, &[certificate])?) || is_known(names(said, &[])?))
+}
+
+/// The change that puts a role in force.
+pub(super) fn update(role: &v1::CertRole) -> Result<RoleUpdate, Rejection> {
+    Ok(RoleUpdate::CertRole {
+        name: IdentityName::parse(&role.name)?,
+        names: NameGlob::parse_all(&role.san_globs)?,
+        common_names: role.common_names.clone(),
+        grants: identity::grants(role.grants.as_ref())?,
+    })
 }
 
 /// A warning where nobody can log in by the role yet.
@@ -62,46 +77,33 @@ fn certificate(said: &Call) -> Result<(CertificateDer<'static>, bool), Refusal> 
 
 /// Names and common names, one of which a certificate has to show.
 fn names(said: &Call, authorities: &[CertificateDer<'_>]) -> Result<(Vec<String>, Vec<String>), Refusal> {
-    for name in WITHOUT_EQUAL {
-        if said.texts(name)?.is_some_and(|texts| !texts.is_empty()) {
-            return Err(Refusal::bad(format!(
-                "{name} is not supported by Holdfast: use allowed_common_names, or one kind of allowed_…_sans"
-            )));
-        }
-    }
     if said.is_on("ocsp_enabled")? {
         return Err(Refusal::bad("OCSP is not supported by Holdfast: give the nodes a revocation list (tls.client_crl)"));
     }
     let (certificate, is_ca) = certificate(said)?;
-    if !is_ca {
+    let trusted = if is_ca {
+        of_authority(&certificate)
+    } else {
         check_shown(said, &certificate)?;
-        return Ok((vec![format!("{FINGERPRINT}{}", hex::encode(&Sha256::digest(&certificate)))], Vec::new()));
+        format!("{FINGERPRINT}{}", hex::encode(&Sha256::digest(&certificate)))
+    };
+    let mut patterns = Vec::new();
+    for list in certificate_rules::LISTS {
+        patterns.extend(said.texts(list)?.unwrap_or_default().into_iter().map(|pattern| (list, pattern)));
     }
-    let mut named = Vec::new();
-    for (list, is_common) in NAMES {
-        let names = said.texts(list)?.unwrap_or_default();
-        named.extend((!names.is_empty()).then_some((names, is_common)));
+    if patterns.iter().any(|(list, pattern)| *list == "required_extensions" && !pattern.contains(':')) {
+        return Err(Refusal::bad("each of required_extensions must be an OID, a colon and a value, such as 1.2.3.4:team-*"));
     }
-    // A role without names is about this authority alone, so it can be written before the nodes trust the authority.
-    if !authorities.contains(&certificate) && !named.is_empty() {
-        let why = "restricting names requires a CA that is in the nodes' setting tls.client_ca";
-        return Err(Refusal::bad(why));
-    }
-    // A role with names fits certificates of every authority that the nodes trust.
-    if authorities.len() > 1 && !named.is_empty() {
-        return Err(Refusal::bad(
-            "restricting names requires this CA to be the only one in tls.client_ca: remove the names, or the other CAs",
-        ));
-    }
-    match named.as_slice() {
-        [(names, true)] if names.iter().any(|name| name.contains('*')) => {
-            Err(Refusal::bad("Holdfast does not support * in a common name: use allowed_dns_sans"))
-        }
-        [(names, true)] => Ok((Vec::new(), names.clone())),
-        [(names, false)] => Ok((names.clone(), Vec::new())),
-        [] => Ok((vec![of_authority(&certificate)], Vec::new())),
-        _ => Err(Refusal::bad("Holdfast matches only one kind of certificate name per role: give one list of names")),
-    }
+    let needs_rules = patterns.iter().any(|(list, _)| OF_RULES.contains(list));
+    let Some((first, _)) = patterns.first().filter(|_| is_ca || needs_rules) else { return Ok((vec![trusted], Vec::new())) };
+    // Plain names match certificates of every CA that the nodes trust, and one match is enough.
+    let is_plain = !needs_rules && authorities == [certificate] && patterns.iter().all(|(list, _)| list == first);
+    let names: Vec<String> = patterns.iter().map(|(_, pattern)| pattern.clone()).collect();
+    Ok(match (is_plain, NAMES.contains(&(*first, true))) {
+        (true, true) if !names.iter().any(|name| name.contains('*')) => (Vec::new(), names),
+        (true, false) => (names, Vec::new()),
+        _ => certificate_rules::role_names(&trusted, &patterns),
+    })
 }
 
 /// Refuses a role for one certificate that lacks the names which the client wants in it: nobody could log in by the role.
@@ -131,10 +133,11 @@ fn is_of_list(name: &str, list: &str) -> bool {
 }
 
 /// What was said of a role, and what holds where nothing was.
-pub(super) fn shown(name: &str, said: Map<String, Value>) -> Map<String, Value> {
+pub(super) fn shown(name: &str, mut said: Map<String, Value>) -> Map<String, Value> {
+    as_lists(&mut said, &[&certificate_rules::LISTS[..], &["allowed_metadata_extensions", "ocsp_servers_override"]].concat());
     let mut shown = Map::from_iter([("display_name".to_owned(), json!(name)), ("certificate".to_owned(), json!(""))]);
     shown.extend(NAMES.iter().map(|(list, _)| ((*list).to_owned(), json!([]))));
-    shown.extend(WITHOUT_EQUAL.iter().map(|list| ((*list).to_owned(), json!([]))));
+    shown.extend(OF_RULES.iter().map(|list| ((*list).to_owned(), json!([]))));
     // What was left empty is as if nothing had been said.
     shown.extend(said.into_iter().filter(|(name, value)| shown_as_said(name) && value != ""));
     shown
@@ -173,9 +176,8 @@ mod tests {
         for (body, why) in [
             (json!({}), "missing certificate"),
             (json!({ "certificate": "x" }), "failed to parse"),
-            (named("allowed_dns_sans", &other), "in the nodes' setting tls.client_ca"),
             (named("allowed_email_sans", &own), "has none of the names"),
-            (named("allowed_names", &authority), "not supported"),
+            (named("required_extensions", &authority), "must be an OID"),
         ] {
             let refused = names(&Call::writing(body).await, &trusted).unwrap_err();
             assert!(refused.errors[0].contains(why), "{refused:?}");
@@ -183,7 +185,10 @@ mod tests {
         let (all, _) = names(&Call::writing(json!({ "certificate": other })).await, &trusted).unwrap();
         assert_eq!(all, [of_authority(&der(&other))], "it can be there before the nodes trust the authority");
         let both = [der(&authority), der(&other)];
-        assert!(names(&Call::writing(named("allowed_dns_sans", &authority)).await, &both).is_err());
+        let rules = certificate_rules::role_names(&of_authority(&both[0]), &[("allowed_dns_sans", "ci.example.org".to_owned())]);
+        for trusted in [&both[..], &both[1..]] {
+            assert_eq!(names(&Call::writing(named("allowed_dns_sans", &authority)).await, trusted).unwrap(), rules);
+        }
         let (all, _) = names(&Call::writing(json!({ "certificate": authority })).await, &both).unwrap();
         assert_eq!(all, [of_authority(&both[0])], "without names it is about all certificates of the authority");
     }

@@ -9,20 +9,20 @@ use super::{MOUNTS, PROOF, ROLES, Role, naming, secrets};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::auth::grants::named_policies;
 use crate::vault::auth::known::meet;
-use crate::vault::auth::{Mount, granted, not_logged_in, only_without_namespace, start_of_names};
+use crate::vault::auth::{Mount, granted, not_logged_in, only_without_namespace, role_updates};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::entry;
 use crate::vault::{Vault, client};
-use node_domain::identity::{GROUPS, IdentityCommand, Issuer, IssuerKeys, NO_AUDIENCE, PERSON, jwt_principal};
+use node_domain::identity::mount_names::{short_start, start_of_names};
+use node_domain::identity::{GROUPS, IdentityCommand, Issuer, IssuerKeys, NO_AUDIENCE, PERSON, RoleUpdate, jwt_principal};
 use node_domain::ids::{IdentityName, PrincipalName, Stamp};
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::operation::{DIRECTORIES_LEVEL, Operation};
 use node_domain::{Command, Rejection};
 use node_services::api::identity::{LoginService, ShownToDirectory, grants};
 use node_services::authn::directories::{CASE, EVERYBODY, compared, role_name};
-use node_services::request::Caller;
 use proto::v1;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -79,7 +79,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
 impl Desk<'_> {
     /// How the names of all roles of the mount begin.
     fn start(&self) -> String {
-        start_of_names(self.mount.path)
+        start(self.vault, self.mount)
     }
 
     fn keys(&self) -> IssuerKeys {
@@ -267,14 +267,16 @@ impl Desk<'_> {
         claim: Option<(&str, &str)>,
         given: &v1::Grants,
     ) -> Result<(), Refusal> {
-        let (caller, asked, command) = self.issuer_request(name, url, claim, given)?;
-        self.vault.door.submit(&caller, &asked, command).await?;
-        Ok(())
+        let update = self.issuer(name.clone(), url, claim, given)?.map(RoleUpdate::Issuer);
+        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, name.as_str()), update).await
     }
 
     /// Refuses a caller who may not give this to everybody, before anything is stored that logins would use.
     async fn check_may_give(&self, name: IdentityName, url: String, given: &v1::Grants) -> Result<(), Refusal> {
-        let (caller, asked, command) = self.issuer_request(name, url, None, given)?;
+        let asked = self.vault.asked_by(self.call, &self.call.token, v1::IssuerRequest { name: name.to_string() });
+        let (caller, asked) = self.vault.door.receive_change(asked, Operation::IssuerPut);
+        let issuer = self.issuer(name, url, None, given)?;
+        let command = issuer.map(|issuer| Command::Identity(Box::new(IdentityCommand::PutIssuer(Box::new(issuer)))));
         // Other denials may depend on settings that are still to be stored.
         let is_denied = |command: &Command| {
             let foreseen = self.vault.door.foresee(&caller, command);
@@ -287,35 +289,28 @@ impl Desk<'_> {
         Ok(())
     }
 
-    fn issuer_request(
+    fn issuer(
         &self,
         name: IdentityName,
         url: String,
         claim: Option<(&str, &str)>,
         given: &v1::Grants,
-    ) -> Result<(Caller, v1::IssuerRequest, Result<Command, Rejection>), Refusal> {
+    ) -> Result<Result<Issuer, Rejection>, Refusal> {
         let (keys, view) = (self.keys(), self.vault.door.view());
         if view.state.identity().issuer(&name).is_some_and(|known| known.keys != keys) {
             let why = format!("{name} already exists and was not created through the Vault API: delete it first");
             return Err(Refusal::bad(why).recorded());
         }
-        let asked = v1::IssuerRequest { name: name.to_string() };
-        let asked = self.vault.asked_by(self.call, &self.call.token, asked);
-        let (caller, asked) = self.vault.door.receive_change(asked, Operation::IssuerPut);
-        let command = grants(Some(given)).map(|grants| {
-            let issuer = Issuer {
-                name,
-                url: if url.is_empty() { self.mount.path.to_owned() } else { url },
-                audience: NO_AUDIENCE.to_owned(),
-                keys,
-                bound_claims: claim.into_iter().map(|(claim, wanted)| (claim.to_owned(), wanted.to_owned())).collect(),
-                grants,
-                version: 0,
-                updated: Stamp(0),
-            };
-            Command::Identity(Box::new(IdentityCommand::PutIssuer(Box::new(issuer))))
-        });
-        Ok((caller, asked, command))
+        Ok(grants(Some(given)).map(|grants| Issuer {
+            name,
+            url: if url.is_empty() { self.mount.path.to_owned() } else { url },
+            audience: NO_AUDIENCE.to_owned(),
+            keys,
+            bound_claims: claim.into_iter().map(|(claim, wanted)| (claim.to_owned(), wanted.to_owned())).collect(),
+            grants,
+            version: 0,
+            updated: Stamp(0),
+        }))
     }
 
     async fn shut_out(&self, role: &IdentityName) -> Result<(), Refusal> {
@@ -359,10 +354,18 @@ impl Desk<'_> {
     }
 }
 
+/// How the names of all roles of a mount begin. A long path is shortened, unless an earlier release has created roles with it.
+pub(super) fn start(vault: &Vault, mount: &Mount<'_>) -> String {
+    let (whole, short) = (start_of_names(mount.path), short_start(mount.path));
+    let (view, keys) = (vault.door.view(), IssuerKeys::of_directory(mount.path));
+    let has_whole = |role: &Issuer| role.keys == keys && role.name.as_str().starts_with(&whole);
+    if whole == short || view.state.identity().issuers().any(has_whole) { whole } else { short }
+}
+
 /// Who logs in under this name at a mount, as the journal calls him.
 pub(in crate::vault::auth) fn principal_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<PrincipalName> {
     let has_case = vault.shelved(MOUNTS, mount.path).is_some_and(|about| about.contains_key(CASE));
-    let everybody = IdentityName::parse(&mount.identity(EVERYBODY)).ok()?;
+    let everybody = IdentityName::parse(&format!("{}{EVERYBODY}", start(vault, mount))).ok()?;
     jwt_principal(&everybody, &compared(name, has_case)).ok()
 }
 

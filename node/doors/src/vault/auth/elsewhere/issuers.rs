@@ -281,7 +281,7 @@ fn of_service_accounts(role: &Call) -> Result<Bound, Refusal> {
             return Err(Refusal::bad(format!("{name:?} can not be empty")));
         }
         if !texts.iter().any(|text| text == "*") {
-            claims.insert(claim.to_owned(), any_of(&texts));
+            claims.insert(claim.to_owned(), as_patterns(&any_of(&texts)));
         }
     }
     if role.nonempty_text("bound_service_account_namespace_selector")?.is_some() {
@@ -314,18 +314,21 @@ fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
     Ok(claims)
 }
 
-/// Keys without the line that ends them.
-fn trim_keys(said: &mut Map<String, Value>) {
-    for name in ["jwt_validation_pubkeys", "pem_keys"] {
-        for key in said.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten() {
-            *key = key.as_str().unwrap_or_default().trim().into();
-        }
+/// Turns settings that were written as one text with commas into lists, and trims the items.
+pub(super) fn as_lists(said: &mut Map<String, Value>, names: &[&str]) {
+    for (_, value) in said.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
+        let items: Vec<&str> = match &*value {
+            Value::String(text) => text.split(',').collect(),
+            Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
+            _ => continue,
+        };
+        *value = items.into_iter().map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect();
     }
 }
 
 /// What was said of a mount, as clients are shown it.
 pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
-    trim_keys(&mut said);
+    as_lists(&mut said, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
     let usual: &[(&str, Value)] = &match kind {
         "kubernetes" => vec![
             ("kubernetes_ca_cert", json!("")),
@@ -358,7 +361,7 @@ pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
 }
 
 /// What was said of a role, and what holds where nothing was.
-pub(super) fn shown_role(kind: &str, said: Map<String, Value>) -> Map<String, Value> {
+pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String, Value> {
     let usual: Vec<(&str, Value)> = match kind {
         "kubernetes" => {
             vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
@@ -392,14 +395,13 @@ pub(super) fn shown_role(kind: &str, said: Map<String, Value>) -> Map<String, Va
         "allowed_redirect_uris",
         "oidc_scopes",
     ];
+    as_lists(&mut said, &lists);
     let mut shown: Map<String, Value> = usual.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     for (name, value) in said
         .into_iter()
         .filter(|(name, _)| !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period"].contains(&name.as_str()))
     {
-        let listed = |text: &str| text.split(',').map(|part| json!(part.trim())).collect::<Vec<_>>().into();
         let value = match value.as_str() {
-            Some(text) if lists.contains(&name.as_str()) => listed(text),
             Some(text) if name == "bound_claims" => serde_json::from_str(text).unwrap_or(value),
             _ => value,
         };

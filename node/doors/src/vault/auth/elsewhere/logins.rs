@@ -1,6 +1,6 @@
 //! Logging in by a signed token or a client certificate, and what everybody is answered whom others vouch for.
 
-use super::{MOUNTS, ROLES, certificates, naming};
+use super::{MOUNTS, ROLES, certificates, naming, role_names};
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::known::meet;
 use crate::vault::auth::{Mount, granted, not_logged_in};
@@ -23,7 +23,7 @@ pub(super) async fn log_in(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Res
     let role = role.or_else(|| usual_role(vault, mount)).unwrap_or_default();
     let mut claims = Map::new();
     let made = if mount.kind == "cert" {
-        let role = if role.is_empty() { String::new() } else { mount.identity(&role) };
+        let role = if role.is_empty() { String::new() } else { mount.identity(&mount.stored_name(&role)) };
         login.certificate(v1::LoginCertificateRequest { role }).await
     } else {
         let issuer = issuer(vault, mount, &role);
@@ -102,7 +102,7 @@ async fn mapped_claims(
 fn issuer(vault: &Vault, mount: &Mount<'_>, role: &str) -> String {
     let view = vault.door.view();
     let identity = view.state.identity();
-    let own = mount.identity(role);
+    let own = mount.identity(&role_names::stored(vault, mount, role));
     let named = [own.as_str(), role, mount.kind]
         .into_iter()
         .find(|name| IdentityName::parse(name).is_ok_and(|name| identity.issuer(&name).is_some()));

@@ -12,22 +12,25 @@ mod keys;
 mod kubernetes;
 mod logins;
 mod naming;
+mod role_names;
 mod schema;
 mod secrets;
 
 pub(super) use directories::principal_of;
 pub(super) use naming::{principals_of, warning_for_alias};
 
-use super::grants::{check_uncounted, grants, named_networks, period_ms, renewed_each, show_as_older, show_grants, written};
-use super::{DEFAULT, LDAP, Mount, await_policies, has_browsers, only_without_namespace, token_settings};
+use super::grants::{grants_of_role, named_networks, period_ms, show_as_older, show_role, written};
+use super::{DEFAULT, LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::entry;
 use crate::vault::{Vault, client};
 use authors::PROOF;
-use node_domain::identity::{Grants, Issuer, NONCE};
+use node_domain::identity::mount_names::is_hashed;
+use node_domain::identity::{Grants, Issuer, NONCE, RoleUpdate};
 use node_domain::ids::{IdentityName, PolicyName};
+use node_domain::operation::{ACL_LEVEL, Operation};
 use node_services::api::{convert, identity};
 use proto::v1;
 use serde_json::{Map, Value};
@@ -35,7 +38,7 @@ use std::collections::BTreeSet;
 use tonic::Code;
 
 /// The kinds of entries that keep what clients say of roles and of mounts.
-const ROLES: &str = "roles-elsewhere";
+pub(super) const ROLES: &str = "roles-elsewhere";
 const MOUNTS: &str = "logins-elsewhere";
 
 /// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
@@ -53,14 +56,17 @@ struct Role<'a> {
     vault: &'a Vault,
     call: &'a Call,
     mount: &'a Mount<'a>,
-    /// Its name for clients of Vault.
+    /// Its [stored name](role_names::stored).
     name: String,
 }
 
 impl Role<'_> {
     /// Its name in Holdfast.
     fn identity(&self) -> String {
-        self.mount.identity(&self.name)
+        match self.mount.kind {
+            LDAP => format!("{}{}", directories::start(self.vault, self.mount), self.name),
+            _ => self.mount.identity(&self.name),
+        }
     }
 
     fn kept_at(&self) -> String {
@@ -121,8 +127,7 @@ impl Role<'_> {
     /// What a login by the role is to give, after all that is said of the role. Policies that nobody has written yet are there after this, as far as
     /// the caller may write them.
     async fn wanted(&self, said: &Call) -> Result<v1::Grants, Refusal> {
-        let mut grants = grants(said, None)?;
-        renewed_each(&mut grants, period_ms(said)?.unwrap_or(0));
+        let mut grants = grants_of_role(said)?;
         await_policies(self.vault, self.call, &mut grants.policies).await?;
         Ok(grants)
     }
@@ -136,7 +141,8 @@ impl Role<'_> {
         }
         if self.mount.kind == "cert" {
             let role = certificates::role(self.vault, self.identity(), said, grants)?;
-            client!(self.call.asker(), cert_roles_client::CertRolesClient).put(role).await?;
+            role_updates::submit(self.vault, self.call, (Operation::CertRolePut, &role.name), certificates::update(&role))
+                .await?;
             return Ok(None);
         }
         // The role is kept by now. So if somebody else changes the mount at this moment, either its new settings are read here, or that
@@ -147,13 +153,19 @@ impl Role<'_> {
             // These settings let nobody in. The role may still let somebody in by earlier ones.
             return self.shut_out().await.map(|()| None);
         };
-        let put = client!(self.call.asker(), issuers_client::IssuersClient).put(issuer).await?.into_inner();
+        let parsed = identity::parse_issuer(&issuer);
         // Whoever binds nobody in a role for tokens means everybody.
-        Ok(put.warnings.into_iter().next().filter(|_| put.bound_claims.contains_key(NONCE)))
+        let of_browser = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
+        let warning = of_browser.and_then(|issuer| issuer.warnings().into_iter().next());
+        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, &issuer.name), parsed.map(RoleUpdate::Issuer)).await?;
+        Ok(warning)
     }
 
     /// Takes the role out of force: nobody can log in by it.
     async fn shut_out(&self) -> Result<(), Refusal> {
+        if role_names::is_issuer_of_other(self.vault, self.mount, &self.name) {
+            return Ok(());
+        }
         let (name, call) = (self.identity(), self.call);
         let ended = match self.mount.kind {
             "cert" => {
@@ -171,8 +183,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     }
     let (area, name) = rest.split_once('/').unwrap_or((rest, ""));
     let of_roles = if mount.kind == "cert" { "certs" } else { "role" };
-    let role = Role { vault, call, mount, name: name.trim_end_matches('/').to_owned() };
-    match (area, role.name.as_str(), call.verb) {
+    match (area, name.trim_end_matches('/'), call.verb) {
         ("login", "", Verb::Write) => logins::log_in(vault, call, mount).await,
         ("config", "", Verb::Read) => {
             let said = said_of(vault, call, MOUNTS, mount.path).await?.ok_or_else(Refusal::missing)?;
@@ -181,9 +192,9 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
         ("config", "", Verb::Write) => set_mount(vault, call, mount).await,
         (area, "", Verb::List) if area == of_roles => {
             client!(call.asker(), issuers_client::IssuersClient).list(v1::ListIssuersRequest {}).await?;
-            Answer::keys(names(vault, mount))
+            Answer::keys(names(vault, mount).iter().map(|name| mount.written_name(vault, name)).collect())
         }
-        (area, name, _) if area == of_roles && !name.is_empty() && !name.contains('/') => one(&role).await,
+        (area, name, _) if area == of_roles && !name.is_empty() && !name.contains('/') => one(vault, call, mount, name).await,
         ("oidc", part, _) if has_browsers(mount.kind) => browsers::answer(vault, call, mount, part).await,
         ("crls", ..) => Err(Refusal::bad("certificate revocation is configured on each node in Holdfast: set tls.client_crl")),
         _ => Err(Refusal::unsupported_path()),
@@ -196,22 +207,33 @@ fn names(vault: &Vault, mount: &Mount<'_>) -> Vec<String> {
     kept.into_iter().map(|(name, _)| name).filter(|name| !name.contains('/')).collect()
 }
 
-async fn one(role: &Role<'_>) -> Result<Answer, Refusal> {
+async fn one(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Result<Answer, Refusal> {
+    let role = &Role { vault, call, mount, name: role_names::stored(vault, mount, name) };
+    mount.check_own(vault, &role.identity())?;
     match role.call.verb {
         Verb::Read => {
             let said = role.said().await?.ok_or_else(Refusal::missing)?;
             let whole = role.call.with_body(said.clone());
-            let mut shown = show_grants(&grants(&whole, None)?);
-            shown["token_period"] = (period_ms(&whole)?.unwrap_or(0) / 1000).into();
+            let mut shown = show_role(&whole)?;
             token_settings::show_limits(&mut shown, &role.vault.shelved(ROLES, &role.kept_at()).unwrap_or_default());
             let is_older = |(old, name): &(&str, &str)| said.contains_key(*old) && !said.contains_key(*name);
             show_as_older(&mut shown, OLD_NAMES.into_iter().filter(is_older));
-            for (name, value) in of_kind(role, said) {
+            let own = if mount.kind == "cert" { certificates::shown(name, said) } else { issuers::shown_role(mount.kind, said) };
+            for (name, value) in own {
                 shown[name] = value;
             }
             Ok(Answer::data(shown))
         }
-        Verb::Write => write(role).await,
+        Verb::Write => {
+            let is_new = !role_names::has_role(vault, mount.path, &role.name);
+            match write(role, name).await {
+                // The other built-in mount took the name at the same moment.
+                Err(refusal) if is_new && (refusal.is_mismatch || role_names::is_taken(vault, mount, &role.name)) => {
+                    write(&Role { vault, call, mount, name: mount.hashed(name) }, name).await
+                }
+                written => written,
+            }
+        }
         Verb::Delete => {
             only_without_namespace(role.call)?;
             role.shut_out().await?;
@@ -219,13 +241,6 @@ async fn one(role: &Role<'_>) -> Result<Answer, Refusal> {
             Ok(Answer::Nothing)
         }
         _ => Err(Refusal::unsupported_path()),
-    }
-}
-
-fn of_kind(role: &Role<'_>, said: Map<String, Value>) -> Map<String, Value> {
-    match role.mount.kind {
-        "cert" => certificates::shown(&role.name, said),
-        kind => issuers::shown_role(kind, said),
     }
 }
 
@@ -279,7 +294,8 @@ fn added(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> 
     said
 }
 
-async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
+/// `name` is the name in the request.
+async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     let Role { vault, call, .. } = *role;
     only_without_namespace(call)?;
     vault.check_may(call, "identities", "", &role.identity()).await?;
@@ -301,6 +317,9 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let said = added(call, Some(before).filter(|_| !is_other));
     let whole = call.with_body(said.clone());
     check(role, about.as_ref(), &whole)?;
+    if whole.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
+        vault.check_level(ACL_LEVEL, "this auth method supports token_num_uses").await?;
+    }
     let limits = token_settings::of_role(&whole).map_err(Refusal::recorded)?;
     if has_browsers(role.mount.kind) {
         schema::warn_of_jwt_role(call, &whole).map_err(Refusal::recorded)?;
@@ -319,8 +338,14 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let proof = role.proof(&said, &wanted).unwrap_or_default();
     let mut about = entry([("kind", role.mount.kind.to_owned()), (naming::NAMED_BY, named_by), (PROOF, proof)]);
     about.extend(limits);
+    about.extend(is_hashed(&role.name).then(|| (NAME.to_owned(), name.to_owned())));
+    let is_new = !role_names::has_role(vault, role.mount.path, &role.name);
     // The role is kept before it is in force: nobody is let in by a role that is not listed.
     vault.shelve(call, ROLES, &role.kept_at(), about, &Value::Object(said).to_string()).await?;
+    if is_new && role_names::is_taken(vault, role.mount, &role.name) {
+        vault.unshelve(call, ROLES, &role.kept_at()).await?;
+        return Err(Refusal::mismatched());
+    }
     let warning = warning.into_iter().chain(role.put(&whole, wanted).await?);
     let cut = "policies or networks that were set for this role earlier are not applied, because they never took effect: set them \
          again";
@@ -331,8 +356,7 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
 
 /// What can be found wrong before anything is changed.
 fn check(role: &Role<'_>, mount: Option<&Call>, said: &Call) -> Result<(), Refusal> {
-    check_uncounted(said)?;
-    let grants = grants(said, None)?;
+    let grants = grants_of_role(said)?;
     let checked = match role.mount.kind {
         "cert" => certificates::role(role.vault, role.identity(), said, grants).map(drop),
         kind => issuers::issuer(kind, role.identity(), mount, said, grants).map(drop),

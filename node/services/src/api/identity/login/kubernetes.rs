@@ -6,7 +6,7 @@ use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
 use node_domain::folder::Folder;
-use node_domain::identity::mount_names::start_of_names;
+use node_domain::identity::mount_names::name_in_mount;
 use node_domain::identity::{Issuer, IssuerKeys};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::vault_settings::{DIRECTORIES, HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
@@ -50,7 +50,7 @@ fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
         .filter(|mount| mount.live().is_some() && mount.about.custom.get(Issuer::SOURCE).is_none_or(|own| *own == source));
     mounts.find_map(|mount| {
         let (path, name) = (&mount.path.as_str()[LOGINS_ELSEWHERE.len()..], issuer.name.as_str());
-        let name = if path == KUBERNETES { name } else { name.strip_prefix(&start_of_names(path))? };
+        let name = if path == KUBERNETES { name } else { name_in_mount(path, name)? };
         let stored_at = format!("{ROLES_ELSEWHERE}{path}/{name}");
         let role = home.secrets.get(stored_at.as_str()).filter(|role| role.live().is_some())?;
         role.about.custom.get("kind").is_some_and(|kind| kind == KUBERNETES).then(|| (path.to_owned(), stored_at))

@@ -3,7 +3,7 @@
 use super::Desk;
 use crate::vault::answer::{Answer, Envelope, Refusal};
 use crate::vault::auth::elsewhere::{MOUNTS, ROLES, added, naming, said_of, schema, secrets};
-use crate::vault::auth::grants::{grants, period_ms, renewed_each, show_grants};
+use crate::vault::auth::grants::{grants_of_role, show_role};
 use crate::vault::auth::{await_policies, only_without_namespace, token_settings};
 use crate::vault::call::Call;
 use crate::vault::shelf::{count, entry, mark};
@@ -21,7 +21,8 @@ use serde_json::{Map, Value, json};
 enum Usual {
     Text(&'static str),
     Flag(bool),
-    Number(u64),
+    /// Any number below 1 turns the feature off.
+    Number(i64),
     Seconds(u64),
 }
 
@@ -78,7 +79,11 @@ fn of_directory(call: &Call, before: &Map<String, Value>) -> Result<Map<String, 
                 said.map(Value::from).or(known.cloned()).unwrap_or_else(|| json!(usual))
             }
             Usual::Flag(usual) => call.flag(name)?.map(Value::from).or(known.cloned()).unwrap_or_else(|| json!(usual)),
-            Usual::Number(usual) => call.number(name)?.map(Value::from).or(known.cloned()).unwrap_or_else(|| json!(usual)),
+            Usual::Number(usual) => {
+                let said = call.nonempty_text(name)?.map(|text| text.parse::<i64>()).transpose();
+                let said = said.map_err(|_| Refusal::bad(format!("{name} must be a whole number")))?;
+                said.map(Value::from).or(known.cloned()).unwrap_or_else(|| json!(usual))
+            }
             Usual::Seconds(usual) => {
                 let said = call.span_ms(name)?.map(|ms| Value::from(ms / 1000));
                 said.or(known.cloned()).unwrap_or_else(|| json!(usual))
@@ -133,12 +138,10 @@ pub(super) async fn read(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let nothing = desk.call.with_body(Map::new());
     let said = said.map_or_else(|| of_directory(&nothing, &Map::new()), Ok)?;
     let (whole, warnings) = (desk.call.with_body(said.clone()), filter_warning(&said).into_iter().collect());
-    let mut shown = show_grants(&grants(&whole, None)?);
+    let mut shown = show_role(&whole)?;
     let limits = desk.vault.shelved(ROLES, &format!("{}/{EVERYBODY}", desk.mount.path));
     token_settings::show_limits(&mut shown, &limits.unwrap_or_default());
     shown["token_no_default_policy"] = whole.is_on("token_no_default_policy")?.into();
-    shown["token_num_uses"] = whole.number("token_num_uses")?.unwrap_or(0).into();
-    shown["token_period"] = (period_ms(&whole)?.unwrap_or(0) / 1000).into();
 
     for (name, value) in said.into_iter().filter(|(name, _)| !name.starts_with("token_")) {
         shown[name] = value;
@@ -163,8 +166,7 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     all.extend(added(&of_tokens, before).into_iter().filter(|(name, _)| name.starts_with("token_")));
     let said = call.with_body(all.clone());
     let limits = token_settings::of_role(&said).map_err(Refusal::recorded)?;
-    let mut wanted = grants(&said, None).map_err(Refusal::recorded)?;
-    renewed_each(&mut wanted, period_ms(&said)?.unwrap_or(0));
+    let mut wanted = grants_of_role(&said).map_err(Refusal::recorded)?;
     await_policies(vault, call, &mut wanted.policies).await?;
     let filter = filter_warning(&all);
     let [is_bare, has_case] = ["token_no_default_policy", CASE].map(|name| said.is_on(name));

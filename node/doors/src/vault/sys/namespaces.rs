@@ -1,0 +1,181 @@
+//! `sys/namespaces`: environments as namespaces. A nested namespace is an environment like any other.
+
+mod deletion;
+
+use super::policies;
+use crate::vault::answer::{Answer, Envelope, Refusal, done_or};
+use crate::vault::call::{Call, Verb};
+use crate::vault::mounts::OF_SECRETS;
+use crate::vault::namespaces::{DELETED, ENTRIES};
+use crate::vault::shelf::{Entry, HOME, mark};
+use crate::vault::{Vault, client};
+use node_domain::operation::ACL_LEVEL;
+use node_domain::state::namespaces::{description, environment_name};
+use proto::v1;
+use serde_json::{Map, Value, json};
+use tonic::Code;
+
+/// What the keys of `custom_metadata` begin with in the entry of a namespace.
+const METADATA: &str = "m.";
+/// Setting of a namespace: secrets were written to its environment while it was deleted, so they are not the namespace's to destroy.
+const NATIVE: &str = "native";
+
+/// First segments of paths that every namespace has.
+const RESERVED: [&str; 8] = ["audit", "auth", "cubbyhole", "database", "identity", "root", "secret", "sys"];
+const PATH_BYTES_MAX: usize = 256;
+
+/// A namespace that a request names, whether it exists or not.
+struct Namespace<'a> {
+    vault: &'a Vault,
+    /// From the root, without a slash at the end.
+    path: String,
+    environment: String,
+}
+
+pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
+    let parent = call.namespace.as_ref().map(|parent| format!("{}/", vault.namespace_path(parent))).unwrap_or_default();
+    let path = format!("{parent}{name}");
+    let namespace = Namespace { vault, environment: environment_name(&path), path };
+    if call.verb != Verb::Write {
+        // This node then knows every namespace that was created before the request.
+        client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+    }
+    match (call.verb, name) {
+        (Verb::List | Verb::Read, "") => list(vault, call, &parent).await,
+        (_, "") => Err(Refusal::unsupported_operation()),
+        (Verb::Write, _) => namespace.write(call, name).await,
+        (Verb::Delete, _) if !namespace.exists() => Ok(Answer::Nothing),
+        (Verb::Delete, _) => deletion::delete(&namespace, call).await,
+        _ if !visible(vault, call).await?.contains(&namespace.path) => Err(Refusal::missing()),
+        (Verb::Patch, _) => {
+            namespace.store(call, with_metadata(call, namespace.entry())?).await?;
+            Ok(Answer::data(namespace.shown()))
+        }
+        (Verb::Read | Verb::List, _) => Ok(Answer::data(namespace.shown())),
+    }
+}
+
+/// The paths of the namespaces that the caller may see.
+async fn visible(vault: &Vault, call: &Call) -> Result<Vec<String>, Refusal> {
+    let listed = client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
+    let names = listed.into_inner().environments.into_iter().map(|environment| environment.name);
+    Ok(names.filter(|name| vault.has_namespace(name)).map(|name| vault.namespace_path(&name)).collect())
+}
+
+async fn list(vault: &Vault, call: &Call, parent: &str) -> Result<Answer, Refusal> {
+    let children = visible(vault, call).await?.into_iter().filter_map(|path| {
+        let key = format!("{}/", path.strip_prefix(parent).filter(|name| !name.contains('/'))?);
+        Some((key, Namespace { vault, environment: environment_name(&path), path }.shown()))
+    });
+    let info: Map<String, Value> = children.collect();
+    if info.is_empty() {
+        return Err(Refusal::missing());
+    }
+    Ok(Answer::data(json!({ "keys": info.keys().collect::<Vec<_>>(), "key_info": info })))
+}
+
+impl Namespace<'_> {
+    fn exists(&self) -> bool {
+        self.vault.namespace_at(&self.path).is_some()
+    }
+
+    fn entry(&self) -> Entry {
+        self.vault.shelved(ENTRIES, &self.environment).unwrap_or_default()
+    }
+
+    fn shown(&self) -> Value {
+        let metadata =
+            self.entry().into_iter().filter_map(|(key, text)| Some((key.strip_prefix(METADATA)?.to_owned(), text.into())));
+        let metadata: Map<String, Value> = metadata.collect();
+        json!({ "id": self.environment, "path": format!("{}/", self.path), "custom_metadata": metadata, "locked": false, "tainted": false })
+    }
+
+    async fn store(&self, call: &Call, entry: Entry) -> Result<(), Refusal> {
+        if entry == self.entry() {
+            return Ok(());
+        }
+        self.vault.check_may(call, "environments", "", &self.environment).await?;
+        self.vault.shelve(call, ENTRIES, &self.environment, entry, "").await
+    }
+
+    /// Creates the namespace, or replaces the metadata of one that exists.
+    async fn write(&self, call: &Call, name: &str) -> Result<Answer, Refusal> {
+        let vault = self.vault;
+        vault.check_may(call, "environments", "", &self.environment).await?;
+        if !self.exists() {
+            self.check_new(call, name).await?;
+        }
+        let mut entry = self.entry();
+        let was_deleted = entry.remove(DELETED).is_some();
+        if was_deleted && deletion::has_contents(vault, &self.environment) {
+            call.warn(format!(
+                "the namespace shows what was written to the environment {} through another API",
+                self.environment
+            ));
+            entry.insert(NATIVE.to_owned(), mark(true));
+        }
+        if call.sent("custom_metadata").is_some() {
+            entry.retain(|key, _| !key.starts_with(METADATA));
+        }
+        let entry = with_metadata(call, entry)?;
+        // The environment of the API's own settings is no namespace of a client's.
+        let description = if self.environment == HOME { String::new() } else { description(&self.path) };
+        let asked = v1::CreateEnvironmentRequest { name: self.environment.clone(), description };
+        done_or(client!(call.asker(), environments_client::EnvironmentsClient).create(asked).await, Code::AlreadyExists)?;
+        if vault.namespace_path(&self.environment) != self.path {
+            let why = format!("the namespace needs the environment {}, which is in use: choose another name", self.environment);
+            return Err(Refusal::bad(why).recorded());
+        }
+        self.store(call, entry).await?;
+        if self.is_default() {
+            call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
+        }
+        let warnings = policies::put_again(vault, call, policies::outdated(vault)).await;
+        Ok(Envelope { data: self.shown(), warnings, ..Envelope::default() }.into())
+    }
+
+    /// Whether `secret/` without a namespace shows this environment.
+    fn is_default(&self) -> bool {
+        self.vault.door.view().state.usual_environment().is_some_and(|usual| usual.about.name.as_str() == self.environment)
+    }
+
+    async fn check_new(&self, call: &Call, name: &str) -> Result<(), Refusal> {
+        if name.contains('/') {
+            return Err(Refusal::bad("a namespace's name must not contain /: send the request in the parent namespace"));
+        }
+        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        if !name.bytes().all(is_legal) || name.starts_with('.') || self.path.len() > PATH_BYTES_MAX {
+            let why = format!(
+                "a namespace's name must consist of ASCII letters, digits and -_., and its path of at most {PATH_BYTES_MAX} bytes"
+            );
+            return Err(Refusal::bad(why));
+        }
+        let is_plain = self.environment == self.path;
+        if is_plain && !self.vault.has_environment(&self.environment) {
+            // Creating the environment makes the remaining checks.
+            return Ok(());
+        }
+        self.vault.check_level(ACL_LEVEL, "namespaces can be nested or have such names").await?;
+        if !is_plain && (RESERVED.contains(&name) || OF_SECRETS.contains(&name) || call.namespace.as_deref() == Some(HOME)) {
+            return Err(Refusal::bad(format!("the name {name:?} is reserved here: choose another name")));
+        }
+        let start = format!("{name}/");
+        match self.vault.mounts(call).into_keys().find(|mount| mount.starts_with(&start)) {
+            Some(mount) => Err(Refusal::bad(format!("path is already in use at {mount}"))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The entry with the request's `custom_metadata` merged in. `null` removes a key.
+fn with_metadata(call: &Call, mut entry: Entry) -> Result<Entry, Refusal> {
+    for (key, value) in call.object("custom_metadata")?.into_iter().flatten() {
+        let key = format!("{METADATA}{key}");
+        match value {
+            Value::Null => entry.remove(&key),
+            Value::String(text) => entry.insert(key, text.clone()),
+            _ => return Err(Refusal::bad("the values of custom_metadata must be strings")),
+        };
+    }
+    Ok(entry)
+}

@@ -1,0 +1,88 @@
+//! Certificate roles of the Vault API that combine conditions: a CA, and names, organizational units or extensions.
+//!
+//! A role of Holdfast matches if the certificate has any one of its names. So such a role has a single name, the digest of its rules, which
+//! a login gets once its certificate meets them all. The rules are stored as the role's common names. Both begin with [`SIGNED_BY`], which
+//! is never taken from a certificate, so a node of an earlier release matches no certificate with such a role.
+
+use super::certificate::of_authority;
+use node_domain::glob;
+use node_domain::identity::{CertRole, SIGNED_BY};
+use x509_parser::der_parser::asn1_rs::Any;
+use x509_parser::extensions::GeneralName;
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+/// The rule for the CA, or for the certificate itself. Its value is a name that the login has already.
+const TRUSTED: &str = "certificate";
+const EXTENSIONS: &str = "required_extensions";
+
+/// Vault's names of the other rules. A certificate must match one pattern of each, and all of `required_extensions`.
+pub const LISTS: [&str; 7] = [
+    "allowed_common_names",
+    "allowed_dns_sans",
+    "allowed_email_sans",
+    "allowed_names",
+    "allowed_organizational_units",
+    "allowed_uri_sans",
+    EXTENSIONS,
+];
+
+/// The names and common names of a role for certificates that have the name `trusted` and match `patterns`, each with its list.
+#[must_use]
+pub fn role_names(trusted: &str, patterns: &[(&str, String)]) -> (Vec<String>, Vec<String>) {
+    let others = patterns.iter().map(|(list, pattern)| (*list, pattern.as_str()));
+    let rules = [(TRUSTED, trusted)].into_iter().chain(others).map(|(list, pattern)| format!("{SIGNED_BY}{list}={pattern}"));
+    let rules: Vec<String> = rules.collect();
+    (vec![digest(&rules)], rules)
+}
+
+/// The name by which a certificate matches `role`, if the role has rules and it meets them. `names` are those of its login.
+#[must_use]
+pub fn name_if_met(role: &CertRole, der: &[u8], names: &[String]) -> Option<String> {
+    let rules = role.common_names.iter().map(|rule| rule.strip_prefix(SIGNED_BY)?.split_once('='));
+    let rules: Vec<(&str, &str)> = rules.collect::<Option<_>>()?;
+    let (&(first, trusted), rules) = rules.split_first()?;
+    if first != TRUSTED || !names.iter().any(|name| name == trusted) {
+        return None;
+    }
+    let (_, certificate) = X509Certificate::from_der(der).ok()?;
+    let is_met = |&(list, pattern): &(&str, &str)| {
+        if list == EXTENSIONS {
+            return has_extension(&certificate, pattern);
+        }
+        let shown = shown(&certificate, list);
+        rules.iter().any(|(other, pattern)| *other == list && shown.iter().any(|name| glob::fits(pattern, name)))
+    };
+    rules.iter().all(is_met).then(|| digest(&role.common_names))
+}
+
+fn digest(rules: &[String]) -> String {
+    of_authority(serde_json::json!(rules).to_string().as_bytes())
+}
+
+/// The texts of a certificate that the patterns of a list are compared with.
+fn shown<'a>(certificate: &'a X509Certificate<'_>, list: &str) -> Vec<&'a str> {
+    let subject = certificate.subject();
+    let common_name = subject.iter_common_name().next().and_then(|name| name.as_str().ok());
+    let alternative = certificate.subject_alternative_name().ok().flatten();
+    let alternative = alternative.into_iter().flat_map(|extension| &extension.value.general_names);
+    let alternative = alternative.filter_map(|name| match (list, name) {
+        ("allowed_dns_sans" | "allowed_names", GeneralName::DNSName(name))
+        | ("allowed_email_sans" | "allowed_names", GeneralName::RFC822Name(name))
+        | ("allowed_uri_sans", GeneralName::URI(name)) => Some(*name),
+        _ => None,
+    });
+    match list {
+        "allowed_organizational_units" => subject.iter_organizational_unit().filter_map(|unit| unit.as_str().ok()).collect(),
+        "allowed_common_names" | "allowed_names" => common_name.into_iter().chain(alternative).collect(),
+        _ => alternative.collect(),
+    }
+}
+
+/// `wanted` is an OID, a colon, and a pattern for the string in that extension.
+fn has_extension(certificate: &X509Certificate<'_>, wanted: &str) -> bool {
+    let Some((oid, pattern)) = wanted.split_once(':') else { return false };
+    certificate.extensions().iter().filter(|extension| extension.oid.to_id_string() == oid).any(|extension| {
+        let value = Any::from_der(extension.value).ok().filter(|(_, value)| value.header.is_primitive());
+        glob::fits(pattern, value.and_then(|(_, value)| std::str::from_utf8(value.data).ok()).unwrap_or_default())
+    })
+}
