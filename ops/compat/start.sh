@@ -24,9 +24,9 @@ start() {
     fail "$1 did not start"
 }
 
-# start_bao PORT: with the root token `root`.
+# start_bao PORT [FLAG...]: with the root token `root`.
 start_bao() {
-    start 'Development mode' bao bao server -dev -dev-no-store-token -dev-root-token-id=root -dev-listen-address="127.0.0.1:$1"
+    start 'Development mode' bao bao server -dev -dev-no-store-token -dev-root-token-id=root -dev-listen-address="127.0.0.1:$1" "${@:2}"
 }
 
 # start_holdfast PORT: three nodes; `address` is that of the first, and $home/dev has the root token and the certificate.

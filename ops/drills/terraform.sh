@@ -83,7 +83,8 @@ for server in "${servers[@]}"; do
     if [ "$server" = openbao ]; then
         # shellcheck disable=SC2119 # it needs no other package
         install_bao
-        start_bao "$port"
+        echo 'unsafe_allow_api_audit_creation = true' > "$home/bao.hcl"
+        start_bao "$port" -config="$home/bao.hcl"
         database_port=$((port + 108)) client=(VAULT_ADDR="http://127.0.0.1:$port" VAULT_TOKEN=root)
     else
         start_holdfast $((port + 1))

@@ -8,6 +8,7 @@ mod identities;
 mod kubernetes;
 mod login_limits;
 mod namespaces;
+mod read_back;
 mod refusals;
 mod rights;
 

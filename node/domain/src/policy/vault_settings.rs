@@ -31,6 +31,8 @@ pub const DIRECTORIES: &str = "~directories/";
 pub(crate) const TEXTS: &str = "policies/";
 /// The folder of mounts of secrets that clients of Vault have made: the path of the mount follows.
 pub(crate) const MOUNTS: &str = "mounts/";
+/// The folder of settings of the mounts that every environment has, such as `pki`: the environment and the path of the mount follow.
+pub(crate) const BUILT_IN_MOUNTS: &str = "built-in-mounts/";
 /// Setting of a mount: the folder in which everything of it stands.
 pub const FOLDER: &str = "at";
 /// Setting of a mount: the engine that it is of. Without one of [`ENGINES`] it holds secrets.
@@ -108,9 +110,11 @@ const OWN_ISSUER: &str = "oidc/config";
 const SETTINGS: &str = "config/";
 
 /// Each folder, with the capabilities of which one is needed to change what is in it.
-const FOLDERS: [(&str, &[Capability]); 13] = [
+const FOLDERS: [(&str, &[Capability]); 15] = [
     (MACHINES, &[Identities]),
     ("audits/", &[Audit]),
+    (BUILT_IN_MOUNTS, &[Environments, Policies]),
+    ("password-policies/", &[Policies]),
     (LOGINS, &[Identities, Policies]),
     (LOGINS_ELSEWHERE, &[Identities]),
     (MOUNTS, &[Environments, Policies]),

@@ -6,8 +6,10 @@ use super::State;
 use crate::folder::Folder;
 use crate::identity::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::ids::{EnvironmentName, Stamp};
+use crate::operation::ACL_LEVEL;
 use crate::policy::vault_settings::{
-    DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, ROLES_ELSEWHERE, USERS,
+    BUILT_IN_MOUNTS, DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, PKI, ROLES_ELSEWHERE,
+    USERS,
 };
 use crate::rejection::Rejection;
 use crate::token::{Login, Token};
@@ -53,6 +55,10 @@ pub struct MountTtls {
 }
 
 impl MountTtls {
+    fn of(settings: &Settings) -> MountTtls {
+        MountTtls { default_ms: lease_ms(settings, "default_lease_ttl"), max_ms: lease_ms(settings, "max_lease_ttl") }
+    }
+
     /// `ms`, or the maximum if that is shorter.
     #[must_use]
     pub fn capped(self, ms: u64) -> u64 {
@@ -165,20 +171,30 @@ impl State {
             let prefix = settings.get(FOLDER)?.strip_prefix(DATABASE)?.strip_prefix('/')?.replace('/', ".");
             Some((role.strip_prefix(&prefix)?, lease_ms(settings, "max_lease_ttl")))
         });
-        found.unwrap_or((role, None))
+        found.unwrap_or_else(|| (role, self.built_in(environment, DATABASE).and_then(|mount| MountTtls::of(mount).max_ms)))
     }
 
     /// The TTLs of the mount of `engine` that contains `path`: an SSH role, or a CA's name followed by a slash.
     #[must_use]
     pub fn mount_ttls(&self, environment: &EnvironmentName, engine: &str, path: &str) -> MountTtls {
+        self.mount_settings(environment, engine, path).map(MountTtls::of).unwrap_or_default()
+    }
+
+    /// All settings of that mount.
+    #[must_use]
+    pub fn mount_settings(&self, environment: &EnvironmentName, engine: &str, path: &str) -> Option<&Settings> {
         let mounts = if environment.as_str() == HOME { self.vault_mounts(MOUNTS) } else { Vec::new() };
         let found = mounts.into_iter().find_map(|(_, settings)| {
             let folder = settings.get(FOLDER)?.strip_prefix(engine)?.strip_prefix('/')?;
-            let ttls =
-                MountTtls { default_ms: lease_ms(settings, "default_lease_ttl"), max_ms: lease_ms(settings, "max_lease_ttl") };
-            (!folder.is_empty() && path.starts_with(folder)).then_some(ttls)
+            (!folder.is_empty() && path.starts_with(folder)).then_some(settings)
         });
-        found.unwrap_or_default()
+        // The built-in PKI mount is the one CA of that name.
+        found.or_else(|| self.built_in(environment, engine).filter(|_| engine != PKI || path.strip_suffix('/') == Some(PKI)))
+    }
+
+    /// The settings of the mount of `engine` that every environment has.
+    fn built_in(&self, environment: &EnvironmentName, engine: &str) -> Option<&Settings> {
+        self.vault_setting(&format!("{BUILT_IN_MOUNTS}{environment}/{engine}")).filter(|_| self.members.level() >= ACL_LEVEL)
     }
 
     fn vault_setting(&self, path: &str) -> Option<&Settings> {

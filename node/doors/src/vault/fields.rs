@@ -148,6 +148,11 @@ pub(super) fn attach(call: &Call, answer: Answer, warnings: Vec<String>) -> Answ
     }
 }
 
+/// Whether a field contains an identity template, such as `{{identity.entity.name}}`.
+pub(super) fn has_template(value: &Value) -> bool {
+    value.to_string().contains("{{")
+}
+
 fn shortened(name: &str) -> &str {
     &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
 }

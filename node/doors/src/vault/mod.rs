@@ -31,6 +31,7 @@ mod sys;
 mod times;
 mod transit;
 mod visibility;
+mod written;
 
 use super::inside::{Inside, client};
 use answer::{Answer, Denial, Refusal};

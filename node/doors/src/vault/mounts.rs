@@ -8,14 +8,21 @@ use super::paths::to_holdfast;
 use super::shelf::{Entry, HOME, number};
 use node_domain::State;
 use node_domain::folder::Folder;
+use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::vault_settings::{ENGINES, FOLDER, OFF, mount_id};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 pub(super) use node_domain::policy::vault_settings::{DATABASE, OF_SECRETS, PKI, SSH, TRANSIT, accessor};
 
 /// The kind under which mounts are kept.
 pub(super) const SHELF: &str = "mounts";
+
+/// The kind under which the settings of built-in mounts are kept. The domain reads their TTLs there.
+pub(super) const BUILT_IN_SHELF: &str = "built-in-mounts";
+
+/// How often a change of settings is tried while other requests change them too.
+const TRIES: usize = 16;
 
 /// Engines that each namespace has a mount of, at the path of their name, and what they have. Databases are not among them: in a namespace,
 /// `database/` is no mount but a path of its own.
@@ -127,6 +134,16 @@ impl Mount {
         self.place.environment == HOME
     }
 
+    /// The name of the entry with the settings of a built-in mount.
+    pub(super) fn built_in_name(&self) -> String {
+        format!("{}/{}", self.place.environment, self.path.trim_end_matches('/'))
+    }
+
+    /// Whether it has settings. A mount that shows an environment under its name has none.
+    pub(super) fn is_tunable(&self) -> bool {
+        self.is_made() || self.engine().is_some() || self.path == "secret/"
+    }
+
     pub(super) fn lease_seconds(&self, name: &str) -> u64 {
         number(&self.about, name)
     }
@@ -137,11 +154,18 @@ impl Mount {
             return described(kind, &self.path, &self.about);
         }
         let mut shown = described("kv", &self.path, &self.about);
-        shown["options"] = match self.about.get("version") {
-            _ if self.is_versioned => json!({ "version": "2" }),
-            Some(version) => json!({ "version": version }),
-            None => Value::Null,
-        };
+        if self.about.get("type").is_some_and(|kind| kind == GENERIC) {
+            shown["type"] = GENERIC.into();
+        }
+        match self.about.get("version") {
+            _ if self.is_versioned => shown["options"]["version"] = "2".into(),
+            Some(version) => shown["options"]["version"] = version.as_str().into(),
+            None if !self.about.contains_key(OPTIONS) => shown["options"] = Value::Null,
+            None => {}
+        }
+        if !self.is_made() {
+            shown["environment"] = self.place.environment.as_str().into();
+        }
         shown
     }
 }
@@ -153,9 +177,19 @@ pub(super) fn engine(kind: &str) -> Option<&'static str> {
 
 /// Settings of mounts that have no effect in Holdfast. They are kept because some clients compare them with what they wrote.
 /// These are lists, kept as JSON.
-pub(super) const REMEMBERED_LISTS: [&str; 4] =
-    ["allowed_response_headers", "audit_non_hmac_request_keys", "audit_non_hmac_response_keys", "passthrough_request_headers"];
+pub(super) const REMEMBERED_LISTS: [&str; 5] = [
+    "allowed_managed_keys",
+    "allowed_response_headers",
+    "audit_non_hmac_request_keys",
+    "audit_non_hmac_response_keys",
+    "passthrough_request_headers",
+];
 pub(super) const REMEMBERED_FLAGS: [&str; 3] = ["external_entropy_access", "local", "seal_wrap"];
+pub(super) const NO_CACHE: &str = "force_no_cache";
+/// All options but `version`, kept as JSON.
+pub(super) const OPTIONS: &str = "options";
+/// An older name of KV version 1.
+pub(super) const GENERIC: &str = "generic";
 pub(super) const VISIBILITY: &str = "listing_visibility";
 
 /// Adds the lists and the visibility that somebody wrote to the settings that clients are shown.
@@ -168,6 +202,11 @@ pub(super) fn add_remembered(settings: &mut Value, about: &Entry) {
     if let Some(visibility) = about.get(VISIBILITY) {
         settings[VISIBILITY] = visibility.as_str().into();
     }
+    settings[NO_CACHE] = about.contains_key(NO_CACHE).into();
+}
+
+pub(super) fn options(about: &Entry) -> Map<String, Value> {
+    about.get(OPTIONS).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
 }
 
 /// What clients are shown of a mount, whether it has secrets or is a way to log in.
@@ -179,12 +218,11 @@ pub(super) fn described(kind: &str, path: &str, about: &Entry) -> Value {
         "accessor": accessor(kind, path),
         "config": {
             "default_lease_ttl": number(about, "default_lease_ttl"),
-            "force_no_cache": false,
             "max_lease_ttl": number(about, "max_lease_ttl"),
         },
         "deprecation_status": "supported",
         "description": about.get("description").cloned().unwrap_or_default(),
-        "options": {},
+        "options": options(about),
         "plugin_version": "",
         "running_plugin_version": "",
         "running_sha256": "",
@@ -207,13 +245,17 @@ impl Vault {
     /// The same, of those whose path without its last slash is wanted.
     fn mounts_named(&self, call: &Call, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Mount> {
         let of_secret = is_wanted("secret").then(|| self.environment_of(call)).flatten();
-        let mut mounts: BTreeMap<String, Mount> =
-            of_secret.iter().map(|name| ("secret/".to_owned(), Mount::of_environment("secret/", name))).collect();
+        let mut mounts: BTreeMap<String, Mount> = of_secret
+            .iter()
+            .map(|name| ("secret/".to_owned(), self.with_settings(Mount::of_environment("secret/", name))))
+            .collect();
         let shelved = |kind: &str| self.shelf_where(kind, &is_wanted).into_iter();
         if let Some(name) = &call.namespace {
             let engines = OF_NAMESPACE.map(|engine| Mount::of_engine(engine, name)).into_iter();
             mounts.extend(
-                engines.filter(|mount| is_wanted(mount.path.trim_end_matches('/'))).map(|mount| (mount.path.clone(), mount)),
+                engines
+                    .filter(|mount| is_wanted(mount.path.trim_end_matches('/')))
+                    .map(|mount| (mount.path.clone(), self.with_settings(mount))),
             );
             let own = shelved(&format!("{SHELF}/{name}"));
             mounts.extend(own.filter_map(|(path, about)| Some((format!("{path}/"), Mount::kept(format!("{path}/"), about)?))));
@@ -238,12 +280,57 @@ impl Vault {
         mounts
     }
 
-    /// Writes the settings of a mount. What an environment has from the start has none of these.
-    pub(super) async fn keep_settings(&self, call: &Call, mount: &Mount, about: Entry) -> Result<(), Refusal> {
-        if !mount.is_made() {
-            return Err(Refusal::bad(format!("{} is part of an environment and has no settings of this kind", mount.path)));
+    /// `database/`, unless something is mounted over it. [`Vault::mounts`] leaves it out, because other mounts may be below it.
+    pub(super) fn built_in_databases(&self, call: &Call) -> Option<Mount> {
+        let environment = self.environment_of(call).filter(|name| name != HOME && self.mount_of(call, DATABASE).is_none())?;
+        Some(self.with_settings(Mount::of_databases(&environment)))
+    }
+
+    /// A built-in mount with the settings that clients have given it.
+    fn with_settings(&self, mut mount: Mount) -> Mount {
+        if let Some(settings) = self.shelved(BUILT_IN_SHELF, &mount.built_in_name()) {
+            let kind = mount.about.remove_entry("type");
+            mount.about = settings.into_iter().filter(|(name, _)| name != "type").chain(kind).collect();
         }
-        self.shelve(call, SHELF, mount.path.trim_end_matches('/'), about, "").await
+        mount
+    }
+
+    /// The newest settings of a mount that this node knows, and their version.
+    pub(super) fn settings_of(&self, call: &Call, mount: &Mount) -> (Entry, u64) {
+        let (kind, name) = entry_of(call, mount);
+        // In this order, a concurrent change makes the version too old, not the settings.
+        let version = self.version_of(kind, &name);
+        (self.shelved(kind, &name).unwrap_or_else(|| mount.about.clone()), version)
+    }
+
+    /// Replaces the settings of a mount.
+    pub(super) async fn keep_settings(&self, call: &Call, mount: &Mount, about: Entry) -> Result<(), Refusal> {
+        let (kind, name) = entry_of(call, mount);
+        self.shelve(call, kind, &name, about, "").await
+    }
+
+    /// Changes settings of a mount, without losing what other requests change at the same time.
+    pub(super) async fn change_settings(
+        &self,
+        call: &Call,
+        mount: &Mount,
+        change: impl Fn(Entry) -> Result<Entry, Refusal>,
+    ) -> Result<(), Refusal> {
+        if !mount.is_tunable() {
+            return Err(Refusal::bad(format!("{} is an environment and has no settings of this kind", mount.path)));
+        }
+        if !mount.is_made() {
+            self.check_level(ACL_LEVEL, "a built-in mount can have settings").await?;
+        }
+        let (kind, name) = entry_of(call, mount);
+        for _ in 0..TRIES {
+            let (before, version) = self.settings_of(call, mount);
+            match self.shelve_after(call, (kind, &name), change(before)?, "", Some(version)).await {
+                Err(refusal) if refusal.is_mismatch => {}
+                kept => return kept.map(drop),
+            }
+        }
+        Err(Refusal::bad(format!("other requests keep changing the settings of {}: try again", mount.path)))
     }
 
     /// The environment that a request is about: its namespace, the only one in which its token counts, or the default for all.
@@ -293,6 +380,11 @@ impl Vault {
             Err(refusal) => refusal,
         }
     }
+}
+
+/// The kind and the name of the entry with the settings of a mount.
+fn entry_of(call: &Call, mount: &Mount) -> (&'static str, String) {
+    if mount.is_made() { (SHELF, call.whole(mount.path.trim_end_matches('/'))) } else { (BUILT_IN_SHELF, mount.built_in_name()) }
 }
 
 /// The names of all environments but [`HOME`], which clients see by its mounts alone.

@@ -22,6 +22,7 @@ const OF_SYSTEM: Table = &[
     ("leases/revoke", [LeaseRevoke; 4]),
     ("leases", [LeaseList; 4]),
     ("namespaces", [EnvironmentList, EnvironmentList, EnvironmentCreate, EnvironmentSet]),
+    ("policies/password", SECRETS),
     ("polic", [PolicyRead, PolicyList, PolicyPut, PolicyDelete]),
     ("rekey", [SealRekey; 4]),
     ("renew", [LeaseRenew; 4]),

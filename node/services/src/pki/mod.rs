@@ -4,6 +4,7 @@
 
 mod chain;
 mod cross_signing;
+mod issuer_urls;
 mod keys;
 mod lists;
 mod making;
@@ -11,6 +12,8 @@ mod reading;
 mod signature;
 
 pub use chain::chain;
+pub(crate) use issuer_urls::terms_for_issuer;
+pub use issuer_urls::{URL_LISTS, issuer_urls, issuer_urls_setting, with_cluster_paths};
 pub(crate) use keys::Key;
 pub use keys::certificate_pem;
 pub use lists::Lists;

@@ -151,6 +151,10 @@ async fn allowed_roles_and_the_maximum_of_the_mount_limit_credentials_through_ev
     let renewed = root.post("sys/leases/renew", json!({ "lease_id": made["lease_id"], "increment": "1h" })).await;
     assert!(renewed["lease_duration"].as_u64().unwrap() <= 601 && renewed["warnings"].is_array(), "{renewed}");
 
+    root.post("reports/roles/read-orders", json!({ "default_ttl": 0 })).await;
+    root.post("sys/mounts/reports/tune", json!({ "default_lease_ttl": "2m" })).await;
+    assert_eq!(root.gets("GET", "reports/creds/read-orders", Value::Null, &[]).await["lease_duration"], 120);
+
     assert_eq!(root.is_refused("GET", "reports/creds/admin", Value::Null).await, 400);
     let asked = v1::CreateCredentialsRequest { environment: "vault".into(), role: "reports.admin".into(), ttl_ms: 0 };
     assert_eq!(cluster.client(None).await.credentials().create(asked).await.unwrap_err().code, tonic::Code::InvalidArgument);

@@ -75,7 +75,7 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("secret/data/a", json!({ "data": {}, "options": { "cass": 0 } }), "options.cass"),
         ("sys/mounts/more", json!({ "type": "kv", "config": { "max_lease_tll": "1h" } }), "config.max_lease_tll"),
         ("sys/mounts/more/tune", json!({ "audit_non_hmac_request_keys": "a" }), "audit_non_hmac_request_keys"),
-        ("sys/mounts/secret", json!({ "type": "kv-v2", "description": "mine" }), "description"),
+        ("sys/mounts/secret", json!({ "type": "kv-v2", "options": { "mine": "yes" } }), "options.mine"),
         ("transit/encrypt/a", json!({ "batch_input": [{ "plaintext": "YQ==", "nonce": "YQ==" }] }), "batch_input.nonce"),
         ("transit/keys/a", json!({ "type": "ed25519" }), "already existed"),
         ("auth/jwt/config", json!({ "jwt_validation_pubkeys": [certificate], "jwks_ca_pem": certificate }), "jwks_ca_pem"),
@@ -103,7 +103,6 @@ async fn every_part_of_the_api_names_the_fields_that_it_does_not_use() {
         ("database/config/db", database("?channel_binding=require", "")),
         ("database/config/db", database("", "other.example.org")),
         ("pki/roles/web", json!({ "cn_validations": "hostname" })),
-        ("sys/mounts/database", json!({ "type": "database", "config": { "max_lease_ttl": "1h" } })),
         ("sys/policies/acl/app", json!({ "policy": "path \"secret/*\" { capabilities = [\"read\"] }", "cas_required": true })),
     ] {
         assert_eq!(root.is_refused("POST", path, body).await, 400, "{path}");

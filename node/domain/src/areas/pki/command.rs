@@ -54,6 +54,11 @@ pub enum PkiAsk {
         older_than_ms: u64,
     },
     NextCrl,
+    /// A key, by id or name, gets this name. An empty name removes it.
+    RenameKey {
+        key: String,
+        name: String,
+    },
 }
 
 /// How keys and certificates of an authority come to be.
@@ -168,6 +173,7 @@ impl PkiAsk {
             PkiAsk::Revoke { .. } => (Operation::PkiRevoke, "revoke".to_owned()),
             PkiAsk::Tidy { .. } => (Operation::PkiTidy, "tidy".to_owned()),
             PkiAsk::NextCrl => (Operation::PkiCrl, "crl/rotate".to_owned()),
+            PkiAsk::RenameKey { key, .. } => (Operation::PkiConfigure, format!("key/{key}")),
         }
     }
 

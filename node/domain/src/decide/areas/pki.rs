@@ -13,7 +13,7 @@ use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, PkiName, SerialNumber, Stamp};
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{ACL_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -105,6 +105,7 @@ fn decide_of(desk: &Desk<'_>, on: PkiTarget, known: &Authority, ask: &PkiAsk) ->
         PkiAsk::Revoke { serial } => revoke(on, known, serial, now),
         PkiAsk::Tidy { older_than_ms } => tidy(on, known, *older_than_ms, now),
         PkiAsk::NextCrl => next_crl(on, known, now),
+        PkiAsk::RenameKey { key, name } => rename_key(desk, on, known, key, name),
     }
 }
 
@@ -293,6 +294,18 @@ fn change_issuer(on: PkiTarget, known: &Authority, mut issuer: Issuer, name: Opt
     }
     put.push(PkiItem::Issuer(Arc::new(issuer)));
     changes(on, put, Vec::new())
+}
+
+fn rename_key(desk: &Desk<'_>, on: PkiTarget, known: &Authority, reference: &str, name: &str) -> Decided {
+    desk.state.check_feature(ACL_LEVEL, "renaming a key")?;
+    let key = known.key(reference).ok_or_else(|| Rejection::not_found("key", reference))?;
+    if key.name == name {
+        return done(PkiEvent::Looked { on });
+    }
+    check_title(name, known.key(name))?;
+    naming::permit_renaming_key(desk, &on, name)?;
+    let renamed = CaKey { name: name.to_owned(), ..CaKey::clone(key) };
+    changes(on, vec![PkiItem::Key(Arc::new(renamed))], Vec::new())
 }
 
 fn delete(on: PkiTarget, known: &Authority, unwanted: &Unwanted, now: Stamp) -> Decided {

@@ -13,7 +13,7 @@ use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
 use node_domain::command::Upkeep;
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
 use node_domain::limits::{CERTIFICATE_MS_MAX, PKI_KEPT_MS};
-use node_domain::operation::{Operation, PKI_LEVEL};
+use node_domain::operation::{ACL_LEVEL, Operation, PKI_LEVEL};
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::state::Piece;
 use node_domain::{Answer, Command, Event};
@@ -398,6 +398,22 @@ fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
     world = world.when("nobody", upkeep(PkiUpkeep::Tidy { environment, authority })).then_is_done();
     assert!(!web(&world).certificates.contains_key(&serial("0a")));
     assert_eq!(web(&world).terms().crl_number, after.crl_number + 2);
+}
+
+#[test]
+fn a_key_is_renamed_unless_that_evades_a_denial() {
+    let rename = |key: &str, name: &str| just(PkiAsk::RenameKey { key: key.to_owned(), name: name.to_owned() });
+    let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
+    let mut world = may.into_iter().fold(given([done(root())]), World::and);
+    members::all_understand(ACL_LEVEL)(&mut world);
+    let sealed = web(&world).key("key").unwrap().sealed.clone();
+    world = world.when("eve", rename("key", "spare")).then_is_done();
+    let denial = "eve may not destroy pki/web/key/prod in production: policy of-eve denies pki/web/key/prod*";
+    world.clone().when("eve", rename("spare", "prod")).then_denies(denial);
+    world = world.when("root", rename("spare", "prod")).then_is_done();
+    world.clone().when("eve", rename("key", "spare")).then_denies(denial);
+    assert_eq!(web(&world).key("prod").unwrap().sealed, sealed);
+    assert!(web(&world).key("spare").is_none());
 }
 
 #[test]

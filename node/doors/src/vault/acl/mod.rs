@@ -14,7 +14,7 @@ mod patterns;
 mod plain_hcl;
 mod reach;
 mod regions;
-mod syntax;
+pub(super) mod syntax;
 mod system;
 mod text;
 

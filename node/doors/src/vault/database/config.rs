@@ -2,10 +2,13 @@
 //! what a connection has in Vault alone: whoever may read that may know of the connection.
 
 use super::changing::{AT_ONCE, change, schedules};
-use super::url::{Address, login_of};
+use super::roles::{OWN_PASSWORDS, OWN_STATEMENTS};
+use super::url::{Address, login_of, may_hold_password};
+use super::{forget, written};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::Call;
 use crate::vault::shelf::names_below;
+use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client, kv};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
@@ -13,9 +16,32 @@ use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use node_domain::rotation::SystemTls;
 use node_services::api::rotation::ConnectionsService;
 use proto::v1;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use tonic::{Code, Status};
+
+const KIND: &str = "config";
+
+const SETTINGS: &[Setting] = &[
+    Setting::spelled("plugin_name", Form::Text),
+    Setting::spelled("connection_url", Form::Text),
+    Setting::spelled("host", Form::Text),
+    Setting::spelled("port", Form::Number),
+    Setting::spelled("tls", Form::Flag),
+    Setting::spelled("tls_ca", Form::Text),
+    Setting::spelled("ca_cert", Form::Text),
+    Setting::unused("insecure_tls", Form::Flag, "the server's certificate is always verified"),
+    Setting::unused("max_open_connections", Form::Number, NO_POOL),
+    Setting::unused("max_idle_connections", Form::Number, NO_POOL),
+    Setting::unused("max_connection_lifetime", Form::Text, NO_POOL),
+    Setting::unused("disable_escaping", Form::Flag, "the user and password are never inserted into the URL"),
+    Setting::unused("username_template", Form::Text, "Holdfast names users itself"),
+    Setting::unused("password_authentication", Form::Text, OWN_STATEMENTS),
+    Setting::unused("password_policy", Form::Text, OWN_PASSWORDS),
+    Setting::unused("plugin_version", Form::Text, "the database clients are built in"),
+    Setting::unused("root_rotation_statements", Form::Statements, OWN_STATEMENTS),
+];
+const NO_POOL: &str = "Holdfast opens a connection for each operation";
 
 /// What a plugin's name begins with, the kind of connection that this is, and the usual port.
 const PLUGINS: [(&str, &str, u16); 5] = [
@@ -36,8 +62,7 @@ fn admin_path(name: &str, known: &str) -> String {
 pub(super) async fn list(vault: &Vault, call: &Call, environment: &str) -> Result<Answer, Refusal> {
     let may_list = vault.could(call, Capability::List, environment, CONNECTIONS);
     let named = if may_list { names_below(call, environment, CONNECTIONS).await? } else { Vec::new() };
-    let mut names: BTreeSet<String> =
-        named.into_iter().filter(|name| shown(vault, environment, name, &Value::Null).is_some()).collect();
+    let mut names: BTreeSet<String> = named.into_iter().filter(|name| reported(vault, environment, name).is_some()).collect();
     if !may_list || vault.could(call, Capability::Governance, environment, "") {
         names.extend(all(call, environment).await?.into_iter().map(|connection| connection.name));
     }
@@ -60,7 +85,9 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
         // No client of Vault has made it.
         said = find(call, environment, name).await?.map(|_| Value::Null);
     }
-    said.and_then(|said| shown(vault, environment, name, &said)).map(Answer::data).ok_or_else(Refusal::missing)
+    let said = said.ok_or_else(Refusal::missing)?;
+    let reported = reported(vault, environment, name).ok_or_else(Refusal::missing)?;
+    Ok(Answer::data(shown(written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported), &said)))
 }
 
 /// What clients of Vault have said of a connection that Holdfast itself has no place for.
@@ -72,24 +99,43 @@ async fn said_of(call: &Call, environment: &str, name: &str) -> Result<Option<Va
     }
 }
 
-/// A connection as this node knows it. Call this only after a service has let the caller see the connection.
-fn shown(vault: &Vault, environment: &str, name: &str, said: &Value) -> Option<Value> {
+/// The settings of a connection as this node knows them. Show them only after a service has let the caller see the connection.
+fn reported(vault: &Vault, environment: &str, name: &str) -> Option<Value> {
     let (view, home) = (vault.door.view(), EnvironmentName::parse(environment).ok()?);
     let found = view.state.rotation().of(&home).connections.get(name)?;
     let (kind, is_plain) = (found.kind.word(), matches!(found.tls, SystemTls::Off));
     let address = Address { server: found.address.clone(), database: found.database.clone(), is_plain };
-    let mut details = json!({ "connection_url": address.show(kind) });
-    if let Some(user) = said.get("username") {
-        details["username"] = user.clone();
-    }
-    Some(json!({
+    let mut reported = json!({
         "plugin_name": format!("{}-database-plugin", if kind == "postgres" { "postgresql" } else { kind }),
         "plugin_version": "",
-        "connection_details": details,
-        "allowed_roles": said.get("allowed_roles").cloned().unwrap_or_else(|| json!(["*"])),
-        "root_credentials_rotate_statements": [],
+        "connection_url": address.show(kind),
+        "root_rotation_statements": [],
         "password_policy": "",
-    }))
+    });
+    if let SystemTls::Verified { authorities } = &found.tls
+        && !authorities.is_empty()
+    {
+        reported["tls_ca"] = authorities.as_str().into();
+    }
+    Some(reported)
+}
+
+/// Arranges the settings of a connection as Vault does.
+fn shown(settings: Value, said: &Value) -> Value {
+    let mut details: Map<String, Value> = settings.as_object().cloned().unwrap_or_default();
+    details.extend(said.get("username").map(|user| ("username".to_owned(), user.clone())));
+    let mut take = |name: &str| details.remove(name).unwrap_or_default();
+    // A connection that another API created has no list, and allows every role.
+    let unlisted = if said.is_null() { json!(["*"]) } else { json!([]) };
+    let mut shown = json!({
+        "plugin_name": take("plugin_name"),
+        "plugin_version": take("plugin_version"),
+        "allowed_roles": said.get("allowed_roles").cloned().unwrap_or(unlisted),
+        "root_credentials_rotate_statements": take("root_rotation_statements"),
+        "password_policy": take("password_policy"),
+    });
+    shown["connection_details"] = details.into();
+    shown
 }
 
 /// What this request says of a connection that Holdfast itself has no place for.
@@ -146,6 +192,9 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let (user, password) = (call.text("username")?.or(user), call.text("password")?.or(password));
     let (known, said) = (find(call, environment, name).await?, said_by(call, user.as_deref())?);
     let is_new = known.is_none();
+    let written = written(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let before = reported(vault, environment, name).filter(|_| !is_new);
+    let request = before.map_or_else(|| call.rewritten(call.body.clone()), |before| written.completed(&before));
     let plugin = call.text("plugin_name")?;
     let (kind, port) = match (&plugin, &known) {
         (Some(plugin), _) => {
@@ -186,7 +235,21 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     }
     let warnings = put?;
     keep_said(call, environment, name, is_new, said).await?;
+    if let Some(reported) = reported(vault, environment, name) {
+        written.store(&applied(call, request), reported).await?;
+    }
     Ok(Answer::done(warnings))
+}
+
+/// Removes from a completed request what `call` has replaced or did not apply, and a URL with a password.
+fn applied(call: &Call, mut request: Call) -> Call {
+    for alternatives in [&["connection_url", "host", "port", "tls"][..], &["tls_ca", "ca_cert"]] {
+        let is_replaced = alternatives.iter().any(|name| call.was_read(name));
+        let is_valid = |name: &str| if is_replaced { call.was_read(name) } else { call.sent(name).is_none() };
+        request.body.retain(|name, _| !alternatives.contains(&name.as_str()) || is_valid(name));
+    }
+    request.body.retain(|name, value| name != "connection_url" || !value.as_str().is_some_and(may_hold_password));
+    request
 }
 
 /// A connection that is there goes on with the password that it had, where the new one does not log in.
@@ -216,7 +279,7 @@ pub(super) async fn keep<const N: usize>(
 }
 
 /// The administrator's secret stays: somebody may need it to get in.
-pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let asked = v1::ConnectionRequest { environment: environment.to_owned(), name: name.to_owned() };
     let mut deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked.clone()).await;
     let is_used = deleted.as_ref().is_err_and(|status| status.code() == Code::FailedPrecondition);
@@ -224,6 +287,7 @@ pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result
         deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked).await;
     }
     done_or(deleted, Code::NotFound)?;
+    forget(vault, call, (environment, KIND, name)).await?;
     let path = format!("{CONNECTIONS}{name}");
     let asked = v1::VersionsRequest { environment: environment.to_owned(), path, ..Default::default() };
     match client!(call.asker(), secrets_client::SecretsClient).delete(asked).await {

@@ -14,6 +14,7 @@ use super::acl::{Lines, names_databases};
 use super::answer::{Answer, Envelope, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::Mount;
+use super::written::{self, Setting, Written};
 use super::{Vault, client};
 use proto::v1;
 use serde_json::json;
@@ -22,7 +23,12 @@ use std::collections::BTreeMap;
 /// Where clients of Vault find credentials. Their leases are named so, too.
 pub(super) const CREDENTIALS: &str = "database/creds/";
 
+/// Answers a request to the built-in mount.
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    answer_in(vault, call, vault.built_in_databases(call).as_ref(), path).await
+}
+
+async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str) -> Result<Answer, Refusal> {
     let environment = vault.environment_of(call);
     let environment = environment.ok_or_else(|| Refusal::bad("name the environment as the namespace of the request"))?;
     let (operation, name) = path.split_once('/').unwrap_or((path, ""));
@@ -36,27 +42,30 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         ("config" | "roles" | "creds", "", _) => Err(Refusal::unsupported_path()),
         ("config", name, Verb::Write) => config::write(vault, call, &environment, name).await,
         ("config", name, Verb::Read) => config::read(vault, call, &environment, name).await,
-        ("config", name, Verb::Delete) => config::delete(call, &environment, name).await,
+        ("config", name, Verb::Delete) => config::delete(vault, call, &environment, name).await,
         // Each call opens a connection of its own.
         ("reset", _, Verb::Write) => vault.recognize(call).await.map(|_| Answer::Nothing),
         ("rotate-root", name, Verb::Write) => config::rotate(vault, call, &environment, name).await,
         ("roles", name, Verb::Write) => roles::write(vault, call, &environment, name).await,
-        ("roles", name, Verb::Read) => roles::read(call, &environment, name).await,
-        ("roles", name, Verb::Delete) => roles::delete(call, &environment, name).await,
-        ("creds", name, Verb::Read) => create(call, environment, name).await,
+        ("roles", name, Verb::Read) => roles::read(vault, call, &environment, name).await,
+        ("roles", name, Verb::Delete) => roles::delete(vault, call, &environment, name).await,
+        ("creds", name, Verb::Read) => {
+            let ttl_ms = roles::ttl_ms_from_mount(vault, call, (&environment, name), mount).await?;
+            create(call, environment, name, ttl_ms).await
+        }
         ("static-roles", "", Verb::List) => statics::list(vault, call, &environment).await,
         ("static-roles" | "static-creds" | "rotate-role", "", _) => Err(Refusal::unsupported_path()),
         ("static-roles", name, Verb::Write) => statics::write(vault, call, &environment, name).await,
         ("static-roles", name, Verb::Read) => statics::read(vault, call, &environment, name).await,
-        ("static-roles", name, Verb::Delete) => statics::delete(call, &environment, name).await,
+        ("static-roles", name, Verb::Delete) => statics::delete(vault, call, &environment, name).await,
         ("static-creds", name, Verb::Read) => statics::credentials(vault, call, &environment, name).await,
         ("rotate-role", name, Verb::Write) => statics::rotate(vault, call, &environment, name).await,
         _ => Err(Refusal::unsupported_path()),
     }
 }
 
-async fn create(call: &Call, environment: String, role: &str) -> Result<Answer, Refusal> {
-    let asked = v1::CreateCredentialsRequest { environment, role: role.to_owned(), ttl_ms: 0 };
+async fn create(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Result<Answer, Refusal> {
+    let asked = v1::CreateCredentialsRequest { environment, role: role.to_owned(), ttl_ms };
     let made = client!(call.asker(), credentials_client::CredentialsClient).create(asked).await?.into_inner();
     let lease = made.lease.unwrap_or_default();
     let envelope = Envelope {
@@ -66,6 +75,20 @@ async fn create(call: &Call, environment: String, role: &str) -> Result<Answer, 
         ..Envelope::default()
     };
     Ok(envelope.into())
+}
+
+/// What clients wrote for a connection or role. `kind` is the first segment of its path.
+async fn written<'a>(
+    vault: &'a Vault,
+    call: &'a Call,
+    (environment, kind, name): (&str, &str, &str),
+    settings: &'static [Setting],
+) -> Result<Written<'a>, Refusal> {
+    Written::load(vault, call, (environment, &format!("databases/{kind}/{name}")), settings).await
+}
+
+async fn forget(vault: &Vault, call: &Call, (environment, kind, name): (&str, &str, &str)) -> Result<(), Refusal> {
+    written::forget(vault, call, (environment, &format!("databases/{kind}/{name}"))).await
 }
 
 /// The mounts that a policy may be about. Where it speaks of databases, those of the environment are among them.

@@ -1,7 +1,7 @@
 //! Mounts of databases besides `database/`. Their connections and roles are in the environment `vault`, under names that begin
 //! with the name of the mount. Clients neither see nor send this prefix.
 
-use super::{CREDENTIALS, answer as of_environment, leases};
+use super::{CREDENTIALS, answer_in, leases};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{DATABASE, Mount};
@@ -55,7 +55,7 @@ pub(in crate::vault) async fn answer(vault: &Vault, call: &Call, mount: &Mount, 
         Some((operation, name)) => format!("{operation}/{start}{name}"),
         None => rest.to_owned(),
     };
-    let answer = of_environment(vault, &inside(call, mount, &start), &path).await?;
+    let answer = answer_in(vault, &inside(call, mount, &start), Some(mount), &path).await?;
     outside(answer, mount, &start)
 }
 

@@ -1,13 +1,30 @@
 //! `database/roles/`: which credentials can be asked for. Statements of SQL are read for the one thing that Holdfast does by itself: giving
 //! the rights of a role.
 
+use super::{forget, written};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::Call;
+use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;
+use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client};
-use node_domain::ids::{ConnectionName, EnvironmentName};
+use node_domain::ids::{ConnectionName, EnvironmentName, IdentityName};
 use proto::v1;
-use serde_json::json;
+use serde_json::{Value, json};
+
+const KIND: &str = "roles";
+
+const SETTINGS: &[Setting] = &[
+    Setting::spelled("creation_statements", Form::Statements),
+    Setting::spelled("default_ttl", Form::Seconds),
+    Setting::spelled("max_ttl", Form::Seconds),
+    Setting::unused("renew_statements", Form::Statements, OWN_STATEMENTS),
+    Setting::unused("revocation_statements", Form::Statements, OWN_STATEMENTS),
+    Setting::unused("rollback_statements", Form::Statements, OWN_STATEMENTS),
+    Setting::unused("credential_config", Form::Object, OWN_PASSWORDS),
+];
+pub(super) const OWN_STATEMENTS: &str = "Holdfast manages users with its own statements";
+pub(super) const OWN_PASSWORDS: &str = "Holdfast generates passwords by its own rules";
 
 pub(super) async fn list(call: &Call, environment: &str) -> Result<Answer, Refusal> {
     Answer::keys(all(call, environment).await?.into_iter().map(|role| role.name).collect())
@@ -22,9 +39,33 @@ async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::C
     Ok(all(call, environment).await?.into_iter().find(|role| role.name == name))
 }
 
-pub(super) async fn read(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let role = find(call, environment, name).await?.ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(json!({
+    Ok(Answer::data(written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported(&role))))
+}
+
+/// The TTL of new credentials if the role leaves it to its mount, and that has one. Otherwise 0.
+pub(super) async fn ttl_ms_from_mount(
+    vault: &Vault,
+    call: &Call,
+    (environment, name): (&str, &str),
+    mount: Option<&Mount>,
+) -> Result<u64, Refusal> {
+    let ms = |setting: &str| mount.map(|mount| mount.lease_seconds(setting).saturating_mul(1000)).filter(|ms| *ms > 0);
+    let known = || {
+        let (environment, name) = (EnvironmentName::parse(environment).ok()?, IdentityName::parse(name).ok()?);
+        let view = vault.door.view();
+        let role = view.state.areas().leases.role(&environment, &name)?;
+        let (rights_of, ttl_ms, ttl_ms_max) = (role.rights_of.clone(), role.ttl_ms, role.ttl_ms_max);
+        Some(v1::CredentialRole { rights_of, ttl_ms, ttl_ms_max, ..Default::default() })
+    };
+    let Some((default_ms, role)) = ms("default_lease_ttl").and_then(|ms| Some((ms, known()?))) else { return Ok(0) };
+    let has_none = written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported(&role))["default_ttl"] == 0;
+    Ok(if has_none { default_ms.min(role.ttl_ms_max).min(ms("max_lease_ttl").unwrap_or(u64::MAX)) } else { 0 })
+}
+
+fn reported(role: &v1::CredentialRole) -> Value {
+    json!({
         "db_name": role.connection,
         "creation_statements": [shown(&role.rights_of)],
         "revocation_statements": [],
@@ -34,11 +75,14 @@ pub(super) async fn read(call: &Call, environment: &str, name: &str) -> Result<A
         "max_ttl": role.ttl_ms_max / 1000,
         "credential_type": "password",
         "credential_config": null,
-    })))
+    })
 }
 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
-    let known = find(call, environment, name).await?.unwrap_or_default();
+    let known = find(call, environment, name).await?;
+    let written = written(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let request = known.as_ref().map_or_else(|| without_ttls(call), |known| written.completed(&reported(known)));
+    let (call, known) = (&request, known.unwrap_or_default());
     call.refuse_any(&["credential_type"], "Database users always get a password").map_err(Refusal::recorded)?;
     let statements = statements(call)?;
     let rights_of = if statements.is_empty() {
@@ -61,26 +105,39 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         ttl_ms_max: call.span_ms("max_ttl")?.unwrap_or(known.ttl_ms_max),
         ..Default::default()
     };
-    client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?;
+    let role = client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?.into_inner();
+    let mut request = call.rewritten(call.body.clone());
+    if statements.is_empty() {
+        // The role keeps its privileges.
+        request.body.remove("creation_statements");
+    }
+    written.store(&request, reported(&role)).await?;
     let (view, home) = (vault.door.view(), EnvironmentName::parse(environment));
     let is_there = home.is_ok_and(|home| view.state.rotation().of(&home).connections.contains_key(connection.as_str()));
     let awaited = (!is_there).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
     Ok(Answer::done(awaited.into_iter().collect()))
 }
 
-pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+/// The request for a new role, with 0 for each TTL that it lacks.
+fn without_ttls(call: &Call) -> Call {
+    let unset = ["default_ttl", "max_ttl"].into_iter().filter(|name| call.sent(name).is_none());
+    call.rewritten(call.body.clone().into_iter().chain(unset.map(|name| (name.to_owned(), 0.into()))).collect())
+}
+
+pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let asked = v1::DeleteCredentialRoleRequest { environment: environment.to_owned(), name: name.to_owned() };
     let deleted = client!(call.asker(), credentials_client::CredentialsClient).delete_role(asked).await;
     call.warn_all(deleted.as_ref().ok().and_then(|deleted| deleted.get_ref().warning_text(name)));
     done_or(deleted, tonic::Code::NotFound)?;
+    forget(vault, call, (environment, KIND, name)).await?;
     Ok(Answer::Nothing)
 }
 
 /// One text, or a list. What is in it may have commas.
 fn statements(call: &Call) -> Result<String, Refusal> {
     match call.field("creation_statements") {
-        Some(serde_json::Value::Array(texts)) => {
-            let texts: Vec<&str> = texts.iter().filter_map(serde_json::Value::as_str).collect();
+        Some(Value::Array(texts)) => {
+            let texts: Vec<&str> = texts.iter().filter_map(Value::as_str).collect();
             Ok(texts.join(";"))
         }
         _ => Ok(call.text("creation_statements")?.unwrap_or_default()),

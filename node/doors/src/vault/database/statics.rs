@@ -3,10 +3,13 @@
 
 use super::changing::{AT_ONCE, change, schedules};
 use super::config::keep;
+use super::roles::{OWN_PASSWORDS, OWN_STATEMENTS};
+use super::{forget, written};
 use crate::vault::answer::{Answer, Refusal, found};
 use crate::vault::call::Call;
 use crate::vault::shelf::names_below;
 use crate::vault::times::moment_ms;
+use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client, kv};
 use axum::http::StatusCode;
 use node_core::engine::sealing::new_text;
@@ -18,6 +21,13 @@ use node_domain::rotation::{Target, When};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
+
+const KIND: &str = "static-roles";
+
+const SETTINGS: &[Setting] = &[
+    Setting::unused("rotation_statements", Form::Statements, OWN_STATEMENTS),
+    Setting::unused("credential_config", Form::Object, OWN_PASSWORDS),
+];
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// How the password begins that stands there until the database has one of Holdfast. Its rest is random: a database that refuses its first
@@ -61,7 +71,8 @@ pub(super) async fn read(vault: &Vault, call: &Call, environment: &str, name: &s
     } else {
         find(call, environment, name).await?.ok_or_else(Refusal::missing)?;
     }
-    shown(vault, environment, name).map(Answer::data).ok_or_else(Refusal::missing)
+    let reported = shown(vault, environment, name).ok_or_else(Refusal::missing)?;
+    Ok(Answer::data(written(vault, call, (environment, KIND, name), SETTINGS).await?.shown(reported)))
 }
 
 /// A role as this node knows it. Call this only after a service has let the caller see the role.
@@ -118,6 +129,10 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         _ if ConnectionName::parse(&connection).is_err() => nowhere(&connection),
         _ => status.into(),
     })?;
+    let written = written(vault, call, (environment, KIND, name), SETTINGS).await?;
+    let reported = json!({ "rotation_statements": [] });
+    let completed = (!is_new).then(|| written.completed(&reported));
+    written.store(completed.as_ref().unwrap_or(call), reported).await?;
     // A request that makes a role can end after any of its steps. The next one for this role does the rest.
     let password = if is_new { Password::Missing } else { password_of(vault, call, environment, &path).await? };
     if let Password::Set = password {
@@ -128,7 +143,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         if let Err(refusal) = keep(call, environment, &path, [("username", user), ("password", password)]).await {
             if is_new {
                 // Without a password it is no role.
-                drop(delete(call, environment, name).await);
+                drop(delete(vault, call, environment, name).await);
             }
             return Err(refusal);
         }
@@ -167,7 +182,8 @@ pub(super) async fn rotate(vault: &Vault, call: &Call, environment: &str, name: 
 }
 
 /// The user stays in the database, with its last password.
-pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
+    let place = (environment, KIND, name);
     let (environment, path) = (environment.to_owned(), format!("{FOLDER}{name}"));
     let asked = v1::DeleteScheduleRequest { environment: environment.clone(), path: path.clone(), ..Default::default() };
     match client!(call.asker(), schedules_client::SchedulesClient).delete(asked).await {
@@ -176,6 +192,7 @@ pub(super) async fn delete(call: &Call, environment: &str, name: &str) -> Result
     }
     let asked = v1::VersionsRequest { environment, path, ..Default::default() };
     client!(call.asker(), secrets_client::SecretsClient).delete(asked).await?;
+    forget(vault, call, place).await?;
     Ok(Answer::Nothing)
 }
 

@@ -81,6 +81,14 @@ pub(super) fn login_of(url: &str) -> Option<[String; 2]> {
     if is_said { Some([decode(user)?, decode(password)?]) } else { None }
 }
 
+/// Whether a URL may contain a password, rather than the placeholder for one. Such a URL is never shown again.
+pub(super) fn may_hold_password(url: &str) -> bool {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let password = rest.rsplit_once('@').and_then(|(login, _)| login.split_once(':')).map(|(_, password)| password);
+    password.is_some_and(|password| password != "{{password}}")
+        || url.replace("{{password}}", "").to_ascii_lowercase().contains("password")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -92,6 +100,16 @@ mod tests {
         assert_eq!(read("ana:pass@tcp(db:3306)/"), Some("ana pass".to_owned()));
         for none in ["postgresql://{{username}}:{{password}}@db/orders", "postgresql://db:5432/orders", "postgres://ana@db/"] {
             assert_eq!(read(none), None, "{none}");
+        }
+    }
+
+    #[test]
+    fn only_a_url_without_a_password_is_kept() {
+        for url in ["postgres://ana:p@ss@db/", "{{username}}:secret@tcp(db)/", "postgres://db/?password=x", "postgres://:x@db/"] {
+            assert!(may_hold_password(url), "{url}");
+        }
+        for url in ["postgres://{{username}}:{{password}}@db:5432/shop?sslmode=disable", "postgres://ana@db:5432/", "db:5432"] {
+            assert!(!may_hold_password(url), "{url}");
         }
     }
 

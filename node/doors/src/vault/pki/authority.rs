@@ -161,6 +161,7 @@ pub(super) async fn delete_all(desk: &Desk<'_>) -> Result<Answer, Refusal> {
         ..v1::DeletePkiRequest::default()
     };
     desk.service().delete(asked).await?;
+    desk.forget("issuer").await?;
     let warning = "DELETE /root deletes all keys and issuers; DELETE /key/:key_ref and DELETE /issuer/:issuer_ref delete one";
     Ok(Answer::done(vec![warning.to_owned()]))
 }

@@ -3,6 +3,7 @@
 mod authority;
 mod issuers;
 mod issuing;
+mod keys;
 pub(super) mod leases;
 mod mount_settings;
 mod open;
@@ -13,6 +14,7 @@ mod texts;
 use super::answer::{Answer, Refusal, done_or};
 use super::call::{Call, Verb};
 use super::mounts::{LEASE_SECONDS, Mount};
+use super::written::{self, Setting, Written};
 use super::{Vault, client};
 use node_domain::areas::pki::{Authority, PkiTerms};
 use node_domain::ids::{EnvironmentName, PkiName};
@@ -67,6 +69,15 @@ impl<'a> Desk<'a> {
         Ok(self.known().unwrap_or_default())
     }
 
+    /// What clients wrote at this path of the mount.
+    async fn written(&self, path: &str, settings: &'static [Setting]) -> Result<Written<'a>, Refusal> {
+        Written::load(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder)), settings).await
+    }
+
+    async fn forget(&self, path: &str) -> Result<(), Refusal> {
+        written::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
+    }
+
     fn terms(&self) -> PkiTerms {
         self.known().map(|known| known.terms()).unwrap_or_default()
     }
@@ -115,6 +126,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["config", "issuers"], Verb::Read) => settings::read_issuers(&desk).await,
         (["config", "issuers"], Verb::Write) => settings::write_issuers(&desk).await,
         (["crl", "rotate"], Verb::Read) => settings::next_crl(&desk).await,
+        (["config", "auto-tidy"], Verb::Read) => settings::read_auto_tidy(&desk).await,
+        (["config", "auto-tidy"], Verb::Write) => settings::write_auto_tidy(&desk).await,
         (["tidy"], Verb::Write) => settings::tidy(&desk).await,
         (["roles"], Verb::List) => roles::list(&desk).await,
         (["roles", name], Verb::Read) => roles::read(&desk, name).await,
@@ -125,10 +138,11 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["issuer", issuer], Verb::Write | Verb::Patch) => issuers::write(&desk, issuer).await,
         (["issuer", issuer], Verb::Delete) => issuers::delete(&desk, issuer).await,
         (["issuer", issuer, "revoke"], Verb::Write) => issuers::revoke(&desk, issuer).await,
-        (["keys"], Verb::List) => issuers::list_keys(&desk).await,
+        (["keys"], Verb::List) => keys::list(&desk).await,
         (["keys", "generate", kind], Verb::Write) => authority::add_key_alone(&desk, Some(kind)).await,
         (["keys", "import"], Verb::Write) => authority::add_key_alone(&desk, None).await,
-        (["key", key], Verb::Read) => issuers::read_key(&desk, key).await,
+        (["key", key], Verb::Read) => keys::read(&desk, key).await,
+        (["key", key], Verb::Write) => keys::rename(&desk, key).await,
         (["key", key], Verb::Delete) => issuers::delete_key(&desk, key).await,
         (["certs"], Verb::List) => issuing::list(&desk, false).await,
         (["certs", "revoked"], Verb::List) => issuing::list(&desk, true).await,
@@ -147,7 +161,7 @@ fn has_other_name(parts: &[&str]) -> bool {
             | ["root", "rotate", _]
             | [_, "generate", "existing"]
             | ["intermediate", "cross-sign"]
-            | ["config", "cluster"]
+            | ["config", "auto-tidy" | "cluster"]
             | ["certs", "revoked"]
     )
 }

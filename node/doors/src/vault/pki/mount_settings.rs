@@ -3,19 +3,16 @@
 
 use super::Desk;
 use crate::vault::answer::{Answer, Refusal, fault};
-use crate::vault::mounts::SHELF;
 use crate::vault::shelf::{Entry, mark, put};
 use axum::http::StatusCode;
 use node_domain::areas::pki::{Issuer, PkiTerms};
+use node_services::pki::{URL_LISTS, issuer_urls, issuer_urls_setting, with_cluster_paths};
 use proto::v1;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Addresses of this cluster: the field in requests, and the word for it in templates of URLs.
 const PLACES: [(&str, &str); 2] = [("path", "cluster_path"), ("aia_path", "cluster_aia_path")];
-
-/// Lists of URLs. They are kept here only if they are templates.
-const URLS: [&str; 3] = ["issuing_certificates", "crl_distribution_points", "ocsp_servers"];
 
 /// The ids of issuers that shorten certificates to their own end, instead of refusing those that would last longer.
 const TRUNCATING: &str = "truncating_issuers";
@@ -31,21 +28,25 @@ pub(super) const USER_IDS: &str = "allowed_user_ids";
 
 impl Desk<'_> {
     fn kept(&self) -> Entry {
-        // In a namespace, the entry with this path may be about another mount.
-        let own = self.mount.is_made().then(|| self.vault.shelved(SHELF, self.mount.path.trim_end_matches('/')));
-        own.flatten().unwrap_or_default()
+        self.vault.settings_of(self.call, self.mount).0
     }
 
-    async fn keep(&self, change: impl FnOnce(&mut Entry)) -> Result<(), Refusal> {
+    async fn keep(&self, change: impl Fn(&mut Entry)) -> Result<(), Refusal> {
+        let changed = |mut about: Entry| {
+            change(&mut about);
+            about
+        };
         let before = self.kept();
-        let mut after = before.clone();
-        change(&mut after);
-        if after == before { Ok(()) } else { self.vault.keep_settings(self.call, self.mount, after).await }
+        if changed(before.clone()) == before {
+            return Ok(());
+        }
+        self.vault.change_settings(self.call, self.mount, |about| Ok(changed(about))).await
     }
 
+    /// The mount's URLs are kept here only if they are templates.
     pub(super) fn has_templates(&self) -> bool {
         let kept = self.kept();
-        URLS.iter().any(|list| kept.contains_key(*list))
+        URL_LISTS.iter().any(|list| kept.contains_key(*list))
     }
 
     /// The URLs as clients wrote them: templates, or else the URLs of `terms`.
@@ -53,31 +54,42 @@ impl Desk<'_> {
         let kept = self.kept();
         let own = [&terms.issuing_urls, &terms.crl_urls, &terms.ocsp_urls];
         std::array::from_fn(|at| {
-            let text = kept.get(URLS[at]).and_then(|json| serde_json::from_str(json).ok());
+            let text = kept.get(URL_LISTS[at]).and_then(|json| serde_json::from_str(json).ok());
             text.unwrap_or_else(|| own[at].clone())
         })
     }
 
     /// Sets the URLs that new certificates contain.
     pub(super) async fn set_urls(&self, urls: [Vec<String>; 3], are_templates: bool) -> Result<(), Refusal> {
-        let [issuing, crl, ocsp] = if are_templates { urls.clone().map(|urls| self.filled(urls)) } else { urls.clone() };
+        let [issuing, crl, ocsp] = if are_templates { urls.each_ref().map(|urls| self.filled(urls)) } else { urls.clone() };
         let urls_wanted = v1::PkiUrls { issuing, crl, ocsp };
         self.service().configure(v1::ConfigurePkiRequest { urls: Some(urls_wanted), ..self.change() }).await?;
         let keep = |about: &mut Entry| {
-            for (list, urls) in URLS.into_iter().zip(urls) {
+            for (list, urls) in URL_LISTS.into_iter().zip(urls.clone()) {
                 put(about, list, Some(if are_templates { Value::from(urls).to_string() } else { String::new() }));
             }
         };
         self.keep(keep).await
     }
 
-    /// Fills the addresses of this cluster into templates. The id of the issuer is filled in when a certificate is signed.
-    fn filled(&self, urls: Vec<String>) -> Vec<String> {
+    fn filled(&self, urls: &[String]) -> Vec<String> {
         let kept = self.kept();
-        let fill = |url: String, (_, name): &(&str, &str)| {
-            url.replace(&format!("{{{{{name}}}}}"), kept.get(*name).map_or("", |place| place.trim_end_matches('/')))
+        urls.iter().map(|url| with_cluster_paths(&kept, url)).collect()
+    }
+
+    pub(super) fn issuer_urls(&self, issuer: &str) -> [Vec<String>; 3] {
+        issuer_urls(&self.kept(), issuer)
+    }
+
+    /// Sets those of an issuer's own lists of URLs that are given.
+    pub(super) async fn set_issuer_urls(&self, issuer: &str, lists: &[Option<Vec<String>>; 3]) -> Result<(), Refusal> {
+        let change = |about: &mut Entry| {
+            for (list, urls) in URL_LISTS.into_iter().zip(lists) {
+                let json = urls.as_ref().map(|urls| if urls.is_empty() { String::new() } else { json!(urls).to_string() });
+                put(about, &issuer_urls_setting(list, issuer), json);
+            }
         };
-        urls.into_iter().map(|url| PLACES.iter().fold(url, fill)).collect()
+        self.keep(change).await
     }
 
     pub(super) fn truncates(&self, issuer: &Issuer) -> bool {
@@ -156,12 +168,12 @@ pub(super) async fn write_places(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let mut said = Vec::new();
     for (field, name) in PLACES {
         let Some(url) = desk.call.text(field)? else { continue };
-        if !url.contains("://") {
+        if !url.is_empty() && !url.contains("://") {
             return Err(fault(&format!("invalid, non-URL {field} given to cluster: {url}")));
         }
         said.push((name.to_owned(), url));
     }
-    desk.keep(|about| about.extend(said)).await?;
+    desk.keep(|about| about.extend(said.clone())).await?;
     if desk.has_templates() {
         desk.set_urls(desk.written_urls(&PkiTerms::default()), true).await?;
     }

@@ -3,6 +3,7 @@
 //! It leaves no record. Where there is no authority, whoever asks has to be known before he is told so.
 
 use super::Desk;
+use super::issuers::unknown;
 use super::issuing::plain;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Verb;
@@ -75,6 +76,10 @@ pub(super) async fn answer(desk: &Desk<'_>, wanted: Wanted<'_>) -> Result<Answer
         return if is_one { Err(Refusal::missing()) } else { Ok(Answer::Nothing) };
     };
     match wanted {
+        // From this error, Terraform learns that it has to create a root again.
+        Wanted::Certificate(..) if !["", "default"].contains(&reference) && found.certificate().is_none() => {
+            Err(unknown(reference))
+        }
         Wanted::Certificate(_, Form::Json) if !reference.is_empty() => Ok(Answer::data(about(&found, reference))),
         Wanted::Certificate(_, form) => Ok(written(form, found.certificate().as_slice())),
         Wanted::Chain(form) => Ok(written(form, &found.chain())),

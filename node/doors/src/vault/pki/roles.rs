@@ -5,6 +5,8 @@ use super::mount_settings::USER_IDS;
 use super::texts::subject;
 use crate::vault::answer::{Answer, Refusal, done_or, found, missing_is};
 use crate::vault::call::Call;
+use crate::vault::fields::has_template;
+use crate::vault::written::{Form, Setting};
 use proto::v1;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -18,20 +20,37 @@ const FLAGS: [(&str, &str); 4] = [
 ];
 
 /// What a role can have in Vault and not here. It is refused where it would mean something.
-const UNKNOWN: [&str; 13] = [
+const UNKNOWN: [&str; 9] = [
     "allow_globs_in_identity_templates",
-    "allowed_domains_template",
-    "allowed_uri_sans_template",
     "allow_token_displayname",
     "allowed_ip_sans_cidr",
-    "allowed_other_sans",
-    "allowed_serial_numbers",
     "ext_key_usage_oids",
     "policy_identifiers",
     "use_pss",
     "not_after",
     "not_before",
     "max_path_length",
+];
+
+/// Flags that turn on identity templates, each with the field that may then contain them.
+const TEMPLATES: [(&str, &str); 2] =
+    [("allowed_domains_template", "allowed_domains"), ("allowed_uri_sans_template", "allowed_uri_sans")];
+
+const SETTINGS: &[Setting] = &[
+    Setting::spelled("key_usage", Form::List),
+    Setting::spelled("ext_key_usage", Form::List),
+    Setting::spelled("server_flag", Form::Flag),
+    Setting::spelled("client_flag", Form::Flag),
+    Setting::spelled("code_signing_flag", Form::Flag),
+    Setting::spelled("email_protection_flag", Form::Flag),
+    Setting::spelled("cn_validations", Form::List),
+    // They are accepted only if there is no template to fill in.
+    Setting::spelled("allowed_domains_template", Form::Flag),
+    Setting::spelled("allowed_uri_sans_template", Form::Flag),
+    Setting::unused("allowed_other_sans", Form::List, "requests with other_sans are refused"),
+    Setting::unused("allowed_serial_numbers", Form::List, "requests with serial_number are refused"),
+    Setting::unused("basic_constraints_valid_for_non_ca", Form::Flag, "every certificate has basic constraints"),
+    Setting::unused("signature_bits", Form::Number, "the issuer's key determines the hash"),
 ];
 
 impl Desk<'_> {
@@ -47,12 +66,14 @@ pub(super) async fn list(desk: &Desk<'_>) -> Result<Answer, Refusal> {
 
 pub(super) async fn read(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
     let role = found(desk.service().get_role(desk.role(name)).await)?;
-    Ok(Answer::data(shown(&role, desk.user_ids(name))))
+    let written = desk.written(&format!("roles/{name}"), SETTINGS).await?;
+    Ok(Answer::data(written.shown(shown(&role, desk.user_ids(name)))))
 }
 
 pub(super) async fn delete(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
     done_or(desk.service().delete_role(desk.role(name)).await, Code::NotFound)?;
     desk.set_user_ids(name, &[]).await?;
+    desk.forget(&format!("roles/{name}")).await?;
     Ok(Answer::Nothing)
 }
 
@@ -81,7 +102,10 @@ pub(super) async fn write(desk: &Desk<'_>, name: &str, changes: bool) -> Result<
     } else {
         usual(desk, name)
     };
-    let role = merged(desk.call, old)?;
+    let written = desk.written(&format!("roles/{name}"), SETTINGS).await?;
+    let completed = changes.then(|| written.completed(&shown(&old, Vec::new())));
+    let request = completed.as_ref().unwrap_or(desk.call);
+    let role = merged(request, old)?;
     let ids = desk.call.texts(USER_IDS)?.unwrap_or_else(|| if changes { desk.user_ids(name) } else { Vec::new() });
     let before = desk.user_ids(name);
     desk.set_user_ids(name, &ids).await?;
@@ -90,7 +114,7 @@ pub(super) async fn write(desk: &Desk<'_>, name: &str, changes: bool) -> Result<
         // What is refused changes nothing.
         desk.set_user_ids(name, &before).await?;
     }
-    Ok(Answer::data(shown(&put?.into_inner(), desk.user_ids(name))))
+    Ok(Answer::data(written.store(request, shown(&put?.into_inner(), desk.user_ids(name))).await?))
 }
 
 fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
@@ -104,6 +128,11 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
         };
         if call.field(unknown).is_some_and(|value| !means_nothing(&value)) {
             return Err(Refusal::bad(format!("{unknown} is not supported")));
+        }
+    }
+    for (flag, field) in TEMPLATES {
+        if call.is_on(flag)? && call.sent(field).as_ref().is_some_and(has_template) {
+            return Err(Refusal::bad(format!("{flag} is not supported by Holdfast: create a separate role for each user")));
         }
     }
     if call.text("not_after_bound")?.is_some_and(|bound| !["", "permit"].contains(&bound.as_str())) {
@@ -206,6 +235,12 @@ fn shown(role: &v1::PkiRole, user_ids: Vec<String>) -> Value {
         "issuer_ref": if role.issuer.is_empty() { "default" } else { role.issuer.as_str() },
         "basic_constraints_valid_for_non_ca": true,
     });
+    for list in ["allowed_other_sans", "allowed_serial_numbers"] {
+        shown[list] = json!([]);
+    }
+    for (flag, _) in TEMPLATES {
+        shown[flag] = false.into();
+    }
     shown[USER_IDS] = user_ids.into();
     shown["not_after_bound"] = "permit".into();
     shown["not_before_bound"] = "forbid".into();
@@ -216,12 +251,9 @@ fn shown(role: &v1::PkiRole, user_ids: Vec<String>) -> Value {
         shown[flag] = has(word).into();
     }
     for unknown in UNKNOWN.into_iter().filter(|name| *name != "max_path_length") {
-        let is_list = unknown.starts_with("allowed_") && !unknown.ends_with("template")
-            || unknown.ends_with("oids")
-            || unknown.ends_with("identifiers");
         shown[unknown] = match unknown {
             "not_after" | "not_before" => "".into(),
-            _ if is_list => json!([]),
+            "allowed_ip_sans_cidr" | "ext_key_usage_oids" | "policy_identifiers" => json!([]),
             _ => false.into(),
         };
     }

@@ -3,10 +3,39 @@
 use super::Desk;
 use crate::vault::answer::{Answer, Envelope, Refusal};
 use crate::vault::times::of_go;
+use crate::vault::written::{Form, Setting};
 use axum::http::StatusCode;
 use node_domain::areas::pki::PkiTerms;
+use node_domain::limits::PKI_KEPT_MS;
 use proto::v1;
 use serde_json::{Value, json};
+
+const CRL_SETTINGS: &[Setting] = &[
+    Setting::spelled("expiry", Form::Text),
+    Setting::unused("auto_rebuild", Form::Flag, REBUILT),
+    Setting::unused("auto_rebuild_grace_period", Form::Text, REBUILT),
+    Setting::unused("enable_delta", Form::Flag, NO_DELTA),
+    Setting::unused("delta_rebuild_interval", Form::Text, NO_DELTA),
+    Setting::unused("ocsp_disable", Form::Flag, NO_OCSP),
+    Setting::unused("ocsp_expiry", Form::Text, NO_OCSP),
+];
+const REBUILT: &str = "the CRL is always rebuilt after a revocation, and when half of its lifetime has passed";
+const NO_DELTA: &str = "there are no delta CRLs, and the complete CRL lists each revocation at once";
+const NO_OCSP: &str = "there is no OCSP responder";
+
+const TIDY_SETTINGS: &[Setting] = &[
+    Setting::unused("enabled", Form::Flag, TIDIED),
+    Setting::unused("interval_duration", Form::Seconds, TIDIED),
+    Setting::unused("pause_duration", Form::Text, TIDIED),
+    Setting::unused("safety_buffer", Form::Seconds, TIDIED),
+    Setting::unused("tidy_cert_store", Form::Flag, TIDIED),
+    Setting::unused("tidy_revoked_certs", Form::Flag, TIDIED),
+    Setting::unused("issuer_safety_buffer", Form::Seconds, ISSUERS_STAY),
+    Setting::unused("tidy_expired_issuers", Form::Flag, ISSUERS_STAY),
+    Setting::unused("tidy_revoked_cert_issuer_associations", Form::Flag, ISSUERS_STAY),
+];
+const TIDIED: &str = "certificates are always removed a week after they expire";
+const ISSUERS_STAY: &str = "issuers stay until they are deleted";
 
 pub(super) async fn read_urls(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let known = desk.seen("config/urls").await?;
@@ -41,7 +70,8 @@ pub(super) async fn write_urls(desk: &Desk<'_>) -> Result<Answer, Refusal> {
 }
 
 pub(super) async fn read_crl(desk: &Desk<'_>) -> Result<Answer, Refusal> {
-    Ok(Answer::data(crl(&desk.seen("config/crl").await?.terms())))
+    let reported = crl(&desk.seen("config/crl").await?.terms());
+    Ok(Answer::data(desk.written("config/crl", CRL_SETTINGS).await?.shown(reported)))
 }
 
 /// The cluster begins a list anew by itself, so half of this is as it is.
@@ -63,14 +93,42 @@ fn crl(terms: &PkiTerms) -> Value {
 
 pub(super) async fn write_crl(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let call = desk.call;
-    if call.is_on("enable_delta")? {
-        return Err(Refusal::bad("delta CRLs are not supported"));
-    }
+    let written = desk.written("config/crl", CRL_SETTINGS).await?;
+    let mut request = written.completed(&crl(&desk.terms()));
+    request.body.retain(|_, value| *value != "");
     let (crl_ttl_ms, crl_off) = (call.span_ms("expiry")?, call.flag("disable")?);
     if crl_ttl_ms.is_some() || crl_off.is_some() {
         desk.service().configure(v1::ConfigurePkiRequest { crl_ttl_ms, crl_off, ..desk.change() }).await?;
+    } else {
+        let path = format!("{}config/crl", desk.mount.place.folder);
+        desk.vault.check_may(call, "update", &desk.environment, &path).await?;
     }
-    Ok(Answer::data(crl(&desk.terms())))
+    Ok(Answer::data(written.store(&request, crl(&desk.terms())).await?))
+}
+
+pub(super) async fn read_auto_tidy(desk: &Desk<'_>) -> Result<Answer, Refusal> {
+    desk.seen("config/auto-tidy").await?;
+    Ok(Answer::data(desk.written("config/auto-tidy", TIDY_SETTINGS).await?.shown(auto_tidy())))
+}
+
+pub(super) async fn write_auto_tidy(desk: &Desk<'_>) -> Result<Answer, Refusal> {
+    let path = format!("{}config/auto-tidy", desk.mount.place.folder);
+    desk.vault.check_may(desk.call, "update", &desk.environment, &path).await?;
+    let written = desk.written("config/auto-tidy", TIDY_SETTINGS).await?;
+    let request = written.completed(&auto_tidy());
+    Ok(Answer::data(written.store(&request, auto_tidy()).await?))
+}
+
+/// What the cluster does for every CA, in Vault's terms.
+fn auto_tidy() -> Value {
+    json!({
+        "enabled": true,
+        "safety_buffer": PKI_KEPT_MS / 1000,
+        "tidy_cert_store": true,
+        "tidy_expired_issuers": false,
+        "tidy_revoked_cert_issuer_associations": false,
+        "tidy_revoked_certs": true,
+    })
 }
 
 pub(super) async fn read_issuers(desk: &Desk<'_>) -> Result<Answer, Refusal> {

@@ -88,7 +88,11 @@ const LISTS: [&str; 7] = ["country", "organization", "ou", "locality", "province
 pub(super) fn subject(call: &Call) -> Result<std::collections::BTreeMap<String, String>, Refusal> {
     let mut subject = std::collections::BTreeMap::new();
     for part in LISTS {
-        let texts = call.texts(part)?.unwrap_or_default();
+        let mut texts = call.texts(part)?.unwrap_or_default();
+        if let Some(Value::String(whole)) = call.sent(part).filter(|_| texts.len() > 1) {
+            call.warn(format!("{part} is used as one value, with its commas"));
+            texts = vec![whole];
+        }
         if texts.len() > 1 {
             return Err(Refusal::bad(format!("{part}: a certificate can have only one value, not {}", texts.len())));
         }

@@ -2,6 +2,7 @@
 
 use super::{AUTHORITY, Desk};
 use crate::vault::answer::{Answer, Refusal, done_or, missing_is};
+use crate::vault::written::{Form, Setting};
 use node_services::ssh::authority_line;
 use proto::v1;
 use serde_json::{Value, json};
@@ -10,13 +11,18 @@ use tonic::Code;
 /// What Vault says where a mount has no authority.
 pub(super) const NONE: &str = "no default issuer currently configured";
 
+const PATH: &str = "config/ca";
+
+/// An imported public key has a comment.
+const SETTINGS: &[Setting] = &[Setting::spelled("public_key", Form::Text)];
+
 pub(super) fn named(desk: &Desk<'_>) -> v1::SshAuthorityRequest {
     v1::SshAuthorityRequest { environment: desk.environment.clone(), name: desk.at(AUTHORITY) }
 }
 
 pub(super) async fn read(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     let read = desk.service().get_authority(named(desk)).await.map_err(missing_is(NONE))?.into_inner();
-    Ok(Answer::data(shown(desk, &read)))
+    Ok(Answer::data(desk.written(PATH, SETTINGS).await?.shown(shown(desk, &read))))
 }
 
 /// The public key of the authority, by which hosts trust its certificates. Every certificate contains it, so nobody needs a token for it.
@@ -49,11 +55,19 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
         Code::AlreadyExists => Refusal::bad("keys are already configured; delete them before reconfiguring").recorded(),
         _ => status.into(),
     });
-    Ok(Answer::data(shown(desk, &put?.into_inner())))
+    let authority = put?.into_inner();
+    let mut request = call.with_body(call.body.clone());
+    // The type and the key itself, without the comment.
+    if !public_key.split_whitespace().take(2).eq(authority.public_key.split_whitespace().take(2)) {
+        request.body.remove("public_key");
+        call.warn_all((!public_key.is_empty()).then(|| "public_key was ignored: it does not belong to private_key".to_owned()));
+    }
+    Ok(Answer::data(desk.written(PATH, SETTINGS).await?.store(&request, shown(desk, &authority)).await?))
 }
 
 pub(super) async fn delete(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     done_or(desk.service().delete_authority(named(desk)).await, Code::NotFound)?;
+    desk.forget(PATH).await?;
     Ok(Answer::Nothing)
 }
 

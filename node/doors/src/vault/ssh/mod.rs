@@ -11,6 +11,7 @@ use super::answer::{Answer, Refusal, done_or};
 use super::call::{Call, Verb};
 use super::mounts::{Mount, SHELF, SSH};
 use super::paths::{to_holdfast, to_vault};
+use super::written::{self, Setting, Written};
 use super::{Vault, client};
 use node_domain::areas::ssh::{Authority, SshRole};
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -69,6 +70,15 @@ impl<'a> Desk<'a> {
     fn known_authority(&self) -> Option<Arc<Authority>> {
         let (environment, at) = (EnvironmentName::parse(&self.environment).ok()?, SecretPath::parse(&self.at(AUTHORITY)).ok()?);
         self.vault.door.view().state.areas().ssh.authority(&environment, &at).cloned()
+    }
+
+    /// What clients wrote at this path of the mount.
+    async fn written(&self, path: &str, settings: &'static [Setting]) -> Result<Written<'a>, Refusal> {
+        Written::load(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder)), settings).await
+    }
+
+    async fn forget(&self, path: &str) -> Result<(), Refusal> {
+        written::forget(self.vault, self.call, (&self.environment, &format!("{}{path}", self.mount.place.folder))).await
     }
 
     /// Texts by name, from an object. Numbers and flags are taken for texts, as Vault does.

@@ -3,7 +3,9 @@
 use super::Desk;
 use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::Call;
+use crate::vault::fields::has_template;
 use crate::vault::shelf::entry;
+use crate::vault::written::{Form, Setting};
 use axum::http::StatusCode;
 use ipnet::IpNet;
 use node_domain::areas::ssh::SshGives;
@@ -17,9 +19,31 @@ use tonic::Code;
 /// How long before its signing a certificate is valid already, where the client does not say it.
 const BACKDATE_MS: u64 = 30_000;
 
-/// Fields by which a role of Vault depends on who asks.
-const TEMPLATES: [&str; 4] =
-    ["allowed_users_template", "allowed_domains_template", "default_user_template", "default_extensions_template"];
+/// Flags that turn on identity templates, each with the field that may then contain them.
+const TEMPLATES: [(&str, &str); 4] = [
+    ("allowed_users_template", "allowed_users"),
+    ("allowed_domains_template", "allowed_domains"),
+    ("default_user_template", "default_user"),
+    ("default_extensions_template", "default_extensions"),
+];
+
+const CERTIFICATE_SETTINGS: &[Setting] = &[
+    Setting::spelled("allowed_critical_options", Form::Text),
+    Setting::spelled("allowed_domains", Form::Text),
+    Setting::spelled("allowed_extensions", Form::Text),
+    Setting::spelled("allowed_users", Form::Text),
+    // They are accepted only if there is no template to fill in.
+    Setting::spelled("allowed_domains_template", Form::Flag),
+    Setting::spelled("allowed_users_template", Form::Flag),
+    Setting::spelled("default_extensions_template", Form::Flag),
+    Setting::spelled("default_user_template", Form::Flag),
+];
+
+const PASSWORD_SETTINGS: &[Setting] = &[
+    Setting::spelled("allowed_users", Form::Text),
+    Setting::spelled("cidr_list", Form::Text),
+    Setting::spelled("exclude_cidr_list", Form::Text),
+];
 
 /// The kind of entries for roles that clients have put on the list `config/zeroaddress` and that give no passwords.
 const OPEN: &str = "ssh-open";
@@ -83,12 +107,17 @@ pub(super) async fn list(desk: &Desk<'_>) -> Result<Answer, Refusal> {
 
 pub(super) async fn read(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
     let role = found(desk.service().get_role(desk.role(name)).await)?;
-    Ok(Answer::data(shown(&role)))
+    Ok(Answer::data(desk.written(&format!("roles/{name}"), settings(&role)).await?.shown(shown(&role))))
+}
+
+fn settings(role: &v1::SshRole) -> &'static [Setting] {
+    if passwords(role).is_some() { PASSWORD_SETTINGS } else { CERTIFICATE_SETTINGS }
 }
 
 pub(super) async fn delete(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
     done_or(desk.service().delete_role(desk.role(name)).await, Code::NotFound)?;
     take_off_list(desk, |other| other == name).await?;
+    desk.forget(&format!("roles/{name}")).await?;
     Ok(Answer::Nothing)
 }
 
@@ -109,7 +138,8 @@ pub(super) async fn write(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal
         gives: Some(gives),
         ..v1::SshRole::default()
     };
-    desk.service().put_role(role).await?;
+    let role = desk.service().put_role(role).await?.into_inner();
+    desk.written(&format!("roles/{name}"), settings(&role)).await?.store(call, shown(&role)).await?;
     Ok(Answer::Nothing)
 }
 
@@ -128,9 +158,9 @@ fn password_terms(desk: &Desk<'_>, name: &str) -> Result<v1::SshPasswordTerms, R
 
 fn certificate_terms(desk: &Desk<'_>) -> Result<v1::SshCertificateTerms, Refusal> {
     let call = desk.call;
-    for name in TEMPLATES {
-        if call.is_on(name)? {
-            return Err(Refusal::bad(format!("{name} is not supported by Holdfast: create a separate role for each user")));
+    for (flag, field) in TEMPLATES {
+        if call.is_on(flag)? && call.sent(field).as_ref().is_some_and(has_template) {
+            return Err(Refusal::bad(format!("{flag} is not supported by Holdfast: create a separate role for each user")));
         }
     }
     let texts = |name: &str| Ok::<_, Refusal>(call.texts(name)?.unwrap_or_default());

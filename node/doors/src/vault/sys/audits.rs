@@ -6,7 +6,8 @@ use crate::inside::client;
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
-use crate::vault::shelf::{Entry, entry};
+use crate::vault::shelf::{Entry, HOME, entry};
+use crate::vault::written::{self, Form, Setting, Written};
 use node_core::engine::sealing::TOKEN_PREFIX;
 use node_domain::areas::audit_streams::{Stream, StreamKind};
 use node_domain::ids::Accessor;
@@ -24,6 +25,11 @@ const FILE: &str = "file";
 /// Vault's other devices. Their protocols and options differ from those of audit streams.
 const ELSEWHERE: [&str; 3] = ["http", "socket", "syslog"];
 
+const SETTINGS: &[Setting] = &[
+    Setting::spelled("options", Form::Object),
+    Setting::unused("local", Form::Flag, "the audit log is replicated to every node"),
+];
+
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     let path = path.trim_matches('/');
     match (call.verb, path) {
@@ -32,10 +38,13 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
             let first = entry([("description", "every request: `holdfast audit tail`".into()), ("from", "1".into())]);
             let all = std::iter::once((JOURNAL.to_owned(), first)).chain(vault.shelf(SHELF));
             let all = all.map(|(path, about)| (format!("{path}/"), shown(&path, &about)));
-            let view = vault.door.view();
+            let (mut all, view) = (all.collect::<Map<_, _>>(), vault.door.view());
             let files = view.state.areas().audit_streams.all().filter(|stream| is_file(stream));
-            let all = all.chain(files.map(|stream| (format!("{}/", stream.name), shown_file(stream))));
-            Ok(Answer::open(all.collect::<Map<_, _>>().into()))
+            for (name, reported) in files.map(|stream| (stream.name.to_string(), shown_file(stream))).collect::<Vec<_>>() {
+                let written = Written::load(vault, call, (HOME, &device(&name)), SETTINGS).await?;
+                all.insert(format!("{name}/"), written.shown(reported));
+            }
+            Ok(Answer::open(all.into()))
         }
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Write, path) => enable(vault, call, path).await,
@@ -44,6 +53,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
             only_at_root(call, "audit devices")?;
             let request = v1::DeleteAuditStreamRequest { name: path.to_owned() };
             client!(call.asker(), audit_streams_client::AuditStreamsClient).delete(request).await?;
+            written::forget(vault, call, (HOME, &device(path))).await?;
             Ok(Answer::Nothing)
         }
         (Verb::Delete, path) if vault.shelved(SHELF, path).is_none() => vault.recognize(call).await.map(|_| Answer::Nothing),
@@ -81,7 +91,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
         return Err(Refusal::bad("path already in use"));
     }
     if kind == FILE {
-        return enable_file(call, path).await;
+        return enable_file(vault, call, path).await;
     }
     call.uses_within("options", &["from"]);
     let from = call.object("options")?.and_then(|options| options.get("from")).map(|from| {
@@ -97,7 +107,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     Ok(Answer::Nothing)
 }
 
-async fn enable_file(call: &Call, path: &str) -> Result<Answer, Refusal> {
+async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     call.uses_within("options", &["file_path", "path", "format"]);
     let options = call.object("options")?;
     let option = |name: &str| options.and_then(|options| options.get(name)).and_then(Value::as_str);
@@ -113,7 +123,15 @@ async fn enable_file(call: &Call, path: &str) -> Result<Answer, Refusal> {
         ..Default::default()
     };
     client!(call.asker(), audit_streams_client::AuditStreamsClient).put(request).await?;
+    let reported = vault.door.view().state.areas().audit_streams.get(path).map(|stream| shown_file(stream));
+    if let Some(reported) = reported {
+        Written::load(vault, call, (HOME, &device(path)), SETTINGS).await?.store(call, reported).await?;
+    }
     Ok(Answer::Nothing)
+}
+
+fn device(path: &str) -> String {
+    format!("audit/{path}")
 }
 
 fn is_file(stream: &Stream) -> bool {

@@ -2,10 +2,12 @@
 
 mod audits;
 mod auths;
+mod built_in_mounts;
 mod capabilities;
 mod leases;
 mod mounts;
 mod namespaces;
+mod password_policies;
 pub(super) mod policies;
 mod quotas;
 mod raft;
@@ -72,6 +74,9 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("capabilities-self" | "capabilities" | "capabilities-accessor", "", Verb::Write) => {
             capabilities::answer(vault, call, area).await
         }
+        ("policies", ..) if path.split('/').next() == Some("password") => {
+            password_policies::answer(vault, call, &path["password".len()..]).await
+        }
         ("policies", ..) => match path.strip_prefix("acl") {
             Some(name) => policies::answer(vault, call, name.trim_start_matches('/'), true).await,
             None => Err(Refusal::unsupported_path()),
@@ -105,6 +110,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("step-down", "", Verb::Write) => raft::step_down(call).await,
         ("audit", ..) => audits::answer(vault, call, path).await,
         ("audit-hash", path, Verb::Write) => audits::hash(vault, call, path).await,
+        ("plugins", "reload/backend", Verb::Write) => mounts::reload(vault, call).await,
         // `plugin list` shows an error only if the answer has a second field.
         ("plugins", "catalog", Verb::Read | Verb::List) => {
             vault.recognize(call).await?;

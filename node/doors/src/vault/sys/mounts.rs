@@ -1,16 +1,15 @@
 //! Mounts of secrets: which there are, new ones, their settings.
 
-use super::policies;
 use super::tuning::{no_mount, tuned};
+use super::{built_in_mounts, policies};
 use crate::vault::answer::{Answer, Denial, Envelope, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{
-    DATABASE, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, TRANSIT, add_remembered, described, engine,
+    DATABASE, GENERIC, LEASE_SECONDS, Mount, OF_SECRETS, PKI, SHELF, SSH, add_remembered, described, engine,
 };
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::{Entry, HOME, entry, number};
-use crate::vault::{Vault, database, kv, pki, ssh, transit};
-use node_domain::ids::EnvironmentName;
+use crate::vault::shelf::{Entry, HOME, entry};
+use crate::vault::{Vault, database, kv, pki, ssh, transit, written};
 use node_domain::policy::Rule;
 use node_domain::policy::vault_settings::{FOLDER, OFF, is_about_mount, is_of_server};
 use serde_json::{Map, Value, json};
@@ -32,9 +31,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     match call.verb {
         Verb::Read => {
             vault.recognize(call).await?;
-            let found = vault.mounts(call).remove(&format!("{path}/")).filter(|mount| vault.shows_mount(call, mount));
             let unknown = || Refusal::bad(format!("No secret engine mount at {path}/")).recorded();
-            found.map(|mount| Answer::open(mount.show())).ok_or_else(unknown)
+            visible(vault, call).remove(&format!("{path}/")).map(|mount| Answer::open(mount.show())).ok_or_else(unknown)
         }
         Verb::Write => enable(vault, call, path).await,
         Verb::Delete => disable(vault, call, path).await,
@@ -42,20 +40,21 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
     }
 }
 
+/// The mounts of secrets engines that the caller is shown.
+fn visible(vault: &Vault, call: &Call) -> BTreeMap<String, Mount> {
+    let mut mounts = vault.mounts(call);
+    mounts.extend(built_in_mounts::listed_databases(vault, call).map(|mount| (mount.path.clone(), mount)));
+    mounts.retain(|_, mount| vault.shows_mount(call, mount));
+    mounts
+}
+
 fn all(vault: &Vault, call: &Call) -> Value {
-    let visible = vault.mounts(call).into_iter().filter(|(_, mount)| vault.shows_mount(call, mount));
-    let mut all: Map<String, Value> = visible.map(|(path, mount)| (path, mount.show())).collect();
+    let mut all: Map<String, Value> = visible(vault, call).into_iter().map(|(path, mount)| (path, mount.show())).collect();
     let about = entry([("description", "system endpoints used for control, policy and debugging".into())]);
     all.insert("sys/".into(), described("system", "sys/", &about));
     all.insert(CUBBYHOLE.into(), cubbyhole());
     let about = entry([("description", "identity store".into())]);
     all.entry("identity/").or_insert_with(|| described("identity", "identity/", &about));
-    let view = vault.door.view();
-    let environment = vault.environment_of(call).and_then(|name| EnvironmentName::parse(&name).ok());
-    if environment.is_some_and(|name| !view.state.rotation().of(&name).connections.is_empty()) {
-        let about = entry([("description", "databases of the environment".into())]);
-        all.entry("database/").or_insert_with(|| described("database", "database/", &about));
-    }
     all.into()
 }
 
@@ -107,9 +106,13 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
             let (path, engine) = (mount.path.trim_end_matches('/'), mount.engine().unwrap_or_default());
             mount.path.starts_with("database/") && is_of_server(path, engine)
         };
-        return match known.values().find(is_over) {
-            Some(other) => Err(in_use(&other.path)),
-            None => enable_built_in(vault, call, path).await,
+        return match (known.values().find(is_over), vault.built_in_databases(call)) {
+            (Some(other), _) => Err(in_use(&other.path)),
+            (None, Some(mount)) => built_in_mounts::enable(vault, call, &mount).await,
+            (None, None) => {
+                call.warn("database/ leads to no environment: name one as the namespace");
+                vault.recognize(call).await.map(|_| Answer::Nothing)
+            }
         };
     }
     let options = call.body.get("options").and_then(|options| options.get("version")).cloned().unwrap_or_default();
@@ -131,7 +134,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
                 "path is already in use at {path}/: it shows the environment {path}. Choose another path, or disable this mount first"
             )));
         }
-        return enable_built_in(vault, call, path).await;
+        return built_in_mounts::enable(vault, call, mount).await;
     }
     if path == "secret" && call.namespace.is_none() && is_unused(vault, known.get("secret/")) {
         known.remove("secret/");
@@ -150,13 +153,17 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     let wants_environment = path == "secret"
         || call.object("options")?.is_some_and(|options| options.get("environment").is_some_and(|name| name == path));
     if version == "2" && wants_environment && vault.shelved(SHELF, path).is_some_and(|about| about.contains_key(OFF)) {
-        call.uses_within("config", &[]);
-        call.uses_within("options", &["environment", "version"]);
         vault.unshelve(call, SHELF, path).await?;
         call.warn(format!("{path}/ shows its environment again, with the secrets that it held"));
+        if let Some((mount, _)) = vault.mount_of(call, path).filter(|(mount, _)| mount.is_tunable()) {
+            return built_in_mounts::enable(vault, call, &mount).await;
+        }
+        call.uses_within("config", &[]);
+        call.uses_within("options", &["environment", "version"]);
         return Ok(Answer::Nothing);
     }
-    let mut about = entry([("type", engine(&kind).unwrap_or_default().to_owned()), ("version", version.to_owned())]);
+    let stored_kind = if kind == GENERIC { GENERIC } else { engine(&kind).unwrap_or_default() };
+    let mut about = entry([("type", stored_kind.to_owned()), ("version", version.to_owned())]);
     let folder = vault.door.view().state.folder_for(&to_holdfast(path), &about);
     let why = "policies or connections of an earlier mount with this name still exist: write those policies again, or choose another \
          path";
@@ -165,21 +172,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     Ok(Answer::Nothing)
 }
 
-/// Answers a request to enable a built-in mount. It has no settings, so a limit on its leases is refused.
-async fn enable_built_in(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    let asked = tuned(&call.with_body(call.body.clone()), Entry::new())?;
-    if path != "secret" && path != TRANSIT && (1..LEASE_SECONDS).contains(&number(&asked, "max_lease_ttl")) {
-        return Err(Refusal::bad(format!(
-            "the built-in mount {path}/ has no max_lease_ttl. Set max_ttl on its roles, or choose another path"
-        )));
-    }
-    call.uses_within("config", &[]);
-    call.uses_within("options", &["version"]);
-    vault.recognize(call).await.map(|_| Answer::Nothing)
-}
-
-/// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace. That
-/// succeeds and changes nothing, for scripts that set up a server.
+/// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace.
 fn is_from_the_start(mount: &Mount, kind: &str, version: &str) -> bool {
     !mount.is_made() && mount.engine() == engine(kind) && mount.is_versioned == (version == "2")
 }
@@ -227,10 +220,18 @@ pub(super) fn only_at_root(call: &Call, what: &str) -> Result<(), Refusal> {
 
 async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     let mut known = vault.mounts(call);
-    let Some(mount) = known.remove(&format!("{path}/")) else {
+    let databases = || built_in_mounts::listed_databases(vault, call).filter(|_| path == DATABASE);
+    let Some(mount) = known.remove(&format!("{path}/")).or_else(databases) else {
         vault.recognize(call).await?;
         return Ok(Answer::Nothing);
     };
+    if !mount.is_made() {
+        built_in_mounts::disable(vault, call, &mount).await?;
+        // Only outside a namespace can another mount take the path of an environment's secrets.
+        if mount.engine().is_some() || call.namespace.is_some() {
+            return Ok(Answer::Nothing);
+        }
+    }
     only_at_root(call, "mounts")?;
     let mut warnings = Vec::new();
     // The secrets of an environment belong to all its users: only this view of them goes.
@@ -246,9 +247,9 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refus
             Some(_) => transit::remove_all(vault, call, &mount).await?,
             None => kv::remove_all(vault, call, &mount).await?,
         }
-    }
-    if !mount.is_made() {
-        call.warn(format!("the secrets were not deleted: they remain in the environment {}", mount.place.environment));
+        if !known.values().any(|other| other.meets(&mount)) {
+            written::forget(vault, call, (HOME, &mount.place.folder)).await?;
+        }
     }
     let concerned = policies_about(vault, &mount, |_| true);
     leave(vault, call, path, if mount.is_made() { mount.about } else { Entry::new() }).await?;
@@ -268,23 +269,22 @@ async fn leave(vault: &Vault, call: &Call, path: &str, mut about: Entry) -> Resu
 }
 
 async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    let mount = vault.mounts(call).remove(&format!("{path}/")).filter(|mount| vault.shows_mount(call, mount));
+    let mount = visible(vault, call).remove(&format!("{path}/"));
     let mount = mount.ok_or_else(|| no_mount(call, &format!("{path}/")))?;
     if call.verb == Verb::Read {
         vault.recognize(call).await?;
         return Ok(Answer::open(tuning(&mount)));
     }
-    if !mount.is_made() {
-        return Err(Refusal::bad(format!("{path}/ is an environment and has no settings of this kind")));
-    }
-    only_at_root(call, "mounts")?;
     let version = if mount.engine().is_some() { None } else { version(call, mount.is_versioned)? };
     // Once a mount has versions, paths in policies mean something else there.
     let gets_versions = version == Some("2") && !mount.is_versioned;
     let concerned = if gets_versions { policies_about(vault, &mount, |_| true) } else { Vec::new() };
-    let mut about = tuned(call, mount.about)?;
-    about.extend(version.map(|version| ("version".to_owned(), version.to_owned())));
-    vault.shelve(call, SHELF, path, about, "").await?;
+    let change = |about: Entry| {
+        let mut about = tuned(call, about)?;
+        about.extend(version.map(|version| ("version".to_owned(), version.to_owned())));
+        Ok(about)
+    };
+    vault.change_settings(call, &mount, change).await?;
     Ok(Answer::done(policies::put_again(vault, call, concerned).await))
 }
 
@@ -307,10 +307,9 @@ fn tuning(mount: &Mount) -> Value {
         "default_lease_ttl": seconds("default_lease_ttl"),
         "max_lease_ttl": seconds("max_lease_ttl"),
         "description": mount.about.get("description").cloned().unwrap_or_default(),
-        "force_no_cache": false,
     });
     let options = mount.show()["options"].take();
-    if mount.engine().is_none() && !options.is_null() {
+    if options.as_object().is_some_and(|options| !options.is_empty()) {
         tuning["options"] = options;
     }
     add_remembered(&mut tuning, &mount.about);
@@ -319,13 +318,16 @@ fn tuning(mount: &Mount) -> Value {
 
 /// Another path for a mount; its secrets stay where they are.
 pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
-    only_at_root(call, "mounts")?;
     let name = |field: &str| Ok::<_, Refusal>(call.text(field)?.unwrap_or_default().trim_matches('/').to_owned());
     let (from, to) = (name("from")?, name("to")?);
     let known = vault.mounts(call);
     let mount = known.get(&format!("{from}/")).filter(|mount| mount.is_made());
     let mount = mount.ok_or_else(|| Refusal::bad(format!("no mount that can be moved at \"{from}/\"")))?;
     check_free(&to, mount.engine(), &known)?;
+    if call.namespace.is_some() {
+        check_own(&to, &call.whole(&to), &vault.mounts(&call.within(None)))?;
+    }
+    let (from, to) = (call.whole(&from), call.whole(&to));
     // Whoever may not change the mount is refused here, before it has two paths.
     vault.shelve(call, SHELF, &from, mount.about.clone(), "").await?;
     // Policies that only deny something there do not matter: nobody gets more when their rules go with the secrets.
@@ -353,8 +355,27 @@ pub(super) async fn remount_status(vault: &Vault, call: &Call, id: &str) -> Resu
     vault.recognize(call).await?;
     let is_meant = |mount: &Mount| mount.about.get(MIGRATION_ID).is_some_and(|known| known == id);
     let mount = vault.mounts(call).into_values().find(is_meant).ok_or_else(Refusal::missing)?;
-    let info = json!({ "source_mount": mount.about.get(MOVED_FROM), "target_mount": mount.path, "status": "success" });
+    let info =
+        json!({ "source_mount": mount.about.get(MOVED_FROM), "target_mount": call.whole(&mount.path), "status": "success" });
     Ok(Answer::open(json!({ "migration_id": id, "migration_info": info })))
+}
+
+/// `sys/plugins/reload/backend`, which clients call to make new settings take effect. Here they already have.
+pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    vault.recognize(call).await?;
+    let (plugin, paths) = (call.nonempty_text("plugin")?, call.texts("mounts")?.unwrap_or_default());
+    if plugin.is_some() != paths.is_empty() {
+        return Err(Refusal::bad("exactly one of plugin and mounts must be provided").recorded());
+    }
+    let (mounts, logins) = (visible(vault, call), super::auths::all(vault, call));
+    for path in paths.iter().map(|path| format!("{}/", path.trim_matches('/'))) {
+        let is_login = path.strip_prefix("auth/").is_some_and(|login| logins.get(login).is_some());
+        if !is_login && !mounts.contains_key(&path) {
+            return Err(Refusal::bad(format!("cannot fetch mount entry on {path:?}")).recorded());
+        }
+    }
+    call.mark_read("scope");
+    Ok(Answer::data(json!({ "reload_id": uuid::Uuid::new_v4().to_string() })))
 }
 
 /// Policies with a rule about something in a mount that somebody has made. Only rules that fit `is_meant` count.

@@ -3,9 +3,10 @@
 use crate::vault::answer::Refusal;
 use crate::vault::auth::is_kind;
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::{DATABASE, LEASE_SECONDS, REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY, engine};
+use crate::vault::mounts::{LEASE_SECONDS, NO_CACHE, OPTIONS, REMEMBERED_FLAGS, REMEMBERED_LISTS, VISIBILITY, engine, options};
 use crate::vault::shelf::{Entry, mark, number, put};
 use crate::vault::times;
+use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value};
 
@@ -16,12 +17,14 @@ pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
     let mut said = call.body.clone();
     said.extend(call.object("config")?.cloned().unwrap_or_default().into_iter().filter(|(_, value)| !value.is_null()));
     let call = call.rewritten(said);
-    let used = ["description", "default_lease_ttl", "max_lease_ttl", "user_lockout_config", VISIBILITY];
+    let used = ["description", "default_lease_ttl", "max_lease_ttl", "user_lockout_config", NO_CACHE, VISIBILITY];
     let of_auth: &[&str] = if is_auth { &[AuthMount::TOKEN_TYPE] } else { &[] };
     call.uses_within("config", &[&used[..], of_auth, &REMEMBERED_LISTS, &REMEMBERED_FLAGS].concat());
     let is_kv = !is_auth && about.get("type").and_then(|kind| engine(kind)).is_none();
-    call.uses_within("options", if is_kv { &["version"] } else { &[] });
-    for name in REMEMBERED_LISTS.into_iter().chain(REMEMBERED_FLAGS).chain([VISIBILITY]).filter(|name| call.asks_for(name)) {
+    tune_options(&call, &mut about, is_kv)?;
+    for name in
+        REMEMBERED_LISTS.into_iter().chain(REMEMBERED_FLAGS).chain([NO_CACHE, VISIBILITY]).filter(|name| call.asks_for(name))
+    {
         call.warn(format!("{name} is stored but has no effect"));
     }
     if call.field("user_lockout_config").is_some_and(|config| config != Value::Object(Map::new())) {
@@ -37,7 +40,7 @@ pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
         let list = call.texts(name)?;
         put(&mut about, name, list.map(|list| if list.is_empty() { String::new() } else { Value::from(list).to_string() }));
     }
-    for name in REMEMBERED_FLAGS {
+    for name in REMEMBERED_FLAGS.into_iter().chain([NO_CACHE]) {
         put(&mut about, name, call.flag(name)?.map(mark));
     }
     let visibility = call.text(VISIBILITY)?;
@@ -48,10 +51,29 @@ pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
     if is_auth {
         tune_auth(&call, &mut about)?;
     }
-    if about.get("type").is_some_and(|kind| kind == DATABASE) && call.asks_for("default_lease_ttl") {
-        call.warn("default_lease_ttl is stored but has no effect on a database mount. Set default_ttl on its roles");
-    }
     Ok(about)
+}
+
+/// Merges `options` into the stored ones, where an empty value removes one. Only `version` of a KV mount has an effect.
+fn tune_options(call: &Call, about: &mut Entry, is_kv: bool) -> Result<(), Refusal> {
+    let mut all = options(about);
+    let sent = call.object(OPTIONS)?.into_iter().flatten().filter(|(name, _)| !is_kv || *name != "version");
+    let sent: Vec<_> = sent.map(|(name, value)| (name.clone(), value.clone())).collect();
+    let asked: Vec<String> = sent.iter().filter(|(_, value)| is_set(value)).map(|(name, _)| format!("options.{name}")).collect();
+    all.extend(sent);
+    all.retain(|_, value| is_set(value));
+    let json = if all.is_empty() { String::new() } else { Value::from(all).to_string() };
+    if json.len() > CUSTOM_VALUE_BYTES_MAX {
+        call.warn(format!("options have no effect, and were not stored: they are longer than {CUSTOM_VALUE_BYTES_MAX} bytes"));
+        return Ok(());
+    }
+    call.warn_all(asked.into_iter().map(|name| format!("{name} is stored but has no effect")));
+    put(about, OPTIONS, Some(json));
+    Ok(())
+}
+
+fn is_set(option: &Value) -> bool {
+    !option.is_null() && option != ""
 }
 
 /// The settings that only auth mounts have. The domain applies them at each login.

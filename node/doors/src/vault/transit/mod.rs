@@ -13,7 +13,7 @@ use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::Mount;
 use super::paths::{to_holdfast, to_vault};
-use super::shelf::number;
+use super::shelf::{Entry, number};
 use super::{Vault, client};
 use node_domain::areas::transit::TransitKey;
 use node_domain::ids::{EnvironmentName, SecretPath};
@@ -115,9 +115,11 @@ async fn cache(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refu
     if (1..10).contains(&size) {
         return Err(Refusal::bad("size must be 0 or a value greater or equal to 10"));
     }
-    let mut about = mount.about.clone();
-    about.insert(CACHE.to_owned(), size.to_string());
-    vault.keep_settings(call, mount, about).await?;
+    let change = |mut about: Entry| {
+        about.insert(CACHE.to_owned(), size.to_string());
+        Ok(about)
+    };
+    vault.change_settings(call, mount, change).await?;
     if size > 0 {
         call.warn("size is stored but has no effect: all keys are held in memory");
     }

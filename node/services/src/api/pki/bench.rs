@@ -2,14 +2,15 @@
 
 use super::Place;
 use crate::api::writing::sealing;
-use crate::pki::Key;
+use crate::pki::{Key, terms_for_issuer};
 use crate::request::{Caller, ServiceContext};
 use node_domain::Rejection;
-use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole, Wish};
+use node_domain::areas::pki::{Authority, CaKey, FOLDER, Issuer, PkiRole, PkiTerms, Wish};
 use node_domain::ids::{PkiName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::PKI;
 use node_domain::state::{EnvironmentAbout, MountTtls};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Clone)]
@@ -20,6 +21,7 @@ pub(super) struct Bench {
     /// A stamp of the log from after the request came in.
     pub(super) now: Stamp,
     mount: MountTtls,
+    mount_settings: BTreeMap<String, String>,
 }
 
 impl Bench {
@@ -36,8 +38,14 @@ impl Bench {
         let view = door.catch_up(caller).await;
         let home = view.state.environment(environment)?.about.clone();
         let mount = view.state.mount_ttls(environment, PKI, &format!("{authority}/"));
+        let mount_settings = view.state.mount_settings(environment, PKI, &format!("{authority}/")).cloned().unwrap_or_default();
         let authority = view.state.areas().pki.authority(environment, authority).cloned().unwrap_or_default();
-        Ok(Bench { door: door.clone(), home, authority, now: view.state.stamp(), mount })
+        Ok(Bench { door: door.clone(), home, authority, now: view.state.stamp(), mount, mount_settings })
+    }
+
+    /// The settings for certificates that this issuer signs.
+    pub(super) fn terms_for(&self, issuer: &Issuer) -> PkiTerms {
+        terms_for_issuer(self.authority.terms(), &self.mount_settings, issuer.id.as_str())
     }
 
     /// The request within the TTLs of the CA's mount. `role_ttl_ms` is the role's own default; 0: none.

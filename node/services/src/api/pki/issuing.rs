@@ -182,7 +182,7 @@ impl Order {
         let reference = if self.issuer.is_empty() { role.map_or("", |role| role.issuer.as_str()) } else { &self.issuer };
         let (issuer, ca_key) = bench.signer(reference)?;
         let latest = (!self.signing.may_outlast()).then_some(issuer.ends);
-        let (terms, number) = (bench.authority.terms(), serial(bench.door.sealing.entropy()));
+        let (terms, number) = (bench.terms_for(issuer), serial(bench.door.sealing.entropy()));
         let version = role.map(|role| (role.name.clone(), role.version));
         let (wish, draft, der, key) = match &self.about {
             About::New(message) => {

@@ -69,3 +69,16 @@ pub(super) fn permit_renaming(
     check_not_denied(desk, on, known.issuer_title(issuer.id.as_str()))?;
     permit_name(desk, on, known, name)
 }
+
+/// Refuses to rename the key at `on` if a rule denies the caller something under its old name or its new one.
+pub(super) fn permit_renaming_key(desk: &Desk<'_>, on: &PkiTarget, name: &str) -> Result<(), Rejection> {
+    let renamed = PkiTarget::new(&on.environment, &on.authority, (on.operation, format!("key/{name}"))).ok();
+    for subject in renamed.iter().chain([on]).map(|target| &target.subject) {
+        for capability in [Capability::Read, Capability::Update, Capability::Destroy] {
+            if let Verdict::Denied(_) = desk.state.judge(&desk.asking(), capability, Some(&on.environment), subject.as_str()) {
+                desk.permit(capability, &on.environment, subject.clone())?;
+            }
+        }
+    }
+    Ok(())
+}

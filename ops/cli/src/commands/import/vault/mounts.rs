@@ -157,9 +157,9 @@ async fn mounts(server: &impl Server, next: &str) -> Result<Value, Failure> {
     }
 }
 
-/// Whether this environment is another than `secret/` is for clients that name none. Both are described by the environment that they show.
+/// Whether this environment is another than `secret/` is for clients that name none.
 fn elsewhere(name: &str, ours: &Value) -> Result<bool, Failure> {
-    let shown = |path: &str| ours["secret"][path]["description"].as_str();
+    let shown = |path: &str| environment_of(&ours["secret"][path]);
     match shown(&format!("{name}/")) {
         None => {
             let next = format!(
@@ -170,6 +170,11 @@ fn elsewhere(name: &str, ours: &Value) -> Result<bool, Failure> {
         }
         own => Ok(own != shown("secret/")),
     }
+}
+
+/// What identifies the environment that a mount shows. Earlier releases name it only in the description.
+fn environment_of(mount: &Value) -> Option<&str> {
+    mount["environment"].as_str().or(mount["description"].as_str())
 }
 
 fn version(mount: &Value) -> Content {
@@ -188,9 +193,8 @@ fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, Stri
         Value::Null if path == "secret/" => {
             Err("it maps to no environment: name one with -e, or create `production` (holdfast env create)".to_owned())
         }
-        // Both are described by the environment that they show.
         here if path != "secret/"
-            && here["description"].as_str().is_some_and(|text| !text.is_empty() && ours["secret/"]["description"] == text) =>
+            && environment_of(here).is_some_and(|name| !name.is_empty() && environment_of(&ours["secret/"]) == Some(name)) =>
         {
             Err(format!(
                 "here it is another name for secret/, so the two would merge. Run `vault secrets disable {path}` on Holdfast, and import again"
