@@ -11,6 +11,7 @@ mod namespaces;
 mod read_back;
 mod refusals;
 mod rights;
+mod roles;
 
 use super::curl::{Answer, curl};
 use super::world;

@@ -33,6 +33,8 @@ impl AuthMount {
     pub const PERIOD_MS: &str = "period_ms";
     /// Setting of a role: a maximum lifetime that also applies to periodic tokens, in milliseconds.
     pub const EXPLICIT_MAX_MS: &str = "explicit_max_ttl_ms";
+    /// Setting of a JWT or Kubernetes role: it has a period or a maximum TTL, so its tokens can be renewed.
+    pub const RENEWABLE: &str = "renewable";
     /// Setting of a role: each token is valid only from the address that logged in.
     pub const BIND_IP: &str = "strictly_bind_ip";
     /// Setting of a role or a mount: `service` or `batch`, and for a mount also `default-batch`.

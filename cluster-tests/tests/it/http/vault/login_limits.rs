@@ -9,15 +9,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 const PASSWORD: &str = "correct horse battery";
 
-struct Signer(KeyPair);
+pub(super) struct Signer(pub(super) KeyPair);
 
 impl Signer {
-    fn certificate(&self) -> String {
+    pub(super) fn certificate(&self) -> String {
         rcgen::CertificateParams::new(["issuer.example".to_owned()]).unwrap().self_signed(&self.0).unwrap().pem()
     }
 
     /// A login whose token is valid between these offsets from now, in seconds.
-    fn login(&self, role: &str, algorithm: Algorithm, (from, until): (i64, i64)) -> Value {
+    pub(super) fn login(&self, role: &str, algorithm: Algorithm, (from, until): (i64, i64)) -> Value {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().cast_signed();
         let claims = json!({ "iss": "ci", "sub": "job", "team": { "name": "shop" }, "nbf": now + from, "exp": now + until });
         // A PKCS #8 key of RSA has 26 bytes in front of its PKCS #1 form.
@@ -28,13 +28,13 @@ impl Signer {
     }
 }
 
-fn merged(mut base: Value, more: &Value) -> Value {
+pub(super) fn merged(mut base: Value, more: &Value) -> Value {
     base.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
     base
 }
 
 /// Writes a role with these settings at a mount of this kind, and logs in by it. Returns the role's path and the `auth` of the login.
-async fn log_in(
+pub(super) async fn log_in(
     root: &Client<'_>,
     signer: &Signer,
     (kind, mount): (&str, &str),
@@ -62,7 +62,7 @@ async fn log_in(
     (path, root.post(&format!("auth/{mount}/{login}"), body).await["auth"].take())
 }
 
-fn holder<'a>(root: &Client<'a>, auth: &Value) -> Client<'a> {
+pub(super) fn holder<'a>(root: &Client<'a>, auth: &Value) -> Client<'a> {
     Client { cluster: root.cluster, token: auth["client_token"].as_str().unwrap().to_owned() }
 }
 
@@ -97,7 +97,9 @@ async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login(
             ("periodic", json!({ "token_period": "20m", "token_explicit_max_ttl": "2h" }), [1200, 7200]),
         ] {
             let (_, auth) = log_in(&root, &signer, place, name, &settings).await;
-            assert_eq!(lifetimes(&root, &auth).await, [ttl, if kind == "jwt" { ttl } else { max }], "{mount} {name}");
+            // Tokens of a JWT role are renewed only if it has a maximum or a period.
+            let is_fixed = kind == "jwt" && ["plain", "long"].contains(&name);
+            assert_eq!(lifetimes(&root, &auth).await, [ttl, if is_fixed { ttl } else { max }], "{mount} {name}");
         }
         let (_, auth) = log_in(&root, &signer, place, "pinned", &json!({ "token_strictly_bind_ip": true })).await;
         assert_eq!(stored(&root, &auth).await.networks, ["127.0.0.1/32"], "{mount}");

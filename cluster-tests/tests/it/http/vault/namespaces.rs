@@ -69,3 +69,60 @@ async fn a_namespace_has_mounts_policies_and_logins_of_its_own() {
         assert_eq!(stranger.ask("POST", "auth/approle/login", json!({ "role_id": "none" }), &staging).await.code, code);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_namespace_leaves_nothing_to_a_new_one_of_its_name() {
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    let secret = json!({ "data": { "a": 1 } });
+    root.post("secret/data/app", secret.clone()).await;
+    root.post("sys/namespaces/team", json!({ "custom_metadata": { "owner": "ana" } })).await;
+    assert_eq!(root.post("team/sys/namespaces/EU_west", Value::Null).await["data"]["path"], "team/EU_west/");
+    assert_eq!(root.gets("LIST", "team/sys/namespaces", Value::Null, &[]).await["data"]["keys"], json!(["EU_west/"]));
+    assert_eq!(root.is_refused("DELETE", "sys/namespaces/team", Value::Null).await, 400, "it has a child");
+    assert_eq!(root.is_refused("DELETE", "sys/namespaces/production", Value::Null).await, 400, "it is a native environment");
+
+    let policy = json!({ "policy": "path \"secret/data/*\" { capabilities = [\"read\"] }" });
+    let database = json!({
+        "plugin_name": "postgresql-database-plugin", "connection_url": "postgresql://admin:password@127.0.0.1:1/shop", "verify_connection": false,
+    });
+    let contents = [
+        ("sys/mounts/notes", json!({ "type": "kv" })),
+        ("notes/app", json!({ "a": 1 })),
+        ("secret/data/app", secret.clone()),
+        ("transit/keys/orders", json!({})),
+        ("database/config/shop", database),
+        ("sys/policies/acl/app", policy),
+        ("sys/auth/ci", json!({ "type": "approle" })),
+        ("auth/ci/role/web", json!({ "token_policies": "app" })),
+        ("auth/token/roles/jobs", json!({ "allowed_policies": "app", "orphan": true })),
+    ];
+    for (parent, name) in [("team/", "EU_west"), ("", "team")] {
+        let (own, inside) = (format!("{parent}sys/namespaces/{name}"), |path: &str| format!("{parent}{name}/{path}"));
+        for (path, body) in &contents {
+            root.post(&inside(path), body.clone()).await;
+        }
+        let made = root.post(&inside("auth/token/create/jobs"), json!({})).await;
+        assert_eq!(
+            made["auth"]["policies"].as_array().unwrap().iter().filter(|name| *name != "default").collect::<Vec<_>>(),
+            ["app"]
+        );
+        let job = Client { cluster: &cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() };
+        job.gets("GET", "secret/data/app", Value::Null, &["--header", &format!("x-vault-namespace: {parent}{name}")]).await;
+        assert_eq!(job.is_refused("DELETE", &own, Value::Null).await, 403);
+        assert_eq!(root.is_refused("POST", "auth/token/create/jobs", json!({})).await, 400, "the role is the namespace's");
+
+        root.gets("DELETE", &own, Value::Null, &[]).await;
+        assert_eq!(root.is_refused("GET", &own, Value::Null).await, 404);
+        assert_eq!(root.is_refused("POST", &inside("secret/data/app"), secret.clone()).await, 404);
+        assert_eq!(root.post(&own, Value::Null).await["data"]["custom_metadata"], json!({}));
+        assert_eq!(job.is_refused("GET", "auth/token/lookup-self", Value::Null).await, 403);
+        for (path, _) in &contents {
+            assert!([400, 404].contains(&root.is_refused("GET", &inside(path), Value::Null).await), "{path}");
+        }
+        assert_eq!(root.post(&inside("secret/data/app"), secret.clone()).await["data"]["version"], 1);
+        root.gets("DELETE", &own, Value::Null, &[]).await;
+    }
+    assert_eq!(root.data("secret/data/app").await["data"], secret["data"]);
+}

@@ -8,7 +8,7 @@ use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
-use crate::state::State;
+use crate::state::{AuthMount, State};
 use crate::token::{Login, is_within};
 
 /// The issuer, as the door knew it.
@@ -41,9 +41,10 @@ pub(super) fn judge(state: &State, context: &Context, login: &JwtLogin) -> Resul
     }
     let principal = jwt_principal(&issuer.name, &login.subject).map_err(|_| failed(FailedBy::Unknown))?;
     let mut token = issuer.grants.token(login.token, principal, Login::Jwt, false, context);
-    // Nothing that was given for a signed token outlives it but by being given for a longer time on purpose: no renewal beyond.
-    token.terms.expires_latest = token.expires;
-    token.terms.renewal_ms = 0;
+    // Nothing that was given for a signed token outlives it but by being given for a longer time on purpose.
+    if !state.token_limits(&token).role_has(AuthMount::RENEWABLE) {
+        (token.terms.expires_latest, token.terms.renewal_ms) = (token.expires, 0);
+    }
     let cut = |text: &str| limits::cut(text.to_owned(), limits::CERTIFICATE_NAME_BYTES_MAX);
     let event = IdentityEvent::JwtLoggedIn { issuer: issuer.name.clone(), subject: cut(&login.subject), id: cut(&login.id) };
     Ok((event, token))

@@ -60,8 +60,8 @@ fn shorten(token: &mut Token, limits: &TokenLimits<'_>) {
     let ttl_ms = limits.default_ms().filter(|_| has_no_ttl).into_iter().chain(limits.max_ms()).fold(of_role, u64::min);
     let latest = limits.deadline(created).into_iter().chain(token.terms.expires_latest).min();
     token.expires = latest.into_iter().chain([created.plus_ms(ttl_ms)]).min();
-    // Tokens of JWT logins are never renewed.
-    token.terms.expires_latest = if token.login == Login::Jwt { token.expires } else { latest };
+    let is_fixed = token.login == Login::Jwt && !limits.role_has(AuthMount::RENEWABLE);
+    token.terms.expires_latest = if is_fixed { token.expires } else { latest };
     if ttl_ms < of_role && token.expires < token.terms.expires_latest {
         token.terms.renewal_ms = ttl_ms;
     }

@@ -1,9 +1,11 @@
 //! Machines, certificates and signed tokens.
 
 use super::*;
+use node_domain::identity::RoleUpdate;
 use node_domain::identity::{
     CertificateLogin, FailedBy, IdentityEvent, Issuer, IssuerKeys, JwtLogin, NameGlob, SecretIdTerms, SecretIdWish,
 };
+use node_domain::operation::ACL_LEVEL;
 use node_domain::operation::ENTITIES_LEVEL;
 use node_domain::secret::AboutChange;
 use node_domain::token::{Login, Token};
@@ -366,4 +368,36 @@ fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it
     }
     let asked = world.when("nobody", wrong(version - 1, FailedBy::Claims));
     assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "looked at as it stands no more: the door looks again");
+}
+
+fn update(update: RoleUpdate) -> Request {
+    asks(IdentityCommand::UpdateRole(Box::new(update)))
+}
+
+#[test]
+fn a_user_who_is_updated_keeps_tokens_but_cannot_renew_them_with_other_policies() {
+    let change = |grants| update(RoleUpdate::User { name: called("ana"), grants });
+    let renew = || asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 });
+    let world = given(a_user()).and(members::all_understand(ACL_LEVEL));
+    let world = world.when("nobody", with_password("ana")).then_is_done();
+    let asked = world.when("ana", change(gives(&["root"])));
+    assert!(asked.rejection().is_denial());
+    let world = asked.and(done(change(Grants { ttl_ms: 1000, ..gives(&["readers"]) }))).when("ana", renew()).then_is_done();
+    let world = world.and(done(change(gives(&["root"])))).when("ana", lookup_self()).then_is_done();
+    world.when("ana", renew()).then_refuses("policies have changed, not renewing: log in again");
+}
+
+#[test]
+fn an_issuer_that_is_updated_keeps_its_tokens_unless_its_keys_change() {
+    let change = |keys: &'static str| -> Request {
+        Box::new(move |world| {
+            let known = world.state.identity().issuer(&called("github")).unwrap().clone();
+            let issuer = Issuer { audience: "another".into(), keys: IssuerKeys::Inline(keys.into()), ..known };
+            update(RoleUpdate::Issuer(issuer))(world)
+        })
+    };
+    let world = given([members::all_understand(ACL_LEVEL), done(put_issuer("holdfast"))]);
+    let world = world.when("nobody", jwt(None, 30_000)).then_is_done();
+    let world = world.and(done(change("{}"))).when("jwt", lookup_self()).then_is_done();
+    world.and(done(change("{ }"))).when("jwt", lookup_self()).then_is_not_authenticated();
 }

@@ -19,18 +19,19 @@ mod secrets;
 pub(super) use directories::principal_of;
 pub(super) use naming::{principals_of, warning_for_alias};
 
-use super::grants::{grants_of_role, named_networks, period_ms, show_as_older, show_role, written};
+use super::grants::{grants_of_role, named_networks, show_as_older, show_role, written};
 use super::{DEFAULT, LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
-use crate::vault::shelf::entry;
+use crate::vault::shelf::{entry, mark};
 use crate::vault::{Vault, client};
 use authors::PROOF;
 use node_domain::identity::mount_names::is_hashed;
 use node_domain::identity::{Grants, Issuer, NONCE, RoleUpdate};
 use node_domain::ids::{IdentityName, PolicyName};
 use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::state::AuthMount;
 use node_services::api::{convert, identity};
 use proto::v1;
 use serde_json::{Map, Value};
@@ -320,12 +321,13 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     if whole.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
         vault.check_level(ACL_LEVEL, "this auth method supports token_num_uses").await?;
     }
-    let limits = token_settings::of_role(&whole).map_err(Refusal::recorded)?;
+    let mut limits = token_settings::of_role(&whole).map_err(Refusal::recorded)?;
     if has_browsers(role.mount.kind) {
         schema::warn_of_jwt_role(call, &whole).map_err(Refusal::recorded)?;
     }
-    if role.mount.kind != "cert" && period_ms(call)?.is_some_and(|ms| ms > 0) {
-        call.warn("renewing does not extend the tokens of this auth method: each expires after one period");
+    if ["token_period", "period", "token_max_ttl", "max_ttl"].iter().any(|name| whole.span_ms(name).is_ok_and(|ms| ms > Some(0)))
+    {
+        limits.insert(AuthMount::RENEWABLE.to_owned(), mark(true));
     }
     let named_by = whole.text(if role.mount.kind == "kubernetes" { "alias_name_source" } else { "user_claim" })?;
     let named_by = named_by.unwrap_or_default();
