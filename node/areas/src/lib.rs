@@ -8,6 +8,7 @@
 mod audit_streams;
 mod break_glass;
 mod derived_token;
+mod entities;
 mod feature;
 mod pipelines;
 mod posture;
@@ -40,6 +41,7 @@ const FEATURES: &[Registration] = &[
     register::<protection::Protection>(),
     register::<proofs::Proofs>(),
     register::<stores::Stores>(),
+    register::<entities::Entities>(),
 ];
 
 /// The metrics of all features.

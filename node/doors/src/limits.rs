@@ -64,6 +64,7 @@ pub fn items_max(field: &FieldDescriptor) -> usize {
         ("Fields", "json") | ("PatchRequest", "remove") => VALUE_OBJECTS_MAX,
         // An SSH role is limited by the total size of its names.
         ("SshRole" | "SshCertificateTerms" | "SshPasswordTerms", _) => SSH_TEXT_BYTES_MAX / 4,
+        ("PutGroupRequest", "members") => node_domain::limits::GROUP_MEMBERS_MAX,
         _ => ITEMS_MAX,
     }
 }

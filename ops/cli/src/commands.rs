@@ -11,10 +11,12 @@ pub(crate) mod connection;
 pub(crate) mod creds;
 pub(crate) mod detect;
 pub(crate) mod drill;
+pub(crate) mod entity;
 pub(crate) mod environment;
 pub(crate) mod expiry;
 pub(crate) mod export;
 pub(crate) mod grants;
+pub(crate) mod group;
 pub(crate) mod import;
 pub(crate) mod issuer;
 pub(crate) mod key;
@@ -121,6 +123,12 @@ pub(crate) enum Command {
     /// Manage issuers (identity providers), whose JWTs can log in.
     #[command(subcommand)]
     Issuer(issuer::Command),
+    /// Manage entities: one identity for a person or program across all its logins.
+    #[command(subcommand)]
+    Entity(entity::Command),
+    /// Manage groups of entities, and map an identity provider's groups to policies.
+    #[command(subcommand)]
+    Group(group::Command),
     /// Manage access control policies.
     #[command(subcommand)]
     Policy(policy::Command),
@@ -236,6 +244,8 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::Machine(command) => command.run(session).await,
         Command::CertRole(command) => command.run(session).await,
         Command::Issuer(command) => command.run(session).await,
+        Command::Entity(command) => command.run(session).await,
+        Command::Group(command) => command.run(session).await,
         Command::Policy(command) => command.run(session).await,
         Command::Role(command) => command.run(session).await,
         Command::Audit(command) => command.run(session).await,

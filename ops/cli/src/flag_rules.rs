@@ -43,6 +43,8 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("break-glass activate", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
     needs("break-glass request", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
     needs("detect replay", &["threshold", "window", "factor", "learning"], &["rule"], "without --rule"),
+    needs("group put", &["issuer", "mount"], &["alias"], "without --alias"),
+    needs("group put", &["alias"], &["issuer", "mount"], "without --issuer or --mount"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
     needs("login", &["password-file", "code"], &["user"], "without a user name"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),

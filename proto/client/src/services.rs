@@ -2,6 +2,7 @@
 
 mod audit_streams;
 mod break_glass;
+mod entities;
 mod identity;
 mod leases;
 mod pipelines;
@@ -17,6 +18,7 @@ mod transit;
 
 pub use audit_streams::{AuditRetention, AuditStreams, SnapshotNames};
 pub use break_glass::{Approvals, BreakGlass};
+pub use entities::{Entities, Groups};
 pub use identity::{CertRoles, Issuers, Login, Machines, Users, Wrapping};
 pub use leases::{LeasedCredentials, Leases};
 pub use pipelines::Pipelines;

@@ -4,6 +4,7 @@ mod browsers;
 mod databases;
 mod directories;
 mod fields;
+mod groups;
 mod identities;
 mod kubernetes;
 mod login_limits;

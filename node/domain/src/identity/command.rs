@@ -116,6 +116,11 @@ pub enum IdentityCommand {
     RevokeWrapped {
         accessor: Accessor,
     },
+    /// As [`PutIssuer`](IdentityCommand::PutIssuer), with the claim that lists a user's groups.
+    PutIssuerWithGroups {
+        issuer: Box<Issuer>,
+        groups_claim: String,
+    },
 }
 
 /// New settings of a user, machine, certificate role or issuer.
@@ -126,6 +131,7 @@ pub enum RoleUpdate {
     Machine { name: IdentityName, grants: Grants },
     CertRole { name: IdentityName, names: Vec<NameGlob>, common_names: Vec<String>, grants: Grants },
     Issuer(Issuer),
+    IssuerWithGroups { issuer: Issuer, groups_claim: String },
 }
 
 impl RoleUpdate {
@@ -139,6 +145,9 @@ impl RoleUpdate {
                 IdentityCommand::PutCertRole { name, names, common_names, grants }
             }
             RoleUpdate::Issuer(issuer) => IdentityCommand::PutIssuer(Box::new(issuer)),
+            RoleUpdate::IssuerWithGroups { issuer, groups_claim } => {
+                IdentityCommand::PutIssuerWithGroups { issuer: Box::new(issuer), groups_claim }
+            }
         }
     }
 
@@ -149,7 +158,9 @@ impl RoleUpdate {
             RoleUpdate::User { name, .. } => (Operation::UserGrant, name.to_string()),
             RoleUpdate::Machine { name, .. } => (Operation::MachineGrant, name.to_string()),
             RoleUpdate::CertRole { name, .. } => (Operation::CertRolePut, name.to_string()),
-            RoleUpdate::Issuer(issuer) => (Operation::IssuerPut, issuer.name.to_string()),
+            RoleUpdate::Issuer(issuer) | RoleUpdate::IssuerWithGroups { issuer, .. } => {
+                (Operation::IssuerPut, issuer.name.to_string())
+            }
         }
     }
 }
@@ -279,7 +290,7 @@ impl IdentityCommand {
             C::PutCertRole { name, .. } => (Operation::CertRolePut, name.to_string()),
             C::ListCertRoles => (Operation::CertRoleList, String::new()),
             C::DeleteCertRole { name } => (Operation::CertRoleDelete, name.to_string()),
-            C::PutIssuer(issuer) => (Operation::IssuerPut, issuer.name.to_string()),
+            C::PutIssuer(issuer) | C::PutIssuerWithGroups { issuer, .. } => (Operation::IssuerPut, issuer.name.to_string()),
             C::ListIssuers => (Operation::IssuerList, String::new()),
             C::DeleteIssuer { name } => (Operation::IssuerDelete, name.to_string()),
             C::SetUserGrants { name, .. } => (Operation::UserGrant, name.to_string()),

@@ -197,6 +197,10 @@ pub enum IdentityEvent {
     IssuerUpdated {
         issuer: Box<Issuer>,
     },
+    /// Follows `IssuerPut` or `IssuerUpdated`, which remove the previous claim.
+    GroupsClaimSet {
+        claim: super::GroupsClaim,
+    },
 }
 
 /// What was wrong with a login.
@@ -281,7 +285,7 @@ impl IdentityEvent {
             E::WrappedEnded { .. } => Operation::WrapEnd,
             E::CertRolePut { .. } | E::CertRoleUpdated { .. } => Operation::CertRolePut,
             E::CertRoleDeleted { .. } => Operation::CertRoleDelete,
-            E::IssuerPut { .. } | E::IssuerUpdated { .. } => Operation::IssuerPut,
+            E::IssuerPut { .. } | E::IssuerUpdated { .. } | E::GroupsClaimSet { .. } => Operation::IssuerPut,
             E::IssuerDeleted { .. } => Operation::IssuerDelete,
             E::CertificateLoggedIn { .. } => Operation::LoginCertificate,
             E::JwtLoggedIn { .. } => Operation::LoginJwt,
@@ -350,6 +354,7 @@ impl IdentityEvent {
                 let metadata: usize = terms.metadata.iter().map(|(name, value)| name.len() + value.len() + 8).sum();
                 metadata + terms.networks.len() * 20
             }
+            IdentityEvent::GroupsClaimSet { claim } => claim.claim.len(),
             IdentityEvent::CubbyholeWritten { kept } => kept.payload.len() + kept.path.as_str().len(),
             IdentityEvent::TokenCreatedWith { token, note } => token.varying_bytes() + note.varying_bytes(),
             _ => 0,
@@ -421,6 +426,7 @@ impl IdentityEvent {
             E::Unwrapped { about, .. } | E::WrappedEnded { about, .. } => about,
             E::CertRolePut { role } | E::CertRoleUpdated { role } => role.name.as_str(),
             E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => issuer.name.as_str(),
+            E::GroupsClaimSet { claim } => claim.issuer.as_str(),
             E::CertificateLoggedIn { shown, .. } => shown,
             E::JwtLoggedIn { subject, .. } => subject,
             E::UserGrantsSet { name, .. }

@@ -33,7 +33,7 @@ pub(crate) use login_source::LoginSource;
 pub use note::{NotedWish, TokenNote};
 pub use pipeline_login::{BeginRun, IdentityToken, Job, PIPELINES_FOLDER, pipeline_path};
 pub use rows::{
-    CertRole, Failures, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdTerms, Totp, User, Wrapped, WrappedOf,
-    certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
+    CertRole, Failures, GroupsClaim, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdTerms, Totp, User, Wrapped,
+    WrappedOf, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
 };
 pub use state::{IdentityPiece, IdentityState};

@@ -252,6 +252,15 @@ pub struct Issuer {
     pub updated: Stamp,
 }
 
+/// The claim in which an issuer's tokens list the user's groups.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupsClaim {
+    /// The name of the issuer.
+    pub issuer: IdentityName,
+    /// The name of the claim, or a JSON pointer to it.
+    pub claim: String,
+}
+
 /// Where the keys of an issuer are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IssuerKeys {

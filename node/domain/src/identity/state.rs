@@ -4,7 +4,8 @@ use super::cubbyhole::{Cubbyholes, Kept};
 use super::rows::{certificate_principals, jwt_principals};
 use super::table::{Table, row};
 use super::{
-    CertRole, Grants, IdentityEvent, Issuer, Machine, SecretId, SecretIdTerms, TokenNote, Totp, User, Wrapped, WrappedOf,
+    CertRole, Grants, GroupsClaim, IdentityEvent, Issuer, Machine, SecretId, SecretIdTerms, TokenNote, Totp, User, Wrapped,
+    WrappedOf,
 };
 use crate::ids::{Accessor, IdentityName, PrincipalName, SecretPath, Stamp, TokenHash};
 use crate::record::{At, Digest};
@@ -25,6 +26,8 @@ pub struct IdentityState {
     wrapped_of: Table<TokenHash, WrappedOf>,
     cert_roles: Table<IdentityName, CertRole>,
     issuers: Table<IdentityName, Issuer>,
+    /// Invariant: each of `issuers`.
+    groups_claims: Table<IdentityName, GroupsClaim>,
     /// Invariant: each of `secret_ids`.
     secret_id_terms: Table<TokenHash, SecretIdTerms>,
     cubbyholes: Cubbyholes,
@@ -54,6 +57,7 @@ impl Default for IdentityState {
             wrapped_of: Table::new(row::WRAPPED_OF),
             cert_roles: Table::new(row::CERT_ROLE),
             issuers: Table::new(row::ISSUER),
+            groups_claims: Table::new(row::GROUPS_CLAIM),
             secret_id_terms: Table::new(row::SECRET_ID_TERMS),
             cubbyholes: Cubbyholes::default(),
             notes: Table::new(row::NOTE),
@@ -83,6 +87,7 @@ pub enum IdentityPiece {
     SecretIdTerms(Arc<SecretIdTerms>),
     Kept(Arc<Kept>),
     Note(Arc<TokenNote>),
+    GroupsClaim(Arc<GroupsClaim>),
 }
 
 impl IdentityState {
@@ -224,6 +229,12 @@ impl IdentityState {
         self.issuers.find(name).map(|issuer| &**issuer)
     }
 
+    /// The claim that lists the groups of this issuer's users, if it has one.
+    #[must_use]
+    pub fn groups_claim(&self, issuer: &IdentityName) -> Option<&str> {
+        self.groups_claims.find(issuer).map(|row| row.claim.as_str())
+    }
+
     /// All issuers, by name.
     pub fn issuers(&self) -> impl Iterator<Item = &Issuer> {
         self.issuers.values().map(|issuer| &**issuer)
@@ -315,9 +326,14 @@ impl IdentityState {
             E::CertRoleDeleted { name } => self.cert_roles.remove(name, digest).map(drop),
             E::IssuerPut { issuer } | E::IssuerUpdated { issuer } => {
                 self.issuers.put(issuer.name.clone(), Issuer { updated: at.stamp, ..Issuer::clone(issuer) }, digest);
+                self.groups_claims.forget(&issuer.name, digest);
                 Ok(())
             }
-            E::IssuerDeleted { name } => self.issuers.remove(name, digest).map(drop),
+            E::GroupsClaimSet { claim } => self.groups_claims.add(claim.issuer.clone(), claim.clone(), digest),
+            E::IssuerDeleted { name } => {
+                self.groups_claims.forget(name, digest);
+                self.issuers.remove(name, digest).map(drop)
+            }
             E::CertificateLoggedIn { .. } | E::JwtLoggedIn { .. } => Ok(()),
             E::MachineGrantsSet { name, after, .. } | E::MachineGrantsUpdated { name, after, .. } => {
                 self.machines.change(name, digest, |machine| machine.grants = Grants::clone(after))
@@ -451,6 +467,7 @@ impl IdentityState {
             .chain(self.secret_id_terms.values().cloned().map(IdentityPiece::SecretIdTerms))
             .chain(self.cubbyholes.all().cloned().map(IdentityPiece::Kept))
             .chain(self.notes.values().cloned().map(IdentityPiece::Note))
+            .chain(self.groups_claims.values().cloned().map(IdentityPiece::GroupsClaim))
     }
 
     /// Takes in one piece of a snapshot.
@@ -475,6 +492,7 @@ impl IdentityState {
             IdentityPiece::SecretIdTerms(terms) => self.secret_id_terms.take(terms.hash, terms),
             IdentityPiece::Kept(kept) => self.cubbyholes.take(kept),
             IdentityPiece::Note(note) => self.notes.take(note.token, note),
+            IdentityPiece::GroupsClaim(row) => self.groups_claims.take(row.issuer.clone(), row),
         }
     }
 
@@ -490,5 +508,6 @@ impl IdentityState {
         self.secret_id_terms.add_rows(digest);
         self.cubbyholes.add_rows(digest);
         self.notes.add_rows(digest);
+        self.groups_claims.add_rows(digest);
     }
 }

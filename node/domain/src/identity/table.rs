@@ -17,6 +17,7 @@ pub(super) mod row {
     pub(in crate::identity) const SECRET_ID_TERMS: u8 = 39;
     pub(in crate::identity) const KEPT: u8 = 40;
     pub(in crate::identity) const NOTE: u8 = 41;
+    pub(in crate::identity) const GROUPS_CLAIM: u8 = 45;
 }
 
 /// One kind of rows. A persistent structure: a clone costs nothing.

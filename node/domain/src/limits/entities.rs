@@ -10,6 +10,10 @@ pub const ENTITY_NAME_BYTES_MAX: usize = 512;
 pub const GROUP_MEMBERS_MAX: usize = 4_096;
 /// Most names in the journal under which one alias logs in: a signed token leads to one for each role.
 pub const ALIAS_PRINCIPALS_MAX: usize = 64;
+/// Most groups that an identity provider can report at one login.
+pub const LOGIN_GROUPS_MAX: usize = 2_048;
+/// Most entities or groups on one page of a list.
+pub const ENTITY_PAGE_MAX: usize = 1_000;
 /// Most entries changed at once.
 pub const ENTITY_CHANGES_MAX: usize = 1_024;
 

@@ -21,6 +21,8 @@ macro_rules! entities {
             GroupDelete = 366 "group.delete" Identities,
             /// Show groups.
             GroupRead = 367 "group.read" Identities,
+            /// Update a user's external groups to those that the identity provider reported. Recorded by the node that handled the login.
+            GroupSync = 620 "group.sync" nothing,
         }
     };
 }

@@ -3,9 +3,19 @@
 use super::State;
 use crate::areas::entities::{Entity, Owned};
 use crate::ids::{PolicyName, PrincipalName};
+use crate::operation::ACL_LEVEL;
+use crate::rejection::Rejection;
 use crate::token::Token;
 
 impl State {
+    /// Refuses `what` while a member runs a release without external groups and the native API for them.
+    ///
+    /// # Errors
+    /// A conflict that names the feature level.
+    pub fn check_groups_level(&self, what: &str) -> Result<(), Rejection> {
+        self.check_feature(ACL_LEVEL, what)
+    }
+
     /// The entity that a token belongs to: that of the login from which it came. A token that was made by another one has no entity, unless its
     /// maker has named an alias for it.
     #[must_use]

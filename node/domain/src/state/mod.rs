@@ -1,5 +1,6 @@
 //! The state: what all records so far amount to. A persistent structure, so that a head, a view and a snapshot are O(1) clones.
 
+mod alias_mounts;
 mod apply;
 mod asking;
 mod break_glass;
@@ -17,6 +18,7 @@ mod vault_settings;
 
 use apply::row;
 
+pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
 pub use pieces::{BadPieces, Piece};
 pub use receipts::{Receipt, Receipts};

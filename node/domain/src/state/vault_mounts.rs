@@ -199,12 +199,12 @@ impl State {
         self.vault_setting(&format!("{BUILT_IN_MOUNTS}{environment}/{engine}")).filter(|_| self.members.level() >= ACL_LEVEL)
     }
 
-    fn vault_setting(&self, path: &str) -> Option<&Settings> {
+    pub(super) fn vault_setting(&self, path: &str) -> Option<&Settings> {
         self.said_at(&EnvironmentName::parse(HOME).ok()?, path)
     }
 
     /// The enabled mounts whose entries are in this folder, by path.
-    fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
+    pub(super) fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
         let (Some(home), Ok(parsed)) = (self.environments.get(HOME), Folder::parse(folder)) else { return Vec::new() };
         let enabled = home.under(&parsed, "").filter(|entry| entry.live().is_some() && !entry.about.custom.contains_key(OFF));
         enabled.map(|entry| (&entry.path.as_str()[folder.len()..], &entry.about.custom)).collect()

@@ -48,7 +48,7 @@ impl TokensService {
         let (caller, message) = self.0.receive(call, Operation::TokenLookupSelf);
         let done = self.0.submit(&caller, &message, Ok(Command::LookupSelf)).await?;
         let token = caller.token_of_answer(&done.view)?;
-        Ok(convert::show_token(token))
+        Ok(with_identity_policies(&done, token))
     }
 
     async fn lookup(&self, call: Call<v1::LookupTokenRequest>) -> Reply<v1::Token> {
@@ -159,5 +159,10 @@ pub async fn make_token(
 fn shown(done: &Done, accessor: Option<Accessor>) -> Reply<v1::Token> {
     let token = accessor.and_then(|accessor| done.view.state.token_by_accessor(&accessor));
     let token = token.ok_or_else(|| Refused::not_found("the token has expired or was revoked in the meantime"))?;
-    Ok(convert::show_token(token))
+    Ok(with_identity_policies(done, token))
+}
+
+fn with_identity_policies(done: &Done, token: &node_domain::token::Token) -> v1::Token {
+    let identity_policies = done.view.state.policies_by_entity(token).iter().map(ToString::to_string).collect();
+    v1::Token { identity_policies, ..convert::show_token(token) }
 }

@@ -286,6 +286,7 @@ pub fn show_token(token: &Token) -> v1::Token {
         environments: token.terms.environments.iter().map(ToString::to_string).collect(),
         parent: token.terms.parent.map_or_else(String::new, |parent| parent.to_string()),
         last_used_at_ms: 0,
+        identity_policies: Vec::new(),
     }
 }
 

@@ -6,6 +6,7 @@ use crate::api::convert;
 use crate::request::Asked;
 use node_domain::areas::audit_streams::{retention_path, snapshot_name_path, stream_path};
 use node_domain::areas::break_glass::{audit_tag, profile_path};
+use node_domain::areas::entities::{ENTITIES_FOLDER, GROUPS_FOLDER};
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
@@ -122,6 +123,14 @@ asked_about! {
     v1::AnnounceMaintenanceRequest: posture::MAINTENANCE_FOLDER, v1::ListMaintenanceRequest: posture::MAINTENANCE_FOLDER,
 }
 
+asked_about! { v1::ListEntitiesRequest: ENTITIES_FOLDER, v1::ListGroupsRequest: GROUPS_FOLDER }
+
+asked_with_subject! {
+    v1::PutEntityRequest: name by entity_path, v1::EntityRequest: name by entity_path, v1::LinkEntityRequest: name by entity_path,
+    v1::UnlinkEntityRequest: name by entity_path, v1::MergeEntitiesRequest: name by entity_path,
+    v1::PutGroupRequest: name by group_path, v1::GroupRequest: name by group_path,
+}
+
 impl Asked for v1::PostureReportRequest {
     fn environment(&self) -> &str {
         &self.environment
@@ -132,6 +141,14 @@ impl Asked for v1::ExpiryStatusRequest {
     fn environment(&self) -> &str {
         &self.environment
     }
+}
+
+fn entity_path(name: &str) -> String {
+    format!("{ENTITIES_FOLDER}{name}")
+}
+
+fn group_path(name: &str) -> String {
+    format!("{GROUPS_FOLDER}{name}")
 }
 
 fn cycle_tag(id: &u64) -> String {

@@ -15,6 +15,7 @@ pub(crate) mod passwords;
 pub(crate) mod token_reviews;
 mod tries;
 mod turns;
+pub mod user_claim;
 
 use crate::outgoing::Outgoing;
 use browsers::Browsers;

@@ -48,6 +48,9 @@ pub(crate) enum Command {
         /// Allow anyone with a token from this issuer for this audience to log in.
         #[arg(long)]
         any_subject: bool,
+        /// The claim that lists the user's groups, for `holdfast group put --alias`. Tokens without it are rejected.
+        #[arg(long, value_name = "CLAIM")]
+        groups_claim: Option<String>,
         #[command(flatten)]
         grants: Box<grants::Given>,
     },
@@ -73,7 +76,7 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         match self {
-            Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, glob, any_subject, grants } => {
+            Command::Put { name, url, audience, jwks_file, jwks_url, bound_claims, glob, any_subject, groups_claim, grants } => {
                 let grants = v1::Grants::from(*grants);
                 if grants.ttl_ms_max > grants.ttl_ms {
                     return Err(Failure::usage(
@@ -94,6 +97,7 @@ impl Command {
                     bound_claims: bound_claims.into_iter().map(|claim| bound(session, claim, glob)).collect(),
                     grants: Some(grants),
                     any_subject,
+                    groups_claim: groups_claim.unwrap_or_default(),
                     ..Default::default()
                 };
                 let put = client.issuers().put(issuer).await.doing(|| format!("write issuer {name}"))?;
@@ -156,6 +160,7 @@ fn document(issuer: &v1::Issuer) -> Value {
         "keys": keys,
         "bound_claims": issuer.bound_claims,
         "any_subject": issuer.any_subject,
+        "groups_claim": issuer.groups_claim,
         "warnings": issuer.warnings,
         "grants": grants::document(issuer.grants.as_ref()),
     })

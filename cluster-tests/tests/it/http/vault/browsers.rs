@@ -10,19 +10,19 @@ use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-struct Issuer {
-    url: String,
+pub(super) struct Issuer {
+    pub(super) url: String,
     /// What it signs with, and the public half of that.
     key: EncodingKey,
     point: Vec<u8>,
     /// The claims in each token that it signs.
-    claims: Mutex<Value>,
+    pub(super) claims: Mutex<Value>,
     /// The last request in which a code was traded.
     traded: Mutex<String>,
 }
 
 impl Issuer {
-    async fn start() -> Arc<Issuer> {
+    pub(super) async fn start() -> Arc<Issuer> {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (url, key) = (format!("http://{}", listener.local_addr().unwrap()), KeyPair::generate().unwrap());
         let (point, key) = (key.public_key_raw().to_vec(), EncodingKey::from_ec_der(&key.serialize_der()));
@@ -63,7 +63,7 @@ impl Issuer {
         }
     }
 
-    fn signed(&self) -> String {
+    pub(super) fn signed(&self) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
         let mut claims = json!({ "iss": self.url, "aud": "holdfast", "exp": now + 300 });
         claims.as_object_mut().unwrap().extend(self.claims.lock().unwrap().as_object().unwrap().clone());
@@ -80,7 +80,7 @@ fn is_whole(asked: &[u8]) -> bool {
 }
 
 /// A part of what is asked at an address, or in a form.
-fn part(text: &str, name: &str) -> String {
+pub(super) fn part(text: &str, name: &str) -> String {
     let found = text.split(['?', '&', '\n']).find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
     found.unwrap_or_else(|| panic!("no {name} in {text}")).to_owned()
 }

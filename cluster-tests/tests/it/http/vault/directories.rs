@@ -56,6 +56,15 @@ async fn people_log_in_with_the_password_that_their_directory_knows() {
     assert!(told.contains("no LDAP groups found"), "{told}");
     root.gets("POST", "auth/corp/users/leo", json!({ "groups": "ops" }), &[]).await;
     assert_eq!(login("leo").await["policies"], json!(["default", "ops"]));
+    // Both the directory's groups and those of the mount match group aliases.
+    let mount = root.gets("GET", "sys/auth", nothing.clone(), &[]).await["corp/"]["accessor"].clone();
+    let group = root.gets("POST", "identity/group", json!({ "type": "external", "policies": "ops" }), &[]).await;
+    let alias = json!({ "name": "ops", "mount_accessor": mount, "canonical_id": group["data"]["id"] });
+    root.gets("POST", "identity/group-alias", alias, &[]).await;
+    for name in ["ana", "leo"] {
+        assert_eq!(login(name).await["identity_policies"], json!(["ops"]), "{name}");
+    }
+    root.gets("DELETE", &format!("identity/group/id/{}", group["data"]["id"].as_str().unwrap()), nothing.clone(), &[]).await;
     root.gets("DELETE", "auth/corp/groups/ops", nothing.clone(), &[]).await;
     for name in ["ana", "leo"] {
         assert_eq!(login(name).await["policies"], json!(["default"]), "{name}");

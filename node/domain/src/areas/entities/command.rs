@@ -1,8 +1,9 @@
 //! What is asked of entities, and what happens to them.
 
-use super::entry::{EntityId, Entry};
+use super::entry::{About, EntityId, Entry};
+use super::named::NamedCommand;
 use crate::areas::{Described, Recorded};
-use crate::ids::PrincipalName;
+use crate::ids::{Accessor, PrincipalName};
 use crate::operation::Operation;
 use crate::record::What;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,8 @@ pub enum EntitiesCommand {
     Change { operation: Operation, subject: String, changes: Vec<Change> },
     /// A look at one entry, or at all where there is none. Everybody may look at his own.
     Look { operation: Operation, subject: String, entry: Option<EntityId> },
+    /// A request of the native API.
+    Named(Box<NamedCommand>),
 }
 
 /// One change.
@@ -31,6 +34,22 @@ pub enum Change {
 #[allow(missing_docs)]
 pub enum EntitiesUpkeep {
     Meet(Meeting),
+    SyncGroups(GroupSync),
+}
+
+/// What an identity provider reported at a login.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupSync {
+    /// Who has logged in.
+    pub principal: PrincipalName,
+    /// The token of that login.
+    pub token: Accessor,
+    /// The user's name at the mount of the role, if it has one.
+    pub alias_name: Option<String>,
+    /// The names of the user's groups. `None` if the issuer has no groups claim.
+    pub groups: Option<Vec<String>>,
+    /// Ids for a new entity and its alias.
+    pub ids: [EntityId; 2],
 }
 
 /// Somebody has logged in under a name by which no entity is known yet, or another one.
@@ -55,15 +74,21 @@ pub enum EntitiesEvent {
 
 impl Described for EntitiesCommand {
     fn describe(&self) -> (Operation, String, String) {
-        let (EntitiesCommand::Change { operation, subject, .. } | EntitiesCommand::Look { operation, subject, .. }) = self;
-        (*operation, String::new(), subject.clone())
+        match self {
+            EntitiesCommand::Change { operation, subject, .. } | EntitiesCommand::Look { operation, subject, .. } => {
+                (*operation, String::new(), subject.clone())
+            }
+            EntitiesCommand::Named(command) => (command.operation(), String::new(), command.subject()),
+        }
     }
 }
 
 impl Described for EntitiesUpkeep {
     fn describe(&self) -> (Operation, String, String) {
-        let EntitiesUpkeep::Meet(meeting) = self;
-        (Operation::EntityMet, String::new(), meeting.principal.to_string())
+        match self {
+            EntitiesUpkeep::Meet(meeting) => (Operation::EntityMet, String::new(), meeting.principal.to_string()),
+            EntitiesUpkeep::SyncGroups(sync) => (Operation::GroupSync, String::new(), sync.principal.to_string()),
+        }
     }
 }
 
@@ -95,6 +120,19 @@ impl Recorded for EntitiesEvent {
 }
 
 impl Change {
+    /// Writes the next version of an entry.
+    #[must_use]
+    pub fn update(entry: &Entry, about: About) -> Change {
+        Change::Put(Arc::new(entry.next(about)))
+    }
+
+    pub(crate) fn id(&self) -> EntityId {
+        match self {
+            Change::Put(entry) => entry.id,
+            Change::Drop(id) => *id,
+        }
+    }
+
     pub(crate) fn varying_bytes(&self) -> usize {
         match self {
             Change::Put(entry) => entry.varying_bytes(),

@@ -74,7 +74,7 @@ pub struct Alias {
     pub of: EntityId,
     /// Whether that is a group.
     pub is_of_group: bool,
-    /// The accessor of the mount: its type, `_`, and more.
+    /// The accessor of the mount: its type, `_`, and more. The alias of a group may name an issuer instead: `issuer/NAME`.
     pub mount: String,
     /// The name there.
     pub name: String,
@@ -84,6 +84,14 @@ pub struct Alias {
     pub merged_from: Vec<EntityId>,
     /// Who logs in under that name, as the journal calls him: nobody, before somebody has.
     pub principals: Vec<PrincipalName>,
+}
+
+impl Alias {
+    /// An alias under which nobody has logged in yet.
+    #[must_use]
+    pub fn new(of: EntityId, is_of_group: bool, mount: String, name: String) -> Alias {
+        Alias { of, is_of_group, mount, name, metadata: Metadata::new(), merged_from: Vec::new(), principals: Vec::new() }
+    }
 }
 
 /// A key that belongs to one entry at most.

@@ -73,6 +73,30 @@ impl Entities {
         self.at(&Key::name(is_group, name))
     }
 
+    /// The entities or groups whose names begin with `prefix` and come after `after`, sorted by their names in lower case.
+    pub fn by_name<'a>(&'a self, is_group: bool, prefix: &str, after: &str) -> impl Iterator<Item = &'a Arc<Entry>> + use<'a> {
+        let (prefix, after) = (prefix.to_lowercase(), Key::name(is_group, after));
+        let from = Key::name(is_group, &prefix).max(after.clone());
+        let has_prefix = move |key: &Key| match key {
+            Key::Entity(name) => !is_group && name.starts_with(&prefix),
+            Key::Group(name) => is_group && name.starts_with(&prefix),
+            Key::Login { .. } | Key::Principal(_) => false,
+        };
+        let found = self.keys.range(from..).take_while(move |(key, _)| has_prefix(key));
+        found.filter(move |(key, _)| **key != after).filter_map(|(_, id)| self.entry(*id))
+    }
+
+    /// Whether any group has an alias.
+    #[must_use]
+    pub fn has_group_aliases(&self) -> bool {
+        matches!(self.keys.get_next(&Key::login(true, "", "")), Some((Key::Login { .. }, _)))
+    }
+
+    /// Whether a group has an alias at this mount or issuer.
+    pub(crate) fn has_group_aliases_at(&self, provider: &str) -> bool {
+        matches!(self.keys.get_next(&Key::login(true, provider, "")), Some((Key::Login { mount, .. }, _)) if mount == provider)
+    }
+
     /// The alias of this name at a mount.
     #[must_use]
     pub fn login(&self, is_of_group: bool, mount: &str, name: &str) -> Option<Owned<'_, Alias>> {

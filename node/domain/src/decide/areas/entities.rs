@@ -3,13 +3,15 @@
 //! Rules name an entity as `entity/ana` and a group as `group/ops`; whoever changes a name to log in under changes its entity or group.
 //! Nobody gives more than he has: what an entity gains by a change, its own policies and those of its groups, is given as a token is.
 
+mod external_groups;
 mod issuers;
 mod logins;
+mod named;
 
-pub(super) use logins::upkeep;
-
-use crate::areas::AreaEvent;
-use crate::areas::entities::{About, Change, Entities, EntitiesCommand, EntitiesEvent, EntityId, Entry};
+use crate::areas::entities::{
+    About, Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, EntityId, Entry,
+};
+use crate::areas::{AreaEvent, Described as _};
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::identity::IdentityState;
@@ -23,32 +25,39 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-/// How rules name all entities.
-const ALL: &str = "entity/";
-
 pub(super) fn decide(desk: &Desk<'_>, command: &EntitiesCommand) -> Decided {
-    let (EntitiesCommand::Change { operation, subject, .. } | EntitiesCommand::Look { operation, subject, .. }) = command;
+    let (operation, _, subject) = command.describe();
     if operation.level() != ENTITIES_LEVEL || operation.capability() != Some(Capability::Identities) {
         return Err(Rejection::invalid("this operation does not apply to entities"));
     }
     if subject.len() > limits::ENTITY_NAME_BYTES_MAX + "entity/".len() {
         return Err(too_long());
     }
-    desk.state.check_level(*operation)?;
+    desk.state.check_level(operation)?;
     match command {
-        EntitiesCommand::Change { changes, .. } => change(desk, *operation, subject, changes),
-        EntitiesCommand::Look { entry, .. } => {
-            let own = desk.state.entity_of(desk.token).map(|(own, _)| own.id);
-            // Rules and the journal know an entity by its name, also if the caller gave an id, an alias, or the name in another case.
-            let known = &desk.state.areas.entities;
-            let named = entry.and_then(|id| known.entry(id)).map(|entry| subject_of(known, &[], entry));
-            let subject = named.unwrap_or_else(|| subject.clone());
-            if own.is_none() || own != *entry {
-                desk.permit_system(Capability::Identities, &subject)?;
-            }
-            Ok((vec![Event::Observed { operation: *operation, environment: None, subject }], Answer::Done))
-        }
+        EntitiesCommand::Change { changes, .. } => change(desk, operation, &subject, changes),
+        EntitiesCommand::Look { entry, .. } => look(desk, operation, &subject, *entry),
+        EntitiesCommand::Named(command) => named::decide(desk, command),
     }
+}
+
+pub(super) fn upkeep(state: &State, context: &Context, upkeep: &EntitiesUpkeep) -> Decided {
+    match upkeep {
+        EntitiesUpkeep::Meet(meeting) => logins::upkeep(state, context, meeting),
+        EntitiesUpkeep::SyncGroups(sync) => external_groups::upkeep(state, context, sync),
+    }
+}
+
+fn look(desk: &Desk<'_>, operation: Operation, subject: &str, entry: Option<EntityId>) -> Decided {
+    let own = desk.state.entity_of(desk.token).map(|(own, _)| own.id);
+    // Rules and the journal know an entity by its name, also if the caller gave an id, an alias, or the name in another case.
+    let known = &desk.state.areas.entities;
+    let named = entry.and_then(|id| known.entry(id)).map(|entry| subject_of(known, &[], entry));
+    let subject = named.unwrap_or_else(|| subject.to_owned());
+    if own.is_none() || own != entry {
+        desk.permit_system(Capability::Identities, &subject)?;
+    }
+    Ok((vec![Event::Observed { operation, environment: None, subject }], Answer::Done))
 }
 
 fn done(operation: Operation, subject: &str, changes: Vec<Change>) -> Decided {
@@ -76,11 +85,14 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
         }
     }
     let after = changed(before, changes, desk.context)?;
+    let emptied = external_groups::remove_stale_members(before, &after, changes);
+    let after = changed(&after, &emptied, desk.context)?;
+    let changes = &[changes, &emptied].concat();
     let mut given = BTreeSet::new();
     for change in changes {
         match change {
             Change::Put(entry) if after.entry(entry.id).is_some() => {
-                check_needed(&after, entry)?;
+                check_needed(desk.state, &after, entry)?;
                 given.extend(gained(before, &after, entry));
             }
             Change::Put(_) => {}
@@ -95,7 +107,7 @@ fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Chang
         desk.check_grants(&given.into_iter().collect::<Vec<_>>(), &[])?;
     }
     desk.check_taking(&lost(desk.state, &after, changes))?;
-    done(operation, subject, changes.to_vec())
+    done(operation, subject, changes.clone())
 }
 
 /// An entity or a group can be disabled, or denied something. So whoever brings somebody under one needs the right over him, too: over each new
@@ -178,13 +190,16 @@ fn moved(path: &str, found: &str, expected: &str) -> Rejection {
     Rejection::Conflict { path: path.to_owned(), found: found.to_owned(), expected: expected.to_owned() }
 }
 
+fn is_name(text: &str) -> bool {
+    (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&text.len()) && !holds_token(text)
+}
+
 fn too_long() -> Rejection {
     Rejection::invalid(format!("a name must have 1 to {} bytes and must not contain a token", limits::ENTITY_NAME_BYTES_MAX))
 }
 
 /// What can be said of an entry by itself, and of its place among the others.
 fn check_entry(known: &Entities, entry: &Entry) -> Result<(), Rejection> {
-    let is_name = |text: &str| (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&text.len()) && !holds_token(text);
     if !is_name(entry.name()) || entry.alias().is_some_and(|alias| !is_name(&alias.mount)) {
         return Err(too_long());
     }
@@ -217,13 +232,15 @@ fn check_entry(known: &Entities, entry: &Entry) -> Result<(), Rejection> {
 }
 
 /// That what an entry names is there, and may be named by it.
-fn check_needed(after: &Entities, entry: &Entry) -> Result<(), Rejection> {
+fn check_needed(state: &State, after: &Entities, entry: &Entry) -> Result<(), Rejection> {
     match &entry.about {
         About::Entity(_) => Ok(()),
         About::Group(group) => {
-            if group.is_external && !(group.policies.is_empty() && entry.needed().is_empty()) {
-                let why = "external groups have no members in Holdfast, so their policies would apply to nobody";
-                return Err(Rejection::invalid(why));
+            if group.is_external && !group.groups.is_empty() {
+                return Err(Rejection::invalid("an external group cannot have subgroups"));
+            }
+            if group.is_external && !(group.policies.is_empty() && group.entities.is_empty()) {
+                state.check_groups_level("an external group with policies")?;
             }
             if group.entities.iter().any(|id| after.entity(*id).is_none())
                 || group.groups.iter().any(|id| after.group(*id).is_none())
@@ -270,10 +287,7 @@ fn gained(before: &Entities, after: &Entities, entry: &Entry) -> BTreeSet<Policy
 /// The policies that somebody has before these changes, and has not after all of them.
 fn lost(state: &State, after: &Entities, changes: &[Change]) -> BTreeSet<PolicyName> {
     let before = &state.areas.entities;
-    let touched = changes.iter().map(|change| match change {
-        Change::Put(entry) => entry.id,
-        Change::Drop(id) => *id,
-    });
+    let touched = changes.iter().map(Change::id);
     let has = |known: &Entities, who: &PrincipalName| {
         known.of_principal(who).map(|(entry, _)| known.policies_of(entry.id)).unwrap_or_default()
     };

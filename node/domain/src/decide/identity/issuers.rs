@@ -3,10 +3,12 @@
 use super::done;
 use super::login::{Failed, NotYet, Passed};
 use crate::decide::{Context, Decided, Desk};
-use crate::identity::{FailedBy, Grants, IdentityEvent, Issuer, IssuerKeys, JwtLogin, jwt_principal};
+use crate::event::Event;
+use crate::identity::{FailedBy, Grants, GroupsClaim, IdentityEvent, Issuer, IssuerKeys, JwtLogin, jwt_principal};
 use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
 use crate::policy::Capability;
+use crate::quoting::holds_token;
 use crate::rejection::Rejection;
 use crate::state::{AuthMount, State};
 use crate::token::{Login, is_within};
@@ -79,6 +81,18 @@ impl Desk<'_> {
         }
         let version = self.seq(0).0;
         done(IdentityEvent::IssuerPut { issuer: Box::new(Issuer { version, updated: self.context.stamp, ..issuer }) })
+    }
+
+    pub(super) fn put_issuer_with_groups(&self, issuer: Issuer, claim: String) -> Decided {
+        let claim = GroupsClaim { issuer: issuer.name.clone(), claim };
+        let (mut events, answer) = self.put_issuer(issuer)?;
+        self.state.check_groups_level("a groups claim")?;
+        if !(1..=limits::TEXT_BYTES_MAX).contains(&claim.claim.len()) || holds_token(&claim.claim) {
+            let most = limits::TEXT_BYTES_MAX;
+            return Err(Rejection::invalid(format!("a groups claim must have 1 to {most} bytes and must not contain a token")));
+        }
+        events.push(Event::Identity(IdentityEvent::GroupsClaimSet { claim }));
+        Ok((events, answer))
     }
 
     pub(super) fn delete_issuer(&self, name: IdentityName) -> Decided {

@@ -65,6 +65,7 @@ impl Desk<'_> {
             C::ListCertRoles => self.look_at_identities(Operation::CertRoleList),
             C::DeleteCertRole { name } => self.delete_cert_role(name),
             C::PutIssuer(issuer) => self.put_issuer(*issuer),
+            C::PutIssuerWithGroups { issuer, groups_claim } => self.put_issuer_with_groups(*issuer, groups_claim),
             C::ListIssuers => self.look_at_identities(Operation::IssuerList),
             C::DeleteIssuer { name } => self.delete_issuer(name),
             C::SetUserGrants { name, grants } => self.set_user_grants(name, grants),

@@ -1,12 +1,14 @@
 //! `identity/entity-alias/` and `identity/group-alias/`: the names by which ways to log in know entities and groups.
 
-use super::book::{Book, Planned, id_of, new_id, shown};
+use super::book::{Book, Planned, new_id, shown};
+use super::scope::Scope;
 use super::show::{self, Mounts};
-use super::{entities, groups};
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::{principals_of, warning_for_alias};
 use crate::vault::call::Verb;
-use node_domain::areas::entities::{About, Alias, Change, Entities, Entity, EntityId, Entry, Group, Owned};
+use node_domain::areas::entities::{
+    About, Alias, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry, GROUPS_FOLDER, Group, Owned,
+};
 use node_domain::ids::PrincipalName;
 use node_domain::limits::ALIAS_PRINCIPALS_MAX;
 use node_domain::operation::Operation;
@@ -20,14 +22,14 @@ pub(super) async fn answer(book: &Book<'_>, rest: &[&str], is_of_group: bool) ->
         (["id", id], Verb::Write) => write(book, id, is_of_group).await,
         (["id"], Verb::List) => {
             let is_meant = |entry: &Entry| entry.alias().is_some_and(|alias| alias.is_of_group == is_of_group);
-            show::list(book, reading(is_of_group), all(is_of_group), is_meant, false).await
+            show::list(book, reading(is_of_group), &book.all(is_of_group), is_meant, false).await
         }
         (["id", id], Verb::Read) => {
-            let whose = |known: &Entities| find(known, id, is_of_group).map(|(_, alias)| alias.of);
-            let view = book.look(reading(is_of_group), all(is_of_group), whose).await?;
-            let found = find(&view.state.areas().entities, id, is_of_group);
+            let whose = |known: &Entities| find(known, &book.scope, id, is_of_group).map(|(_, alias)| alias.of);
+            let view = book.look(reading(is_of_group), &book.all(is_of_group), whose).await?;
+            let found = find(&view.state.areas().entities, &book.scope, id, is_of_group);
             let (entry, alias) = found.ok_or_else(Refusal::missing)?;
-            Ok(Answer::data(show::by_itself(show::alias(&Mounts::of(book.vault), entry, alias))))
+            Ok(Answer::data(show::by_itself(show::alias(&Mounts::of(book), entry, alias))))
         }
         (["id", id], Verb::Delete) => delete(book, id, is_of_group).await,
         (["id", ..] | [], _) => Err(Refusal::unsupported_operation()),
@@ -43,27 +45,30 @@ fn writing(is_of_group: bool) -> Operation {
     if is_of_group { Operation::GroupPut } else { Operation::EntityPut }
 }
 
-fn all(is_of_group: bool) -> &'static str {
-    if is_of_group { groups::ALL } else { entities::ALL }
+/// How rules name the entity or group that has an alias.
+fn subject(known: &Entities, is_of_group: bool, owner: EntityId) -> Option<String> {
+    Some(format!("{}{}", if is_of_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, known.entry(owner)?.name()))
 }
 
-fn find<'a>(known: &'a Entities, id: &str, is_of_group: bool) -> Option<Owned<'a, Alias>> {
-    known.alias(id_of(id)?).filter(|(_, alias)| alias.is_of_group == is_of_group)
+fn find<'a>(known: &'a Entities, scope: &Scope, id: &str, is_of_group: bool) -> Option<Owned<'a, Alias>> {
+    known.alias(scope.entry(known, id)?.id).filter(|(_, alias)| alias.is_of_group == is_of_group)
 }
 
 async fn delete(book: &Book<'_>, id: &str, is_of_group: bool) -> Result<Answer, Refusal> {
     let plan = |known: &Entities| {
-        let Some((entry, alias)) = find(known, id, is_of_group) else { return Ok(Planned::nothing()) };
-        let subject = format!("{}{}", all(is_of_group), known.entry(alias.of).map_or("", |owner| owner.name()));
+        let Some((entry, alias)) = find(known, &book.scope, id, is_of_group) else { return Ok(Planned::nothing()) };
+        let subject = subject(known, is_of_group, alias.of).unwrap_or_default();
         Ok(Planned { subject, changes: vec![Change::Drop(entry.id)], answer: Answer::Nothing })
     };
-    book.change(writing(is_of_group), all(is_of_group), plan).await
+    book.change(writing(is_of_group), &book.all(is_of_group), plan).await
 }
 
 /// What a client says of an alias.
 struct Wish {
     id: String,
     is_of_group: bool,
+    /// How rules name an owner that is yet to be created.
+    all: String,
     /// The id of the entity or group that gets it.
     owner: Option<String>,
     mount: Option<String>,
@@ -78,19 +83,20 @@ async fn write(book: &Book<'_>, id: &str, is_of_group: bool) -> Result<Answer, R
     let wish = Wish {
         id: id.to_owned(),
         is_of_group,
+        all: book.all(is_of_group),
         owner: text("canonical_id")?.or(text("entity_id")?),
         mount: text("mount_accessor")?,
         name: text("name")?,
         metadata: book.pairs("custom_metadata")?,
         new: [new_id(), new_id()],
     };
-    let mounts = Mounts::of(book.vault);
+    let mounts = Mounts::of(book);
     let principals = |mount: &str, name: &str| match mounts.find(mount) {
         Some((kind, path)) if !is_of_group => principals_of(book.vault, kind, path, name),
         _ => Vec::new(),
     };
     let plan = |known: &Entities| written(known, &wish, &mounts, &principals);
-    let mut answer = book.change(writing(is_of_group), all(is_of_group), plan).await?;
+    let mut answer = book.change(writing(is_of_group), &book.all(is_of_group), plan).await?;
     let mount = wish.mount.as_deref().filter(|_| !is_of_group).and_then(|mount| mounts.find(mount));
     if let (Answer::Enveloped(envelope), Some((kind, path))) = (&mut answer, mount) {
         envelope.warnings.extend(warning_for_alias(book.vault, kind, path));
@@ -106,7 +112,7 @@ fn written(
 ) -> Result<Planned, Refusal> {
     let before = match wish.id.as_str() {
         "" => None,
-        id => Some(find(known, id, wish.is_of_group).ok_or_else(|| Refusal::bad("invalid alias ID provided"))?),
+        id => Some(find(known, &mounts.scope, id, wish.is_of_group).ok_or_else(|| Refusal::bad("invalid alias ID provided"))?),
     };
     let mount = wish.mount.clone().or(before.map(|(_, alias)| alias.mount.clone()));
     let name = wish.name.clone().or(before.map(|(_, alias)| alias.name.clone()));
@@ -122,9 +128,13 @@ fn written(
     {
         return Err(Refusal::bad("alias with combination of mount accessor and name already exists"));
     }
+    // An alias at a mount of the namespace may be one that the cluster's administrator gave to an entity or group outside it.
+    if same.is_some_and(|(entry, _)| !mounts.scope.has(known, entry)) {
+        return Err(Refusal::bad("alias with combination of mount accessor and name already exists outside this namespace"));
+    }
     let before = before.or(same);
     let mut changes = Vec::new();
-    let of = owner(known, wish, before, &mut changes)?;
+    let of = owner(known, &mounts.scope, wish, before, &mut changes)?;
     let after = Alias {
         of,
         is_of_group: wish.is_of_group,
@@ -147,7 +157,7 @@ fn written(
         }
     }
     let id = before.map_or(wish.new[0], |(entry, _)| entry.id);
-    let subject = format!("{}{}", all(wish.is_of_group), known.entry(of).map_or("", |owner| owner.name()));
+    let subject = subject(known, wish.is_of_group, of).unwrap_or_else(|| wish.all.clone());
     let entry =
         before.map_or_else(|| Entry::new(id, About::Alias(after.clone())), |(entry, _)| entry.next(About::Alias(after.clone())));
     changes.push(Change::Put(Arc::new(entry)));
@@ -157,12 +167,13 @@ fn written(
 /// Whose the alias is: whom the client names, whose it was, or somebody new.
 fn owner(
     known: &Entities,
+    scope: &Scope,
     wish: &Wish,
     before: Option<Owned<'_, Alias>>,
     changes: &mut Vec<Change>,
 ) -> Result<EntityId, Refusal> {
     if let Some(owner) = &wish.owner {
-        let id = id_of(owner);
+        let id = scope.entry(known, owner).map(|entry| entry.id);
         if !wish.is_of_group {
             return id.filter(|id| known.entity(*id).is_some()).ok_or_else(|| Refusal::bad("invalid canonical ID"));
         }
@@ -176,8 +187,8 @@ fn owner(
     let id = wish.new[1];
     let digits = shown(id);
     let about = match wish.is_of_group {
-        true => About::Group(Group { name: format!("group_{digits}"), is_external: true, ..Group::default() }),
-        false => About::Entity(Entity { name: format!("entity_{digits}"), ..Entity::default() }),
+        true => About::Group(Group { name: scope.stored(&format!("group_{digits}")), is_external: true, ..Group::default() }),
+        false => About::Entity(Entity { name: scope.stored(&format!("entity_{digits}")), ..Entity::default() }),
     };
     changes.push(Change::Put(Arc::new(Entry::new(id, about))));
     Ok(id)

@@ -1,6 +1,7 @@
 //! How requests reach the entries: what they change is planned on the entries as this node knows them, and planned again where others changed
 //! these meanwhile.
 
+use super::scope::Scope;
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
@@ -8,7 +9,7 @@ use axum::http::StatusCode;
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
-use node_domain::areas::entities::{Change, Entities, EntitiesCommand, EntityId};
+use node_domain::areas::entities::{Change, ENTITIES_FOLDER, Entities, EntitiesCommand, EntityId, GROUPS_FOLDER};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
@@ -25,6 +26,7 @@ const TRIES: usize = 4;
 pub(super) struct Book<'a> {
     pub(super) vault: &'a Vault,
     pub(super) call: &'a Call,
+    pub(super) scope: Scope,
 }
 
 /// What a request is to change, and what it is answered with then.
@@ -56,6 +58,16 @@ pub(super) fn new_id() -> EntityId {
 }
 
 impl Book<'_> {
+    /// How rules name all entities or groups of the namespace, and one whose name is not known.
+    pub(super) fn all(&self, is_group: bool) -> String {
+        self.subject(is_group, "")
+    }
+
+    /// How rules name the entity or group that has this name in the namespace.
+    pub(super) fn subject(&self, is_group: bool, name: &str) -> String {
+        format!("{}{}", if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER }, self.scope.stored(name))
+    }
+
     /// Has a change decided that `plan` makes of the entries as they are. `about` is the name that the client says, where he says one.
     pub(super) async fn change(
         &self,
@@ -120,7 +132,8 @@ impl Book<'_> {
         let Some(named) = self.call.texts("policies")? else { return Ok(None) };
         let mut policies = Vec::new();
         for name in named {
-            let name = PolicyName::parse(&self.vault.spelt(&name)).map_err(|bad| Refusal::bad(bad.to_string()).recorded())?;
+            let name = PolicyName::parse(&self.vault.spelt(&self.scope.stored_policy(&name)))
+                .map_err(|bad| Refusal::bad(bad.to_string()).recorded())?;
             if !policies.contains(&name) {
                 self.vault.await_policy(self.call, name.as_str()).await?;
                 policies.push(name);

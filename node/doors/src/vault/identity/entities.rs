@@ -1,21 +1,20 @@
 //! `identity/entity/`.
 
-use super::book::{Book, Planned, id_of, new_id, shown};
+use super::book::{Book, Planned, new_id, shown};
+use super::scope::Scope;
 use super::show::{self, Mounts};
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Verb;
-use node_domain::areas::entities::{About, Change, Entities, Entity, EntityId, Entry, Group};
+use node_domain::areas::entities::{About, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, Entry};
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How rules name all entities, and one whose name is not known.
-pub(super) const ALL: &str = "entity/";
-
+/// How rules name the entity that is stored under this name.
 pub(super) fn subject(name: &str) -> String {
-    format!("{ALL}{name}")
+    format!("{ENTITIES_FOLDER}{name}")
 }
 
 /// Which entity a client names.
@@ -25,10 +24,10 @@ enum Named<'a> {
 }
 
 impl Named<'_> {
-    fn find<'a>(&self, known: &'a Entities) -> Option<&'a Arc<Entry>> {
+    fn find<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<&'a Arc<Entry>> {
         match self {
-            Named::Id(text) => Some(known.entity(id_of(text)?)?.0),
-            Named::Name(name) => known.named(false, name),
+            Named::Id(text) => scope.by_id(known, false, text),
+            Named::Name(name) => scope.by_name(known, false, name),
         }
     }
 }
@@ -42,7 +41,7 @@ pub(super) async fn answer(book: &Book<'_>, rest: &[&str]) -> Result<Answer, Ref
         (["id", id], Verb::Write) => write(book, id, book.call.text("name")?).await,
         (["name", name], Verb::Write) => write(book, "", Some((*name).to_owned())).await,
         ([by @ ("id" | "name")], Verb::List) => {
-            show::list(book, Operation::EntityRead, ALL, |entry| entry.entity().is_some(), *by == "name").await
+            show::list(book, Operation::EntityRead, &book.all(false), |entry| entry.entity().is_some(), *by == "name").await
         }
         (["id", id], Verb::Read) => read(book, &Named::Id(id)).await,
         (["name", name], Verb::Read) => read(book, &Named::Name(name)).await,
@@ -76,20 +75,22 @@ impl Wish {
 async fn write(book: &Book<'_>, id: &str, name: Option<String>) -> Result<Answer, Refusal> {
     let name = name.filter(|name| !name.is_empty());
     let (disabled, metadata) = (book.call.flag("disabled")?, book.pairs("metadata")?);
-    let about = subject(name.as_deref().unwrap_or_default());
+    let about = book.subject(false, name.as_deref().unwrap_or_default());
+    let name = name.map(|name| book.scope.stored(&name));
     let wish = Wish { name, policies: book.policies().await?, disabled, metadata };
     let new = new_id();
-    book.change(Operation::EntityPut, &about, |known| written(known, id, &wish, new)).await
+    book.change(Operation::EntityPut, &about, |known| written(known, &book.scope, id, &wish, new)).await
 }
 
-fn written(known: &Entities, id: &str, wish: &Wish, new: EntityId) -> Result<Planned, Refusal> {
+fn written(known: &Entities, scope: &Scope, id: &str, wish: &Wish, new: EntityId) -> Result<Planned, Refusal> {
     let by_id = match id {
         "" => None,
-        id => Some(Named::Id(id).find(known).ok_or_else(|| Refusal::bad("entity not found from id"))?),
+        id => Some(scope.by_id(known, false, id).ok_or_else(|| Refusal::bad("entity not found from id"))?),
     };
     let by_name = wish.name.as_deref().and_then(|name| known.named(false, name));
     let entry = match (by_id, by_name) {
         (Some(one), Some(other)) if one.id != other.id => return Err(Refusal::bad("entity name is already in use")),
+        (None, Some(other)) if !scope.has(known, other) => return Err(Refusal::bad("entity name is already in use")),
         (one, other) => one.or(other),
     };
     if let Some(entry) = entry {
@@ -100,36 +101,36 @@ fn written(known: &Entities, id: &str, wish: &Wish, new: EntityId) -> Result<Pla
     }
     let mut entity = wish.over(Entity::default());
     if entity.name.is_empty() {
-        entity.name = format!("entity_{}", shown(new));
+        entity.name = scope.stored(&format!("entity_{}", shown(new)));
     }
-    let answer = Answer::data(json!({ "id": shown(new), "name": entity.name, "aliases": null }));
+    let answer = Answer::data(json!({ "id": shown(new), "name": scope.local(&entity.name), "aliases": null }));
     let subject = subject(&entity.name);
     Ok(Planned { subject, changes: vec![Change::Put(Arc::new(Entry::new(new, About::Entity(entity))))], answer })
 }
 
 async fn read(book: &Book<'_>, named: &Named<'_>) -> Result<Answer, Refusal> {
     let about = match named {
-        Named::Name(name) => subject(name),
-        Named::Id(_) => ALL.to_owned(),
+        Named::Name(name) => book.subject(false, name),
+        Named::Id(_) => book.all(false),
     };
-    let view = book.look(Operation::EntityRead, &about, |known| named.find(known).map(|entry| entry.id)).await?;
+    let view = book.look(Operation::EntityRead, &about, |known| named.find(known, &book.scope).map(|entry| entry.id)).await?;
     let known = &view.state.areas().entities;
-    let entry = named.find(known).ok_or_else(Refusal::missing)?;
+    let entry = named.find(known, &book.scope).ok_or_else(Refusal::missing)?;
     let entity = entry.entity().ok_or_else(Refusal::missing)?;
-    Ok(Answer::data(show::entity(known, &Mounts::of(book.vault), entry, entity)))
+    Ok(Answer::data(show::entity(known, &Mounts::of(book), entry, entity)))
 }
 
 async fn delete(book: &Book<'_>, named: &[Named<'_>]) -> Result<Answer, Refusal> {
     let about = match named {
-        [Named::Name(name)] => subject(name),
-        _ => ALL.to_owned(),
+        [Named::Name(name)] => book.subject(false, name),
+        _ => book.all(false),
     };
     let plan = |known: &Entities| {
-        let gone: Vec<&Arc<Entry>> = named.iter().filter_map(|named| named.find(known)).collect();
+        let gone: Vec<&Arc<Entry>> = named.iter().filter_map(|named| named.find(known, &book.scope)).collect();
         let Some(first) = gone.first() else { return Ok(Planned::nothing()) };
-        let subject = if gone.len() == 1 { subject(first.name()) } else { ALL.to_owned() };
+        let subject = if gone.len() == 1 { subject(first.name()) } else { book.all(false) };
         let ids: Vec<EntityId> = gone.iter().map(|entry| entry.id).collect();
-        Ok(Planned { subject, changes: without(known, &ids), answer: Answer::Nothing })
+        Ok(Planned { subject, changes: known.plan_entity_deletion(&ids), answer: Answer::Nothing })
     };
     book.change(Operation::EntityDelete, &about, plan).await
 }
@@ -140,25 +141,6 @@ pub(super) async fn delete_all(book: &Book<'_>) -> Result<Answer, Refusal> {
     ids.sort();
     ids.dedup();
     delete(book, &ids.iter().map(|id| Named::Id(id)).collect::<Vec<_>>()).await
-}
-
-/// Takes entities away, with their aliases, and out of all groups.
-fn without(known: &Entities, gone: &[EntityId]) -> Vec<Change> {
-    let mut changes = in_groups(known, gone, None);
-    let aliases = gone.iter().flat_map(|id| known.aliases_of(*id)).map(|(alias, _)| alias.id);
-    changes.extend(aliases.chain(gone.iter().copied()).map(Change::Drop));
-    changes
-}
-
-/// The groups that have these entities as members, with another one instead, or none.
-pub(super) fn in_groups(known: &Entities, gone: &[EntityId], instead: Option<EntityId>) -> Vec<Change> {
-    let groups = gone.iter().flat_map(|id| known.groups_of(*id)).map(|(entry, group)| (entry.id, (entry, group)));
-    let left = |(entry, group): (&Arc<Entry>, &Group)| {
-        let mut entities: Vec<EntityId> = group.entities.iter().copied().filter(|id| !gone.contains(id)).collect();
-        entities.extend(instead.filter(|id| !entities.contains(id)));
-        Change::Put(Arc::new(entry.next(About::Group(Group { entities, ..group.clone() }))))
-    };
-    groups.collect::<BTreeMap<_, _>>().into_values().map(left).collect()
 }
 
 #[cfg(test)]
@@ -173,13 +155,13 @@ mod tests {
     fn a_name_that_is_known_changes_that_entity_and_an_unknown_id_none() {
         let known = Entities::default();
         let id = new_id();
-        let made = written(&known, "", &named("ana"), id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
+        let made = written(&known, &Scope::default(), "", &named("ana"), id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
         let Change::Put(entry) = &made.changes[0] else { panic!("it is put") };
         assert_eq!((made.subject.as_str(), entry.id, entry.version), ("entity/ana", id, 1));
-        let refused = written(&known, &shown(id), &named("ana"), new_id()).err().unwrap();
+        let refused = written(&known, &Scope::default(), &shown(id), &named("ana"), new_id()).err().unwrap();
         assert_eq!(refused.errors, ["entity not found from id"]);
         let nameless = Wish { name: None, ..named("") };
-        let made = written(&known, "", &nameless, id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
+        let made = written(&known, &Scope::default(), "", &nameless, id).unwrap_or_else(|refusal| panic!("{refusal:?}"));
         assert!(made.subject.starts_with("entity/entity_"), "{}", made.subject);
     }
 }

@@ -1,8 +1,8 @@
 //! `identity/lookup/`: entities and groups by whatever is known of them.
 
 use super::book::{Book, id_of};
+use super::scope::Scope;
 use super::show::{self, Mounts};
-use super::{entities, groups};
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::Call;
 use node_domain::areas::entities::{Entities, Entity, EntityId, Group, Owned};
@@ -31,37 +31,41 @@ impl By {
         }
     }
 
-    fn entity<'a>(&self, known: &'a Entities) -> Option<Owned<'a, Entity>> {
-        known.entity(self.id(known, false)?)
+    fn entity<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<Owned<'a, Entity>> {
+        known.entity(self.id(known, scope, false)?)
     }
 
-    fn group<'a>(&self, known: &'a Entities) -> Option<Owned<'a, Group>> {
-        known.group(self.id(known, true)?)
+    fn group<'a>(&self, known: &'a Entities, scope: &Scope) -> Option<Owned<'a, Group>> {
+        known.group(self.id(known, scope, true)?)
     }
 
     /// The id of what is looked up. One that the client names may belong to an entry of another kind, or to none.
-    fn id(&self, known: &Entities, is_group: bool) -> Option<EntityId> {
-        match self {
+    fn id(&self, known: &Entities, scope: &Scope, is_group: bool) -> Option<EntityId> {
+        let id = match self {
             By::Id(id) => id_of(id),
-            By::Name(name) => known.named(is_group, name).map(|entry| entry.id),
+            By::Name(name) => scope.by_name(known, is_group, name).map(|entry| entry.id),
             By::Alias(id) => known.alias(id_of(id)?).map(|(_, alias)| alias.of),
             By::Login { mount, name } => known.login(is_group, mount, name).map(|(_, alias)| alias.of),
-        }
+        };
+        id.filter(|id| known.entry(*id).is_some_and(|entry| scope.has(known, entry)))
     }
 }
 
 pub(super) async fn entity(book: &Book<'_>) -> Result<Answer, Refusal> {
     let by = By::read(book.call)?;
-    let view = book.look(Operation::EntityRead, entities::ALL, |known| by.entity(known).map(|(entry, _)| entry.id)).await?;
+    let view = book
+        .look(Operation::EntityRead, &book.all(false), |known| by.entity(known, &book.scope).map(|(entry, _)| entry.id))
+        .await?;
     let known = &view.state.areas().entities;
-    let Some((entry, entity)) = by.entity(known) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(show::entity(known, &Mounts::of(book.vault), entry, entity)))
+    let Some((entry, entity)) = by.entity(known, &book.scope) else { return Ok(Answer::Nothing) };
+    Ok(Answer::data(show::entity(known, &Mounts::of(book), entry, entity)))
 }
 
 pub(super) async fn group(book: &Book<'_>) -> Result<Answer, Refusal> {
     let by = By::read(book.call)?;
-    let view = book.look(Operation::GroupRead, groups::ALL, |known| by.group(known).map(|(entry, _)| entry.id)).await?;
+    let view =
+        book.look(Operation::GroupRead, &book.all(true), |known| by.group(known, &book.scope).map(|(entry, _)| entry.id)).await?;
     let known = &view.state.areas().entities;
-    let Some((entry, group)) = by.group(known) else { return Ok(Answer::Nothing) };
-    Ok(Answer::data(show::group(known, &Mounts::of(book.vault), entry, group)))
+    let Some((entry, group)) = by.group(known, &book.scope) else { return Ok(Answer::Nothing) };
+    Ok(Answer::data(show::group(known, &Mounts::of(book), entry, group)))
 }

@@ -10,6 +10,7 @@ mod groups;
 mod lookup;
 mod merging;
 mod oidc;
+mod scope;
 mod show;
 
 pub(super) use oidc::{are_own, is_open, key_set, own_keys};
@@ -18,6 +19,7 @@ use super::Vault;
 use super::answer::{Answer, Refusal};
 use super::call::{Call, Verb};
 use book::Book;
+use scope::Scope;
 
 /// Parts of Vault's `identity/` that have no equal, and what there is instead.
 const WITHOUT_EQUAL: [(&str, &str); 3] = [
@@ -27,13 +29,11 @@ const WITHOUT_EQUAL: [(&str, &str); 3] = [
 ];
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
-    if call.namespace.is_some() && !is_open(rest) {
-        return Err(Refusal::bad(
-            "namespaces have no entities or groups of their own in Holdfast: send the request without a namespace",
-        ));
+    if call.namespace.is_some() && rest.split('/').next() == Some("oidc") && !is_open(rest) {
+        return Err(Refusal::bad("identity tokens have one issuer for the whole cluster: send the request without a namespace"));
     }
     vault.risen().await;
-    let book = Book { vault, call };
+    let book = Book { vault, call, scope: Scope::of(call.namespace.as_deref()) };
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match (parts.as_slice(), call.verb) {
         (["oidc", rest @ ..], _) => oidc::answer(vault, call, rest).await,

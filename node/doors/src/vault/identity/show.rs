@@ -1,7 +1,7 @@
 //! Entities, groups and aliases as Vault tells them.
 
 use super::book::{Book, shown};
-use crate::vault::Vault;
+use super::scope::Scope;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::mounts::accessor;
 use crate::vault::times::moment;
@@ -10,32 +10,37 @@ use node_domain::operation::Operation;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-/// Type and path of each way to log in, by its accessor.
-pub(super) struct Mounts(BTreeMap<String, (String, String)>);
+/// The auth mounts of a namespace.
+pub(super) struct Mounts {
+    /// Type and stored path, by accessor.
+    known: BTreeMap<String, (String, String)>,
+    pub(super) scope: Scope,
+}
 
 impl Mounts {
-    pub(super) fn of(vault: &Vault) -> Mounts {
-        let all = vault.logins().into_iter().map(|(path, about)| {
-            let (kind, path) = (about.get("type").cloned().unwrap_or_default(), format!("auth/{path}/"));
-            (accessor(&kind, &path), (kind, path))
+    pub(super) fn of(book: &Book<'_>) -> Mounts {
+        let own = book.vault.logins().into_iter().filter(|(path, _)| book.scope.strip(path).is_some());
+        let known = own.map(|(path, about)| {
+            let kind = about.get("type").cloned().unwrap_or_default();
+            (accessor(&kind, &format!("auth/{path}/")), (kind, path))
         });
-        Mounts(all.collect())
+        Mounts { known: known.collect(), scope: book.scope.clone() }
     }
 
     pub(super) fn has(&self, accessor: &str) -> bool {
-        self.0.contains_key(accessor)
+        self.known.contains_key(accessor)
     }
 
     /// Type, and path below `auth/`.
     pub(super) fn find(&self, accessor: &str) -> Option<(&str, &str)> {
-        let (kind, path) = self.0.get(accessor)?;
-        Some((kind, path.strip_prefix("auth/")?.strip_suffix('/')?))
+        let (kind, path) = self.known.get(accessor)?;
+        Some((kind, path))
     }
 
     fn add_to(&self, shown: &mut Value, accessor: &str) {
-        if let Some((kind, path)) = self.0.get(accessor) {
+        if let Some((kind, path)) = self.known.get(accessor) {
             shown["mount_type"] = kind.as_str().into();
-            shown["mount_path"] = path.as_str().into();
+            shown["mount_path"] = format!("auth/{}/", self.scope.local(path)).into();
         }
     }
 }
@@ -71,9 +76,9 @@ pub(super) fn entity(known: &Entities, mounts: &Mounts, entry: &Entry, entity: &
     let direct = ids(known.groups_of(entry.id).map(|(group, _)| group.id));
     let all = ids(known.groups_above(entry.id));
     let shown = json!({
-        "name": entity.name,
+        "name": mounts.scope.local(&entity.name),
         "metadata": texts(&entity.metadata),
-        "policies": entity.policies,
+        "policies": mounts.scope.local_policies(&entity.policies),
         "disabled": entity.disabled,
         "merged_entity_ids": or_null(ids(entity.merged.iter().copied())),
         "aliases": aliases.collect::<Vec<_>>(),
@@ -87,9 +92,9 @@ pub(super) fn entity(known: &Entities, mounts: &Mounts, entry: &Entry, entity: &
 pub(super) fn group(known: &Entities, mounts: &Mounts, entry: &Entry, group: &Group) -> Value {
     let own = known.aliases_of(entry.id).next().map(|(entry, found)| alias(mounts, entry, found));
     let shown = json!({
-        "name": group.name,
+        "name": mounts.scope.local(&group.name),
         "type": if group.is_external { "external" } else { "internal" },
-        "policies": if group.policies.is_empty() { Value::Null } else { json!(group.policies) },
+        "policies": if group.policies.is_empty() { Value::Null } else { json!(mounts.scope.local_policies(&group.policies)) },
         "metadata": texts(&group.metadata),
         "member_entity_ids": or_null(ids(group.entities.iter().copied())),
         "member_group_ids": or_null(ids(group.groups.iter().copied())),
@@ -125,12 +130,13 @@ pub(super) async fn list(
 ) -> Result<Answer, Refusal> {
     let view = book.look(operation, about, |_| None).await?;
     let known = &view.state.areas().entities;
-    let all: Vec<&Entry> = known.entries().map(|entry| &**entry).filter(|entry| is_meant(entry)).collect();
+    let all: Vec<&Entry> =
+        known.entries().map(|entry| &**entry).filter(|entry| is_meant(entry) && book.scope.has(known, entry)).collect();
     if by_name || all.is_empty() {
         // An empty list becomes a refusal.
-        return Answer::keys(all.iter().map(|entry| entry.name().to_owned()).collect());
+        return Answer::keys(all.iter().map(|entry| book.scope.local(entry.name()).to_owned()).collect());
     }
-    let mounts = Mounts::of(book.vault);
+    let mounts = Mounts::of(book);
     let keys: Vec<String> = all.iter().map(|entry| shown(entry.id)).collect();
     let infos = all.iter().map(|entry| (shown(entry.id), info(known, &mounts, entry)));
     Ok(Answer::data(json!({ "keys": keys, "key_info": infos.collect::<Map<_, _>>() })))
@@ -155,7 +161,7 @@ fn info(known: &Entities, mounts: &Mounts, entry: &Entry) -> Value {
         return told;
     }
     let mut aliases = known.aliases_of(entry.id).map(|(entry, alias)| of_alias(entry, alias));
-    let mut told = json!({ "name": entry.name() });
+    let mut told = json!({ "name": mounts.scope.local(entry.name()) });
     if let Some(group) = entry.group() {
         told["num_member_entities"] = group.entities.len().into();
         told["num_parent_groups"] = known.groups_of(entry.id).count().into();

@@ -2,6 +2,7 @@
 
 mod browsers;
 mod directories;
+mod groups;
 mod kubernetes;
 mod settings;
 
@@ -139,6 +140,10 @@ impl LoginService {
             },
             Err(why) => Err(Flaw::Wrong((FailedBy::Claims, why))),
         };
+        let verified = verified.and_then(|verified| {
+            groups::reported(&view.state, name, &jwt::said(&message.jwt))?;
+            Ok(verified)
+        });
         Ok(match verified {
             Ok(jwt::Verified { subject, id, expires }) => {
                 (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), None)
@@ -264,7 +269,11 @@ impl LoginService {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 // For the journal it is a refusal as any other; who logs in may come again.
                 Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
-                outcome => return Ok(outcome?),
+                outcome => {
+                    let (login, issuer) = (outcome?, IdentityName::parse(&message.issuer).map_err(Rejection::from)?);
+                    self.0.sync_claimed_groups(&login, &issuer, &jwt::said(&message.jwt)).await?;
+                    return Ok(login);
+                }
             }
         }
     }

@@ -6,10 +6,10 @@ use crate::authn::key_sets;
 use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{CertRole, IdentityCommand, Issuer, IssuerKeys, NameGlob, OWN_KEYS};
+use node_domain::identity::{CertRole, IdentityCommand, IdentityState, Issuer, IssuerKeys, NameGlob, OWN_KEYS, RoleUpdate};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::limits;
-use node_domain::operation::Operation;
+use node_domain::operation::{ACL_LEVEL, Operation};
 use proto::v1;
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ fn show_role(role: &CertRole) -> v1::CertRole {
     }
 }
 
-fn show_issuer(issuer: &Issuer) -> v1::Issuer {
+fn show_issuer(issuer: &Issuer, identity: &IdentityState) -> v1::Issuer {
     let keys = match &issuer.keys {
         IssuerKeys::Inline(json) => v1::issuer::Keys::Jwks(json.clone()),
         IssuerKeys::Url(url) => v1::issuer::Keys::JwksUrl(url.clone()),
@@ -45,6 +45,7 @@ fn show_issuer(issuer: &Issuer) -> v1::Issuer {
         updated_at_ms: issuer.updated.as_ms(),
         any_subject: issuer.lets_everybody_in(),
         warnings: issuer.warnings(),
+        groups_claim: identity.groups_claim(&issuer.name).unwrap_or_default().to_owned(),
     }
 }
 
@@ -86,6 +87,21 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
         ));
     }
     Ok(issuer)
+}
+
+impl ServiceContext {
+    /// The change that writes an issuer, with a groups claim unless that is empty.
+    ///
+    /// # Errors
+    /// If the issuer did not parse, or a member runs a release that could not read the change.
+    pub async fn issuer_update(&self, issuer: Result<Issuer, Rejection>, groups_claim: &str) -> Result<RoleUpdate, Rejection> {
+        if groups_claim.is_empty() {
+            return issuer.map(RoleUpdate::Issuer);
+        }
+        self.risen(ACL_LEVEL).await;
+        self.view().state.check_groups_level("a groups claim")?;
+        Ok(RoleUpdate::IssuerWithGroups { issuer: issuer?, groups_claim: groups_claim.to_owned() })
+    }
 }
 
 /// Before anything is made of it.
@@ -149,10 +165,11 @@ served! {
 impl IssuersService {
     async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {
         let (caller, message) = self.0.receive_change(call, Operation::IssuerPut);
-        let parsed = parse_issuer(&message).map(|issuer| identity(IdentityCommand::PutIssuer(Box::new(issuer))));
-        let done = self.0.submit(&caller, &message, parsed).await?;
+        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).await.map(RoleUpdate::revoking);
+        let done = self.0.submit(&caller, &message, parsed.map(identity)).await?;
+        let known = done.view.state.identity();
         let name = IdentityName::parse(&message.name).ok();
-        let issuer = name.and_then(|name| done.view.state.identity().issuer(&name).map(show_issuer));
+        let issuer = name.and_then(|name| known.issuer(&name).map(|issuer| show_issuer(issuer, known)));
         issuer.ok_or_else(|| Refused::not_found("the issuer was deleted meanwhile"))
     }
 
@@ -160,7 +177,8 @@ impl IssuersService {
         let (caller, message) = self.0.receive(call, Operation::IssuerList);
         let command = Ok(identity(IdentityCommand::ListIssuers));
         let done = self.0.submit(&caller, &message, command).await?;
-        Ok(v1::ListIssuersResponse { issuers: done.view.state.identity().issuers().map(show_issuer).collect() })
+        let known = done.view.state.identity();
+        Ok(v1::ListIssuersResponse { issuers: known.issuers().map(|issuer| show_issuer(issuer, known)).collect() })
     }
 
     async fn delete(&self, call: Call<v1::IssuerRequest>) -> Reply<v1::IssuerResponse> {
@@ -194,8 +212,8 @@ mod tests {
         for nobody in [&[][..], &["aud"]] {
             let refused = asked(false, nobody).unwrap_err().to_string();
             assert!(refused.contains("--bound-claim") && refused.contains("--any-subject"), "{refused}");
-            assert!(show_issuer(&asked(true, nobody).unwrap()).any_subject);
+            assert!(show_issuer(&asked(true, nobody).unwrap(), &IdentityState::default()).any_subject);
         }
-        assert!(!show_issuer(&asked(false, &["repository"]).unwrap()).any_subject);
+        assert!(!show_issuer(&asked(false, &["repository"]).unwrap(), &IdentityState::default()).any_subject);
     }
 }

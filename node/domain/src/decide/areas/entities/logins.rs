@@ -1,10 +1,10 @@
 //! Which entity a login belongs to: the one with an alias of this name at this mount, or a new one.
 
 use super::{changed, done, is_there, is_vouched};
-use crate::areas::entities::{About, Alias, Change, Entities, EntitiesUpkeep, Entity, EntityId, Entry, Meeting, Owned};
+use crate::areas::entities::{About, Alias, Change, Entities, Entity, EntityId, Entry, Meeting, Owned};
 use crate::decide::{Context, Decided};
 use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, folded, jwt_principal};
-use crate::ids::{IdentityName, PrincipalName};
+use crate::ids::{EnvironmentName, IdentityName, PrincipalName};
 use crate::limits;
 use crate::operation::{ENTITIES_LEVEL, Operation};
 use crate::rejection::Rejection;
@@ -12,8 +12,7 @@ use crate::state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep: &EntitiesUpkeep) -> Decided {
-    let EntitiesUpkeep::Meet(meeting) = upkeep;
+pub(super) fn upkeep(state: &State, context: &Context, meeting: &Meeting) -> Decided {
     state.check_feature(ENTITIES_LEVEL, "an entity")?;
     let changes = met(state, meeting)?;
     if changes.iter().any(|change| matches!(change, Change::Put(entry) if state.gets_stranger(entry))) {
@@ -26,7 +25,7 @@ pub(in crate::decide::areas) fn upkeep(state: &State, context: &Context, upkeep:
 /// The changes that follow from a login: the alias of this name gets the principal. If there is no such alias, there is a new entity.
 ///
 /// A principal that has an entity keeps it, unless an alias of another entity has its new name. A login never takes a denial away.
-fn met(state: &State, meeting: &Meeting) -> Result<Vec<Change>, Rejection> {
+pub(super) fn met(state: &State, meeting: &Meeting) -> Result<Vec<Change>, Rejection> {
     let known = &state.areas.entities;
     let Meeting { principal, mount, name, .. } = meeting;
     match (known.login_of(principal), known.login(false, mount, name)) {
@@ -39,7 +38,7 @@ fn met(state: &State, meeting: &Meeting) -> Result<Vec<Change>, Rejection> {
         }
         (Some(own), None) => Ok(vec![renamed(known, own, meeting)?]),
         (None, Some(wanted)) => Ok(vec![taken(state, wanted, meeting)?]),
-        (None, None) => Ok(new(meeting)),
+        (None, None) => Ok(new(state, meeting)),
     }
 }
 
@@ -157,11 +156,15 @@ fn renamed(known: &Entities, (entry, alias): Owned<'_, Alias>, meeting: &Meeting
     Ok(put(entry, Alias { mount: mount.clone(), name: name.clone(), ..alias.clone() }))
 }
 
-/// A new entity with a name made from its id, and an alias for the principal.
-fn new(meeting: &Meeting) -> Vec<Change> {
+/// A new entity with a name made from its id, and an alias for the principal. At a mount of a namespace, it belongs to that namespace.
+fn new(state: &State, meeting: &Meeting) -> Vec<Change> {
     let Meeting { principal, mount, name, ids } = meeting;
     let digits = ids[0].0.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let entity = Entity { name: format!("entity_{digits}"), ..Entity::default() };
+    let path =
+        state.auth_mounts().into_iter().find(|known| known.accessor() == *mount).map(|known| known.path).unwrap_or_default();
+    let namespace = path.split_once('/').and_then(|(first, _)| EnvironmentName::parse(first).ok());
+    let prefix = namespace.filter(|name| state.environment(name).is_ok()).map(|name| format!("{name}/")).unwrap_or_default();
+    let entity = Entity { name: format!("{prefix}entity_{digits}"), ..Entity::default() };
     let alias = Alias {
         of: ids[0],
         is_of_group: false,

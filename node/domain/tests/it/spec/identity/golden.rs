@@ -192,8 +192,13 @@ fn events() -> Vec<IdentityEvent> {
         E::MachineGrantsUpdated { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
         E::CertRoleUpdated { role: Box::new(cert_role()) },
         E::IssuerUpdated { issuer: Box::new(issuer(IssuerKeys::Inline("{}".into()))) },
+        E::GroupsClaimSet { claim: groups_claim() },
     ]);
     events
+}
+
+fn groups_claim() -> node_domain::identity::GroupsClaim {
+    node_domain::identity::GroupsClaim { issuer: called("github"), claim: "groups".into() }
 }
 
 /// Names every variant: a new one does not compile until it stands here.
@@ -207,7 +212,8 @@ fn name(event: &IdentityEvent) -> &'static str {
         TotpRemoved UserUnlocked LoginFailed UserLoggedIn MachineCreated MachineDeleted SecretIdIssued SecretIdRevoked SecretIdUsed
         Wrapped Unwrapped WrappedEnded CertRolePut CertRoleDeleted IssuerPut IssuerDeleted CertificateLoggedIn JwtLoggedIn
         UserGrantsSet MachineGrantsSet SecretWrapped SecretIdIssuedWith CubbyholeWritten CubbyholeDeleted
-        TokenCreatedWith TokenRevokedAlone UserGrantsUpdated MachineGrantsUpdated CertRoleUpdated IssuerUpdated)
+        TokenCreatedWith TokenRevokedAlone UserGrantsUpdated MachineGrantsUpdated CertRoleUpdated IssuerUpdated
+        GroupsClaimSet)
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -217,7 +223,7 @@ fn hex(bytes: &[u8]) -> String {
 #[test]
 fn the_bytes_of_every_event_of_identities_never_drift() {
     let seen: BTreeSet<_> = events().iter().map(name).collect();
-    assert_eq!(seen.len(), 39, "every variant has an example");
+    assert_eq!(seen.len(), 40, "every variant has an example");
     let line = |(at, event): (usize, &IdentityEvent)| {
         let bytes = codec::encode(Kind::Event, &Event::Identity(event.clone()));
         assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), Event::Identity(event.clone()));
@@ -239,6 +245,7 @@ fn the_bytes_of_every_piece_of_identities_never_drift() {
         ("SecretIdTerms", IdentityPiece::SecretIdTerms(Arc::new(secret_id_terms()))),
         ("Kept", IdentityPiece::Kept(Arc::new(kept()))),
         ("Note", IdentityPiece::Note(Arc::new(note()))),
+        ("GroupsClaim", IdentityPiece::GroupsClaim(Arc::new(groups_claim()))),
     ];
     let lines = pieces.iter().map(|(name, piece)| ((*name).to_owned(), hex(&codec::encode(Kind::StatePiece, piece))));
     assert_golden("identity_pieces", &lines.collect::<Vec<_>>());

@@ -5,6 +5,7 @@ mod cubbyholes;
 mod directories;
 pub(super) mod entities;
 mod golden;
+pub(super) mod groups;
 mod logins;
 mod mounts;
 mod notes;

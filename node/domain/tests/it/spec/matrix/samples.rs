@@ -425,6 +425,7 @@ samples! {
     GroupPut => By(entities::puts_group()),
     GroupDelete => By(with_root(entities::puts_group(), entities::drops(Operation::GroupDelete, 2))),
     GroupRead => By(entities::look(Operation::GroupRead)),
+    GroupSync => Itself(crate::spec::identity::groups::syncs_groups()),
 }
 
 fn every_day() -> Schedule {

@@ -92,7 +92,7 @@ ways! {
         TransitCreate TransitRead TransitList TransitConfigure TransitRotate TransitTrim TransitDelete TransitEncrypt TransitRewrap
         TransitDataKey TransitSign TransitVerify TransitHmac
         // They say who has which policies, and nothing of values.
-        EntityPut EntityDelete EntityMerge EntityRead EntityMet GroupPut GroupDelete GroupRead
+        EntityPut EntityDelete EntityMerge EntityRead EntityMet GroupPut GroupDelete GroupRead GroupSync
         SshAuthorityPut SshAuthorityRead SshAuthorityDelete SshRolePut SshRoleRead SshRoleList SshRoleDelete SshPasswordList
         SshPasswordRevoke
     }

@@ -344,9 +344,15 @@ impl Desk<'_> {
         let view = vault.door.view();
         let written = view.state.areas().entities.login(false, &mount.accessor(), known_as).filter(|_| !self.has_case());
         meet(vault, mount, &token, written.map_or(known_as, |(_, alias)| &alias.name)).await?;
+        if view.state.areas().entities.has_group_aliases() {
+            // As in Vault, the groups that the mount itself lists for the user also match aliases.
+            let local = self.known("users").into_iter().find(|(_, name, _)| *name == known.name).unwrap_or_default().2;
+            let groups = known.groups.iter().cloned().chain(local.split_terminator(',').map(str::to_owned));
+            vault.door.sync_groups(&token, None, Some(groups.collect())).await?;
+        }
         let mut answer = granted(vault, &known.login.token, &token, json!({ "username": known.name }), call.now);
         if let Answer::Enveloped(envelope) = &mut answer
-            && !known.has_groups
+            && known.groups.is_empty()
         {
             envelope.warnings.push("no LDAP groups found; only policies from locally-defined groups available".to_owned());
         }

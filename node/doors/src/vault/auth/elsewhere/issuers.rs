@@ -179,6 +179,7 @@ pub(super) fn issuer(
         any_subject: say_nothing(&bound_claims),
         bound_claims,
         grants: Some(grants),
+        groups_claim: if is_kubernetes { String::new() } else { role.text("groups_claim")?.unwrap_or_default() },
         ..Default::default()
     }))
 }
@@ -212,7 +213,17 @@ fn of_browser(name: String, mount: Option<&Call>, role: &Call, grants: v1::Grant
         bound_claims.insert("aud".to_owned(), any_of(&audiences));
     }
     bound_claims.insert(NONCE.to_owned(), OF_BROWSER.to_owned());
-    Ok(Some(v1::Issuer { name, url, audience, keys: Some(keys), bound_claims, grants: Some(grants), ..Default::default() }))
+    let groups_claim = role.text("groups_claim")?.unwrap_or_default();
+    Ok(Some(v1::Issuer {
+        name,
+        url,
+        audience,
+        keys: Some(keys),
+        bound_claims,
+        grants: Some(grants),
+        groups_claim,
+        ..Default::default()
+    }))
 }
 
 /// Whether an issuer is what a client has said of a role and of its mount. It may bind fewer claims: an earlier release did not understand those that
@@ -297,9 +308,6 @@ fn of_tokens(role: &Call) -> Result<Bound, Refusal> {
 
 /// What a role says of the claims of those who log in.
 fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
-    if role.nonempty_text("groups_claim")?.is_some() {
-        return Err(Refusal::bad("groups_claim is not supported by Holdfast: name the members of groups in identity/group"));
-    }
     let mut claims = bound(role.body.get("bound_claims").unwrap_or(&Value::Null)).map_err(Refusal::bad)?;
     match role.text("bound_claims_type")?.as_deref() {
         None | Some("" | "string") => {}
@@ -519,7 +527,6 @@ mod tests {
             json!({ "allowed_redirect_uris": [] }),
             json!({ "role_type": "none" }),
             json!({ "callback_mode": "device" }),
-            json!({ "groups_claim": "groups" }),
             json!({ "oauth2_metadata": "access_token" }),
         ] {
             assert_eq!(put_for_browser(&mount, wrong.clone()).await.unwrap_err().code, 400, "{wrong}");

@@ -28,7 +28,7 @@ use crate::vault::shelf::{entry, mark};
 use crate::vault::{Vault, client};
 use authors::PROOF;
 use node_domain::identity::mount_names::is_hashed;
-use node_domain::identity::{Grants, Issuer, NONCE, RoleUpdate};
+use node_domain::identity::{Grants, Issuer, NONCE};
 use node_domain::ids::{IdentityName, PolicyName};
 use node_domain::operation::{ACL_LEVEL, Operation};
 use node_domain::state::AuthMount;
@@ -158,7 +158,8 @@ impl Role<'_> {
         // Whoever binds nobody in a role for tokens means everybody.
         let of_browser = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
         let warning = of_browser.and_then(|issuer| issuer.warnings().into_iter().next());
-        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, &issuer.name), parsed.map(RoleUpdate::Issuer)).await?;
+        let update = self.vault.door.issuer_update(parsed, &issuer.groups_claim).await;
+        role_updates::submit(self.vault, self.call, (Operation::IssuerPut, &issuer.name), update).await?;
         Ok(warning)
     }
 

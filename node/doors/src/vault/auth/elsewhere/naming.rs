@@ -8,47 +8,14 @@ use crate::vault::shelf::Entry;
 use node_domain::State;
 use node_domain::identity::{Issuer, certificate_principal, jwt_principal};
 use node_domain::ids::{Accessor, IdentityName, PrincipalName};
+pub(super) use node_services::authn::user_claim::is_of_journal;
+use node_services::authn::user_claim::{SUBJECT, alias_name, is_name};
 use proto::v1;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// The claim that the journal names people by.
-const SUBJECT: &str = "sub";
-
 /// What is remembered of a role for this: a claim, or how a service account is named.
 pub(super) const NAMED_BY: &str = "named_by";
-
-/// Claims that are the same in all tokens with one subject: names of people, and what a job or a program belongs to.
-///
-/// Entities are found by the subject. Who started a job is no name for it: all who may start one on a branch have the same subject.
-const NAMES: [&str; 26] = [
-    SUBJECT,
-    "email",
-    "name",
-    "nickname",
-    "oid",
-    "phone_number",
-    "preferred_username",
-    "uid",
-    "unique_name",
-    "upn",
-    "username",
-    "kubernetes.io/namespace",
-    "kubernetes.io/serviceaccount/name",
-    "kubernetes.io/serviceaccount/uid",
-    "namespace_id",
-    "namespace_path",
-    "project_id",
-    "project_path",
-    "repository",
-    "repository_id",
-    "repository_owner",
-    "repository_owner_id",
-    "terraform_full_workspace",
-    "terraform_project_id",
-    "terraform_workspace_id",
-    "terraform_workspace_name",
-];
 
 /// The mount of somebody who has just logged in, and his name there. `kept` finds the entry of a role by `mount/role`. `claims` are
 /// what his issuer says of him; there are none after a login by certificate.
@@ -76,18 +43,6 @@ pub(super) fn issuer_of<'a>(state: &'a State, token: &v1::Token) -> Option<&'a I
     let login = state.token_by_accessor(&Accessor::parse(&token.accessor).ok()?)?;
     let issuer = login.principal.as_str().strip_prefix("jwt/")?.split('/').next()?;
     state.identity().issuer(&IdentityName::parse(issuer).ok()?)
-}
-
-/// Whether a name looks like one in the journal for a login by token or certificate. No claim may give anybody such a name. Case
-/// makes no difference in an alias, so it makes none here.
-pub(super) fn is_of_journal(name: &str) -> bool {
-    let name = name.to_lowercase();
-    ["cert/", "jwt/"].iter().any(|start| name.starts_with(start))
-}
-
-/// Whether a claim, or the JSON pointer to one, names whoever has the subject.
-fn is_name(claim: &str) -> bool {
-    NAMES.contains(&claim.strip_prefix('/').unwrap_or(claim))
 }
 
 /// A warning where a role names people by a claim that does not.
@@ -119,17 +74,13 @@ fn name_of(kind: &str, role: &Entry, token: &v1::Token, claims: &Map<String, Val
     if kind == "cert" {
         return token.principal.splitn(3, '/').nth(2).map(str::to_owned);
     }
-    let claims = Value::Object(claims.clone());
     let named = match (kind, role.get(NAMED_BY).map_or("", String::as_str)) {
         ("kubernetes", "serviceaccount_name") => {
-            let subject = claims[SUBJECT].as_str()?;
+            let subject = claims.get(SUBJECT)?.as_str()?;
             return Some(subject.trim_start_matches("system:serviceaccount:").replacen(':', "/", 1));
         }
-        ("kubernetes", _) => claims.pointer("/kubernetes.io/serviceaccount/uid"),
-        (_, "") => claims.get(SUBJECT),
-        (_, claim) if !is_name(claim) => None,
-        (_, claim) if claim.starts_with('/') => claims.pointer(claim),
-        (_, claim) => claims.get(claim),
+        ("kubernetes", _) => node_services::authn::jwt::claim(claims, "/kubernetes.io/serviceaccount/uid"),
+        (_, claim) => return alias_name(claim, claims),
     };
     named?.as_str().map(str::to_owned)
 }

@@ -74,6 +74,7 @@ pub(super) fn has_contents(vault: &Vault, environment: &str) -> bool {
 async fn purge(vault: &Vault, call: &Call, environment: &str) -> Result<(), Refusal> {
     let start = format!("{environment}/");
     remove_auth_methods(vault, call, &start).await?;
+    remove_identities(vault, call, &start).await?;
     remove_engines(vault, call, environment).await?;
     let policies: Vec<String> = vault.door.view().state.policies().map(|policy| policy.name.to_string()).collect();
     for policy in policies.iter().filter(|policy| policy.starts_with(&start)) {
@@ -105,6 +106,16 @@ async fn remove_auth_methods(vault: &Vault, call: &Call, start: &str) -> Result<
             remove(vault, call, alias).await?;
         }
         remove(vault, call, format!("sys/auth/{path}")).await?;
+    }
+    Ok(())
+}
+
+async fn remove_identities(vault: &Vault, call: &Call, start: &str) -> Result<(), Refusal> {
+    for (kind, is_group) in [("group", true), ("entity", false)] {
+        let ids: Vec<_> = vault.door.view().state.areas().entities.by_name(is_group, start, "").map(|entry| entry.id).collect();
+        for id in ids {
+            remove(vault, call, format!("identity/{kind}/id/{}", Uuid::from_bytes(id.0))).await?;
+        }
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Logging in in a browser: somebody brings a code, for which his issuer says who he is.
 
-use super::{Flaw, LoginService, TRIES};
+use super::{Flaw, LoginService, TRIES, groups};
 use crate::authn::browsers::{self, Client, Code, FOUND, Traded};
 use crate::authn::jwt;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
@@ -74,6 +74,7 @@ impl LoginService {
                 outcome => {
                     let login = outcome?;
                     self.0.authn.browsers.let_in(caller.ask.address);
+                    self.0.sync_claimed_groups(&login, &shown.role, &claims).await?;
                     return Ok(Entered { login, claims });
                 }
             }
@@ -119,12 +120,15 @@ impl LoginService {
         let keys = authn.key_sets.fetch((keys, &rules.ca_pem), key.as_deref()).await?;
         let (mut claims, expires) = jwt::signed(issuer, &rules, &traded.jwt, &keys, authn.clock.now())?;
         browsers::check(&claims, &shown.nonce, &client.id, shown.since)?;
+        let view = self.0.view();
         let names = issuer.bound_claims.keys().map(String::as_str).chain([shown.named_by.as_str()]);
+        let names = names.chain(view.state.identity().groups_claim(&issuer.name));
         let wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
         browsers::complete(&authn.key_sets, client, traded, &mut claims, &wanted).await;
         // That it is the one of this login was checked above.
         claims.insert(NONCE.to_owned(), OF_BROWSER.into());
         let verified = jwt::fitting(issuer, &claims, expires)?;
+        groups::reported(&view.state, &issuer.name, &claims)?;
         Ok((verified, claims))
     }
 }

@@ -40,8 +40,8 @@ pub struct Known {
     pub name: String,
     /// The name by which aliases know him.
     pub known_as: String,
-    /// Whether he is in any group there.
-    pub has_groups: bool,
+    /// The user's groups there.
+    pub groups: Vec<String>,
 }
 
 /// What the directory has said of somebody.
@@ -49,7 +49,7 @@ pub struct Known {
 struct Said {
     name: String,
     known_as: String,
-    has_groups: bool,
+    groups: Vec<String>,
     /// Whether it said nothing, so that the password may be right.
     is_away: bool,
 }
@@ -74,8 +74,8 @@ impl LoginService {
                     return Err(Refused::unavailable("the LDAP server is not reachable: try again"));
                 }
                 outcome => {
-                    let (login, Said { name, known_as, has_groups, .. }) = (outcome?, said);
-                    return Ok(Known { login, name, known_as, has_groups });
+                    let (login, Said { name, known_as, groups, .. }) = (outcome?, said);
+                    return Ok(Known { login, name, known_as, groups });
                 }
             }
         }
@@ -107,14 +107,19 @@ impl ServiceContext {
                 // What the directory calls a group counts as the mount compares names.
                 let groups: Vec<String> = person.groups.iter().map(|group| compared(group, has_case)).collect();
                 let roles = roles_of(&shown.start, &name, &groups);
-                let has_groups = !groups.is_empty();
                 let (subject, expires) = (name.clone(), self.authn.clock.now().plus_ms(COUNTS_MS));
                 let id = String::new();
                 let person_login = JwtLogin { issuer, version, subject, id, expires, token: drawn.hash };
                 let uses = custom.get(TOKEN_USES).and_then(|uses| uses.parse().ok()).unwrap_or(0);
-                let login = DirectoryLogin { person: person_login, groups, roles, uses, is_bare: custom.contains_key(BARE) };
+                let login = DirectoryLogin {
+                    person: person_login,
+                    groups: groups.clone(),
+                    roles,
+                    uses,
+                    is_bare: custom.contains_key(BARE),
+                };
                 let known_as = if is_called_so { person.name } else { person.alias };
-                (LoginCommand::Directory(Box::new(login)), Said { name, known_as, has_groups, is_away: false })
+                (LoginCommand::Directory(Box::new(login)), Said { name, known_as, groups, is_away: false })
             }
             Ok(None) => (refused(FailedBy::Secret), Said::default()),
             Err(fault) => {

@@ -1,0 +1,80 @@
+//! The gRPC service `Groups`.
+
+use super::requests::{Page, list, submit};
+use super::views::Views;
+use node_domain::areas::entities::{Action, Entry, GroupSettings, Provider};
+use node_domain::ids::IdentityName;
+use node_domain::operation::Operation;
+use node_domain::{Rejection, State};
+use node_services::api::convert;
+use node_services::request::{Call, Done, Reply, ServiceContext, served};
+use proto::v1;
+use std::sync::Arc;
+
+pub(super) struct GroupsService(pub(super) Arc<ServiceContext>);
+
+served! {
+    groups_server::Groups for GroupsService {
+        put(v1::PutGroupRequest) -> v1::Group;
+        get(v1::GroupRequest) -> v1::Group;
+        list(v1::ListGroupsRequest) -> v1::ListGroupsResponse;
+        delete(v1::GroupRequest) -> v1::DeleteGroupResponse;
+    }
+}
+
+impl GroupsService {
+    async fn put(&self, call: Call<v1::PutGroupRequest>) -> Reply<v1::Group> {
+        let (caller, message) = self.0.receive_change(call, Operation::GroupPut);
+        let action = parse(&message).map(Action::PutGroup);
+        show(&submit(&self.0, &caller, &message, &message.name, action).await?, &message.name)
+    }
+
+    async fn get(&self, call: Call<v1::GroupRequest>) -> Reply<v1::Group> {
+        let (caller, message) = self.0.receive(call, Operation::GroupRead);
+        show(&submit(&self.0, &caller, &message, &message.name, Ok(Action::ReadGroup)).await?, &message.name)
+    }
+
+    async fn list(&self, call: Call<v1::ListGroupsRequest>) -> Reply<v1::ListGroupsResponse> {
+        let (caller, message) = self.0.receive(call, Operation::GroupRead);
+        let page = Page { prefix: &message.prefix, after: &message.cursor, limit: message.limit };
+        let show_all = |state: &State, entries: &[&Entry]| {
+            let views = Views::of(state);
+            entries.iter().filter_map(|entry| views.group_summary(entry)).collect()
+        };
+        let (groups, next_cursor) = list(&self.0, &caller, &message, page, show_all).await?;
+        Ok(v1::ListGroupsResponse { groups, next_cursor })
+    }
+
+    async fn delete(&self, call: Call<v1::GroupRequest>) -> Reply<v1::DeleteGroupResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::GroupDelete);
+        let done = submit(&self.0, &caller, &message, &message.name, Ok(Action::DeleteGroup)).await?;
+        Ok(v1::DeleteGroupResponse { index: done.index })
+    }
+}
+
+fn parse(message: &v1::PutGroupRequest) -> Result<GroupSettings, Rejection> {
+    Ok(GroupSettings {
+        policies: convert::policies(&message.policies)?,
+        metadata: message.metadata.clone(),
+        members: message.members.clone(),
+        subgroups: message.subgroups.clone(),
+        is_external: message.external,
+        alias: message.alias.as_ref().map(parse_alias).transpose()?,
+        if_version: message.if_version,
+    })
+}
+
+fn parse_alias(alias: &v1::GroupAlias) -> Result<(Provider, String), Rejection> {
+    let provider = match (alias.issuer.is_empty(), alias.mount.is_empty()) {
+        (false, true) => Provider::Issuer(IdentityName::parse(&alias.issuer)?),
+        (true, false) => Provider::Mount(alias.mount.clone()),
+        _ => return Err(Rejection::invalid("a group alias needs either an issuer or an auth mount")),
+    };
+    Ok((provider, alias.name.clone()))
+}
+
+fn show(done: &Done, name: &str) -> Reply<v1::Group> {
+    let state = &done.view.state;
+    let group = state.areas().entities.named(true, name).and_then(|entry| Views::of(state).group(entry));
+    Ok(group.ok_or_else(|| Rejection::not_found("group", name))?)
+}

@@ -1,0 +1,59 @@
+//! What the handlers of entities and of groups share: submitting a command, and paging through a list.
+
+use node_domain::areas::AreaCommand;
+use node_domain::areas::entities::{Action, ENTITIES_FOLDER, EntitiesCommand, EntityId, Entry, GROUPS_FOLDER, NamedCommand};
+use node_domain::limits::ENTITY_PAGE_MAX;
+use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::policy::Capability;
+use node_domain::{Command, Rejection, State};
+use node_services::request::{Asked, Caller, Done, Reply, ServiceContext};
+use uuid::Uuid;
+
+/// Submits an action on the entity or group with this name.
+pub(super) async fn submit(
+    services: &ServiceContext,
+    caller: &Caller,
+    message: &(dyn Asked + Sync),
+    name: &str,
+    action: Result<Action, Rejection>,
+) -> Reply<Done> {
+    // The operations are older than this command, which a leader of an older release could not read.
+    services.risen(ACL_LEVEL).await;
+    let action = services.view().state.check_groups_level("the native API for entities and groups").and(action);
+    let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
+    let command = action.map(|action| EntitiesCommand::Named(Box::new(NamedCommand { name: name.to_owned(), action, ids })));
+    services.submit(caller, message, command.map(area)).await
+}
+
+/// The part of a list that a caller asks for.
+pub(super) struct Page<'a> {
+    pub(super) prefix: &'a str,
+    pub(super) after: &'a str,
+    pub(super) limit: u32,
+}
+
+/// One page of entities or groups, without those that the caller is denied, and the name after which the next page begins.
+pub(super) async fn list<T>(
+    services: &ServiceContext,
+    caller: &Caller,
+    message: &(dyn Asked + Sync),
+    page: Page<'_>,
+    show: impl FnOnce(&State, &[&Entry]) -> T,
+) -> Reply<(T, String)> {
+    let is_group = caller.operation == Operation::GroupRead;
+    let folder = if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER };
+    let command = EntitiesCommand::Look { operation: caller.operation, subject: folder.to_owned(), entry: None };
+    let done = services.submit(caller, message, Ok(area(command))).await?;
+    let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
+    let may_see =
+        |entry: &&Entry| state.authorize(&asking, Capability::Identities, None, format!("{folder}{}", entry.name())).is_ok();
+    let mut visible = state.areas().entities.by_name(is_group, page.prefix, page.after).map(|entry| &**entry).filter(may_see);
+    let limit = if page.limit == 0 { ENTITY_PAGE_MAX } else { ENTITY_PAGE_MAX.min(page.limit as usize) };
+    let entries: Vec<&Entry> = visible.by_ref().take(limit).collect();
+    let next = visible.next().and(entries.last()).map(|last| last.name().to_owned());
+    Ok((show(state, &entries), next.unwrap_or_default()))
+}
+
+fn area(command: EntitiesCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Entities(command)))
+}

@@ -1,0 +1,96 @@
+//! Entities and groups as the API shows them.
+
+use node_domain::State;
+use node_domain::areas::entities::{Alias, Entities, EntityId, Entry, Provider};
+use node_domain::identity::mount_names::APPROLE;
+use proto::v1;
+use std::collections::BTreeMap;
+use uuid::Uuid;
+
+pub(super) struct Views<'a> {
+    known: &'a Entities,
+    /// The paths of auth mounts, by accessor.
+    mounts: BTreeMap<String, String>,
+}
+
+impl Views<'_> {
+    pub(super) fn of(state: &State) -> Views<'_> {
+        let mounts = state.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
+        Views { known: &state.areas().entities, mounts }
+    }
+
+    pub(super) fn entity(&self, entry: &Entry) -> Option<v1::Entity> {
+        let entity = entry.entity()?;
+        Some(v1::Entity {
+            name: entity.name.clone(),
+            id: uuid(entry.id),
+            policies: strings(&entity.policies),
+            disabled: entity.disabled,
+            metadata: entity.metadata.clone(),
+            aliases: self.known.aliases_of(entry.id).map(|(entry, alias)| self.entity_alias(entry, alias)).collect(),
+            groups: self.parents(entry),
+            effective_policies: strings(&self.known.policies_of(entry.id)),
+            version: entry.version,
+            created_at_ms: entry.created.as_ms(),
+            updated_at_ms: entry.updated.as_ms(),
+        })
+    }
+
+    pub(super) fn group(&self, entry: &Entry) -> Option<v1::Group> {
+        Some(v1::Group { members: self.names(entry.group()?.entities.iter().copied()), ..self.group_summary(entry)? })
+    }
+
+    /// A group without the names of its members.
+    pub(super) fn group_summary(&self, entry: &Entry) -> Option<v1::Group> {
+        let group = entry.group()?;
+        let alias = self.known.aliases_of(entry.id).next().map(|(_, alias)| v1::GroupAlias {
+            name: alias.name.clone(),
+            issuer: Provider::issuer_in(&alias.mount).unwrap_or_default().to_owned(),
+            mount: self.mount(alias),
+        });
+        Some(v1::Group {
+            name: group.name.clone(),
+            id: uuid(entry.id),
+            policies: strings(&group.policies),
+            metadata: group.metadata.clone(),
+            members: Vec::new(),
+            member_count: u32::try_from(group.entities.len()).unwrap_or(u32::MAX),
+            subgroups: self.names(group.groups.iter().copied()),
+            parents: self.parents(entry),
+            external: group.is_external,
+            alias,
+            version: entry.version,
+            created_at_ms: entry.created.as_ms(),
+            updated_at_ms: entry.updated.as_ms(),
+        })
+    }
+
+    fn entity_alias(&self, entry: &Entry, alias: &Alias) -> v1::EntityAlias {
+        let principals = strings(&alias.principals);
+        // There the name is a role id, which can be enough to log in.
+        let name = if alias.mount.starts_with(APPROLE) { principals.concat() } else { alias.name.clone() };
+        v1::EntityAlias { id: uuid(entry.id), mount: self.mount(alias), name, principals }
+    }
+
+    fn mount(&self, alias: &Alias) -> String {
+        self.mounts.get(&alias.mount).cloned().unwrap_or_default()
+    }
+
+    fn parents(&self, entry: &Entry) -> Vec<String> {
+        self.names(self.known.groups_of(entry.id).map(|(parent, _)| parent.id))
+    }
+
+    fn names(&self, ids: impl Iterator<Item = EntityId>) -> Vec<String> {
+        let mut names: Vec<String> = ids.filter_map(|id| Some(self.known.entry(id)?.name().to_owned())).collect();
+        names.sort();
+        names
+    }
+}
+
+fn uuid(id: EntityId) -> String {
+    Uuid::from_bytes(id.0).to_string()
+}
+
+fn strings(items: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+    items.into_iter().map(|item| item.to_string()).collect()
+}

@@ -1,0 +1,107 @@
+//! The members of external groups: each login brings them in line with the groups that the identity provider reports.
+//!
+//! No permission is checked at a login. The author of a group alias had to hold the group's policies, and so had the author of the issuer.
+
+use super::logins::met;
+use super::{changed, done};
+use crate::areas::entities::{About, Change, Entities, EntityId, Group, GroupSync, Meeting, Owned};
+use crate::decide::{Context, Decided};
+use crate::identity::LoginSource;
+use crate::ids::PrincipalName;
+use crate::operation::Operation;
+use crate::record::Digest;
+use crate::rejection::Rejection;
+use crate::state::State;
+use std::collections::BTreeSet;
+
+pub(super) fn upkeep(state: &State, context: &Context, sync: &GroupSync) -> Decided {
+    state.check_groups_level("an external group")?;
+    let changes = state.plan_group_sync(sync)?;
+    changed(&state.areas.entities, &changes, context)?;
+    done(Operation::GroupSync, sync.principal.as_str(), changes)
+}
+
+impl State {
+    /// The changes that a login causes in external groups. Most logins cause none, and then need no further record.
+    ///
+    /// # Errors
+    /// If the login was revoked meanwhile, or the user belongs in a group but can get no entity.
+    pub fn plan_group_sync(&self, sync: &GroupSync) -> Result<Vec<Change>, Rejection> {
+        let is_logged_in = self.token_by_accessor(&sync.token).is_some_and(|token| token.principal == sync.principal);
+        let (true, Some(LoginSource::Issuer(issuer))) = (is_logged_in, self.identity.login_source(&sync.principal)) else {
+            return Err(Rejection::NotLoggedIn("the token of this login was revoked meanwhile: log in again".into()));
+        };
+        let (known, providers) = (&self.areas.entities, self.group_providers(issuer));
+        if !providers.iter().any(|provider| known.has_group_aliases_at(provider)) {
+            return Ok(Vec::new());
+        }
+        let aliased = |name| providers.iter().filter_map(move |provider| known.login(true, provider, name));
+        let reported: BTreeSet<EntityId> =
+            sync.groups.iter().flatten().flat_map(|name| aliased(name)).map(|(_, alias)| alias.of).collect();
+
+        let mut changes = self.plan_entity(sync, !reported.is_empty())?;
+        let mut after = known.clone();
+        after.change(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
+        let Some((entity, _)) = after.of_principal(&sync.principal) else { return Ok(changes) };
+
+        let is_of_provider = |id: EntityId| after.aliases_of(id).any(|(_, alias)| providers.contains(&alias.mount));
+        // Otherwise a user would shed a deny rule by logging in once with a role that has no groups claim.
+        let must_stay = |id: EntityId| sync.groups.is_none() && after.policies_of(id).iter().any(|name| self.has_denials(name));
+        for (entry, group) in after.groups_of(entity.id) {
+            if is_of_provider(entry.id) && !reported.contains(&entry.id) && !must_stay(entry.id) {
+                changes.push(with_members((entry, group), group.entities.iter().copied().filter(|id| *id != entity.id)));
+            }
+        }
+        for (entry, group) in reported.iter().filter_map(|id| after.group(*id)) {
+            if !group.entities.contains(&entity.id) {
+                changes.push(with_members((entry, group), group.entities.iter().copied().chain([entity.id])));
+            }
+        }
+        Ok(changes)
+    }
+
+    /// Ties the principal to the entity of its alias name, so that the memberships of the right entity are updated.
+    fn plan_entity(&self, sync: &GroupSync, needs_entity: bool) -> Result<Vec<Change>, Rejection> {
+        let (known, principal) = (&self.areas.entities, &sync.principal);
+        let Some((mount, fallback)) = self.alias_for(principal) else { return Ok(Vec::new()) };
+        let meet = |name: &str| {
+            let meeting = Meeting { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids: sync.ids };
+            met(self, &meeting).and_then(|changes| self.check_met(principal, changes))
+        };
+        let name = sync.alias_name.as_deref().filter(|name| needs_entity || known.login(false, &mount, name).is_some());
+        match name.map(meet) {
+            Some(Ok(changes)) => Ok(changes),
+            // A group may deny something. So a user whose name is taken gets an entity of their own instead of none.
+            _ if needs_entity && known.login_of(principal).is_none() => meet(&fallback),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    fn check_met(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {
+        let is_unusable =
+            |change: &Change| matches!(change, Change::Put(entry) if !super::is_name(entry.name()) || self.gets_stranger(entry));
+        if changes.iter().any(is_unusable) {
+            return Err(Rejection::invalid(format!("{principal} cannot have an alias with this name")));
+        }
+        Ok(changes)
+    }
+}
+
+/// Empties the external groups whose alias these changes remove or replace: their members were those of another group.
+pub(super) fn remove_stale_members(before: &Entities, after: &Entities, changes: &[Change]) -> Vec<Change> {
+    let provider_group = |known: &Entities, group: EntityId| {
+        known.aliases_of(group).next().map(|(_, alias)| (alias.mount.clone(), alias.name.to_lowercase()))
+    };
+    let aliases = changes.iter().flat_map(|change| before.alias(change.id()).into_iter().chain(after.alias(change.id())));
+    let groups: BTreeSet<EntityId> = aliases.filter(|(_, alias)| alias.is_of_group).map(|(_, alias)| alias.of).collect();
+    let stale = groups.into_iter().filter(|id| provider_group(before, *id) != provider_group(after, *id));
+    stale
+        .filter_map(|id| after.group(id))
+        .filter(|(_, group)| !group.entities.is_empty())
+        .map(|group| with_members(group, []))
+        .collect()
+}
+
+fn with_members((entry, group): Owned<'_, Group>, entities: impl IntoIterator<Item = EntityId>) -> Change {
+    Change::update(entry, About::Group(Group { entities: entities.into_iter().collect(), ..group.clone() }))
+}

@@ -1,0 +1,257 @@
+//! The native commands for entities and groups, and external groups, whose members an identity provider reports.
+
+use super::*;
+use node_domain::areas::entities::{
+    Action, AliasRef, EntitiesCommand, EntitiesUpkeep, EntityId, EntitySettings, GroupSettings, GroupSync, NamedCommand, Provider,
+};
+use node_domain::areas::{AreaCommand, AreaUpkeep};
+use node_domain::command::Upkeep;
+use node_domain::identity::{Issuer, IssuerKeys, JwtLogin};
+use node_domain::operation::ACL_LEVEL;
+use node_domain::policy::Rule;
+
+const ANA: &str = "jwt/idp/ana";
+const NOT_A_HOLDER: &str = "ida may not grant policy writers in the system: only the holder of a policy may grant it";
+
+fn ids(world: &mut World) -> [EntityId; 2] {
+    [(); 2].map(|()| EntityId(u128::from(world.draw()).to_be_bytes()))
+}
+
+fn named(name: &'static str, action: Action) -> Request {
+    Box::new(move |world| {
+        let command = NamedCommand { name: name.into(), action, ids: ids(world) };
+        Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Named(Box::new(command)))))
+    })
+}
+
+fn put_entity(name: &'static str, policies: &[&str]) -> Request {
+    named(name, Action::PutEntity(EntitySettings { policies: gives(policies).policies, ..EntitySettings::default() }))
+}
+
+fn link(name: &'static str, login: &str) -> Request {
+    named(name, Action::Link(principal(login)))
+}
+
+fn internal(name: &'static str, policies: &[&str], members: &[&str], subgroups: &[&str]) -> Request {
+    let [members, subgroups] = [members, subgroups].map(|names| names.iter().map(|name| (*name).to_owned()).collect());
+    named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, members, subgroups, ..Default::default() }))
+}
+
+/// An external group for the group `alias` at the issuer `idp`.
+fn external(name: &'static str, policies: &[&str], alias: &str) -> Request {
+    let alias = Some((Provider::Issuer(called("idp")), alias.to_owned()));
+    named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, alias, ..Default::default() }))
+}
+
+fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
+    let issuer = Box::new(Issuer {
+        name: called(name),
+        url: format!("https://{name}"),
+        audience: "holdfast".into(),
+        keys: IssuerKeys::Inline("{}".into()),
+        bound_claims: [].into(),
+        grants: gives(&["readers"]),
+        version: 0,
+        updated: Stamp(0),
+    });
+    asks(match groups_claim {
+        Some(claim) => IdentityCommand::PutIssuerWithGroups { issuer, groups_claim: claim.into() },
+        None => IdentityCommand::PutIssuer(issuer),
+    })
+}
+
+/// Ana logs in at an issuer and holds the token. The request is what the node then asks for.
+fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
+    Box::new(move |world| {
+        let (token, version) = (world.draw_hash(), world.state.identity().issuer(&called(at)).unwrap().version);
+        let expires = world.now.plus_ms(30_000);
+        let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };
+        world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));
+        world.hold("ana", token);
+        let sync = GroupSync {
+            principal: principal(&format!("jwt/{at}/ana")),
+            token: Accessor::of(&token),
+            alias_name: None,
+            groups: groups.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
+            ids: ids(world),
+        };
+        Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(EntitiesUpkeep::SyncGroups(sync)))))
+    })
+}
+
+/// A sample for the matrix of operations.
+pub(in crate::spec) fn syncs_groups() -> Request {
+    Box::new(|world| {
+        members::all_understand(ACL_LEVEL)(world);
+        world.establish_all([put_policy("readers", vec![]), issuer("idp", Some("groups")), external("ops", &[], "ops")]);
+        reports("idp", Some(&["ops"]))(world)
+    })
+}
+
+fn after_login(world: World, groups: &'static [&'static str]) -> World {
+    world.when("nobody", reports("idp", Some(groups))).then_is_done()
+}
+
+/// The policies that Ana's token has from her entity and groups.
+fn identity_policies(world: &World) -> Vec<String> {
+    let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap();
+    world.state.policies_by_entity(token).iter().map(ToString::to_string).collect()
+}
+
+/// The issuer `idp` has a groups claim, and Ida manages identities and holds `readers`.
+fn with_provider() -> World {
+    given([
+        members::all_understand(ACL_LEVEL),
+        added("a", 1),
+        done(put_policy("readers", vec![rule("read", "*")])),
+        done(put_policy("writers", vec![rule("update", "*")])),
+        done(put_policy("no-a", vec![Rule { deny: true, ..rule("read", "a") }])),
+        done(put_policy("keepers", vec![rule("identities", "*")])),
+        holds_token("ida", &["keepers", "readers"], 0),
+        done(issuer("idp", Some("groups"))),
+    ])
+}
+
+#[test]
+fn each_login_updates_the_external_groups_of_its_user() {
+    let world = with_provider().and(done(external("ops", &["writers"], "Platform"))).and(done(external("dev", &[], "dev")));
+    let world = world.and(done(internal("all", &["keepers"], &[], &["dev"])));
+    let asked = world.when("nobody", reports("idp", Some(&["platform", "unmapped"])));
+    let world = asked.by("holdfast").recording(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
+    let world = after_login(world, &["dev"]);
+    assert_eq!(identity_policies(&world), ["keepers"]);
+    assert!(identity_policies(&after_login(world, &[])).is_empty());
+}
+
+#[test]
+fn a_user_in_no_mapped_group_gets_no_entity() {
+    let world = after_login(with_provider().and(done(external("ops", &["writers"], "ops"))), &["dev"]);
+    assert!(world.state.areas().entities.login_of(&principal(ANA)).is_none());
+}
+
+#[test]
+fn a_group_of_the_same_name_at_another_issuer_neither_grants_nor_removes_anything() {
+    let world = with_provider().and(done(issuer("other", Some("groups")))).and(done(external("ops", &["writers"], "ops")));
+    let world = after_login(world, &["ops"]).when("nobody", reports("other", Some(&["ops"]))).then_is_done();
+    assert!(identity_policies(&world).is_empty());
+    assert_eq!(world.state.areas().entities.named(true, "ops").unwrap().group().unwrap().entities.len(), 1);
+}
+
+#[test]
+fn a_login_without_a_groups_claim_leaves_all_external_groups_but_those_that_deny() {
+    let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(external("temps", &["no-a"], "temps")));
+    let world = after_login(world, &["ops", "temps"]).and(done(issuer("idp", None)));
+    assert_eq!(world.state.identity().groups_claim(&called("idp")), None);
+    assert_eq!(identity_policies(&world.when("nobody", reports("idp", None)).then_is_done()), ["no-a"]);
+}
+
+#[test]
+fn an_external_group_keeps_its_members_until_its_alias_changes() {
+    let world = after_login(with_provider().and(done(external("ops", &["writers"], "ops"))), &["ops"]);
+    let world = world.and(done(external("ops", &["keepers"], "OPS")));
+    assert_eq!(identity_policies(&world), ["keepers"]);
+    assert!(identity_policies(&world.clone().and(done(external("ops", &["keepers"], "admins")))).is_empty());
+    let no_alias = GroupSettings { policies: vec![policy("keepers")], is_external: true, ..Default::default() };
+    assert!(identity_policies(&world.and(done(named("ops", Action::PutGroup(no_alias))))).is_empty());
+}
+
+#[test]
+fn nobody_grants_through_a_group_an_alias_or_an_issuer_what_they_do_not_hold() {
+    let world = with_provider().when("ida", external("mine", &["readers"], "mine")).then_is_done();
+    let world = world.when("ida", issuer("idp", Some("roles"))).then_is_done();
+    let world = world.and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("boss", &["writers"])));
+    let world = world.and(done(put_entity("ida", &[]))).and(done(link("ida", "jwt/idp/ida")));
+    let world = world.and(done(external("inner", &[], "inner"))).and(done(internal("outer", &["writers"], &[], &["inner"])));
+    for request in [
+        external("mine", &["writers"], "mine"),
+        external("ops", &["writers"], "everybody"),
+        external("inner", &[], "everybody"),
+        internal("outer", &["writers"], &[], &["inner", "mine"]),
+        internal("outer", &["writers"], &["ida"], &["inner"]),
+        put_entity("ida", &["writers"]),
+        link("boss", "jwt/idp/ida"),
+        named("boss", Action::Merge(vec!["ida".into()])),
+        issuer("idp", Some("nickname")),
+    ] {
+        world.clone().when("ida", request).then_denies(NOT_A_HOLDER);
+    }
+}
+
+#[test]
+fn nobody_sheds_the_deny_rule_of_an_external_group_by_changing_its_alias() {
+    let world = after_login(with_provider().and(done(external("temps", &["keepers", "no-a"], "temps"))), &["temps"]);
+    let refused = "jwt/idp/ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the \
+         policy root";
+    let world = world.when("ana", external("temps", &["keepers", "no-a"], "nobody")).then_denies(refused).world;
+    world.when("ana", named("temps", Action::DeleteGroup)).then_denies(refused);
+}
+
+#[test]
+fn a_linked_login_has_the_policies_of_its_entity_until_it_is_unlinked() {
+    let world = with_provider().and(done(create_user("ana", gives(&["readers"])))).and(done(put_entity("Ana", &["writers"])));
+    let world = world.when("nobody", with_password("ana")).then_is_done();
+    let world = world.when("root", link("ana", "bob")).then_refuses("login bob does not exist").world;
+    let world = world.when("root", link("ana", "ana")).recording(["entity.put - entity/Ana done"]).then_is_done();
+    assert_eq!(identity_policies(&world), ["writers"]);
+    let world = world.when("ana", named("ANA", Action::ReadEntity)).then_is_done();
+    let world = world.and(done(named("ana", Action::Unlink(AliasRef::Principal(principal("ana"))))));
+    assert!(identity_policies(&world).is_empty());
+    assert!(world.when("ana", named("ana", Action::ReadEntity)).rejection().is_denial());
+}
+
+#[test]
+fn a_merged_entity_has_the_logins_and_external_groups_of_its_sources() {
+    let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("ana", &["keepers"])));
+    let world = after_login(world, &["ops"]);
+    let source = world.state.areas().entities.of_principal(&principal(ANA)).unwrap().1.name.clone();
+    let world = world.and(done(named("ana", Action::Merge(vec![source]))));
+    assert_eq!(identity_policies(&world), ["keepers", "writers"]);
+    assert_eq!(identity_policies(&after_login(world, &[])), ["keepers"]);
+}
+
+#[test]
+fn a_group_that_cannot_work_is_refused_with_the_reason() {
+    let world = with_provider().and(done(external("ops", &[], "ops"))).and(done(issuer("plain", None)));
+    let group = |settings| named("new", Action::PutGroup(settings));
+    let at = |provider| group(GroupSettings { alias: Some((provider, "a".into())), ..Default::default() });
+    for (request, why) in [
+        (internal("ops", &[], &[], &[]), "ops is an external group, and its type cannot be changed"),
+        (internal("new", &[], &["bob"], &[]), "entity bob does not exist"),
+        (external("new", &[], "OPS"), "a group with the alias OPS exists already"),
+        (at(Provider::Issuer(called("plain"))), "issuer plain has no groups claim: write it again with --groups-claim"),
+        (at(Provider::Mount("oidc".into())), "auth mount oidc does not exist"),
+        (at(Provider::Mount("userpass".into())), "a userpass mount has no groups: name a jwt, oidc or ldap mount"),
+        (group(GroupSettings { if_version: Some(3), ..Default::default() }), "group/new is at absent, not v3"),
+    ] {
+        world.clone().when("root", request).then_refuses(why);
+    }
+}
+
+#[test]
+fn only_a_caller_who_may_read_an_entity_learns_that_it_does_not_exist() {
+    let world = with_provider().and(done(put_entity("ana", &[]))).and(granted("eve", "identities", "group/ops"));
+    for request in [internal("ops", &[], &["ana"], &[]), internal("ops", &[], &["bob"], &[]), named("bob", Action::ReadEntity)] {
+        assert!(world.clone().when("eve", request).rejection().is_denial());
+    }
+}
+
+#[test]
+fn lists_are_sorted_by_name_in_any_case_and_continue_after_a_name() {
+    let names = ["bob", "Ana", "al", "anton"].map(|name| done(put_entity(name, &[])));
+    let world = names.into_iter().fold(with_provider(), World::and).and(done(internal("admins", &[], &[], &[])));
+    let entities = &world.state.areas().entities;
+    let list = |is_group, prefix, after| entities.by_name(is_group, prefix, after).map(|entry| entry.name()).collect::<Vec<_>>();
+    assert_eq!(list(false, "", ""), ["al", "Ana", "anton", "bob"]);
+    assert_eq!(list(false, "AN", ""), ["Ana", "anton"]);
+    assert_eq!(list(false, "a", "ana"), ["anton"]);
+    assert_eq!(list(true, "", ""), ["admins"]);
+}
+
+#[test]
+fn groups_claims_and_native_commands_wait_for_all_members() {
+    let world = given([members::all_understand(ACL_LEVEL - 1), done(put_policy("readers", vec![]))]);
+    for request in [issuer("idp", Some("groups")), put_entity("ana", &[])] {
+        let refused = world.clone().when("root", request).rejection().to_string();
+        assert!(refused.contains("let every node run this release first"), "{refused}");
+    }
+}

@@ -1,0 +1,113 @@
+//! Updates a user's external groups after a login, before the token is returned.
+
+use crate::authn::jwt::{Wrong, claim};
+use crate::authn::user_claim::{alias_name, is_of_journal};
+use crate::request::ServiceContext;
+use node_core::status::Refused;
+use node_domain::areas::AreaUpkeep;
+use node_domain::areas::entities::{EntitiesUpkeep, EntityId, GroupSync};
+use node_domain::command::Upkeep;
+use node_domain::identity::FailedBy;
+use node_domain::ids::{Accessor, IdentityName, PrincipalName};
+use node_domain::limits::{ENTITY_NAME_BYTES_MAX, LOGIN_GROUPS_MAX};
+use node_domain::operation::ACL_LEVEL;
+use node_domain::{Command, Rejection, State};
+use proto::v1;
+use serde_json::{Map, Value};
+use std::time::Duration;
+use uuid::Uuid;
+
+/// How long the cluster may take to record the new memberships.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The groups that a verified token lists. `None` if its issuer has no groups claim.
+pub(super) fn reported(state: &State, issuer: &IdentityName, claims: &Map<String, Value>) -> Result<Option<Vec<String>>, Wrong> {
+    let read = |name| parse(claim(claims, name)).map_err(|why| (FailedBy::Claims, format!("the groups claim {name} {why}")));
+    state.identity().groups_claim(issuer).map(read).transpose()
+}
+
+/// A missing claim is an error, as in Vault. Providers leave it out for users with very many groups, one of which may deny something.
+fn parse(value: Option<&Value>) -> Result<Vec<String>, &'static str> {
+    let items = match value {
+        None | Some(Value::Null) => return Err("is missing from the token"),
+        Some(Value::Array(items)) => items.as_slice(),
+        Some(one) => std::slice::from_ref(one),
+    };
+    if items.len() > LOGIN_GROUPS_MAX {
+        return Err("lists too many groups");
+    }
+    items.iter().map(|item| item.as_str().map(str::to_owned).ok_or("must be a string or a list of strings")).collect()
+}
+
+impl ServiceContext {
+    /// Updates the external groups of a user who has logged in with these verified claims.
+    pub(super) async fn sync_claimed_groups(
+        &self,
+        login: &v1::LoginResponse,
+        issuer: &IdentityName,
+        claims: &Map<String, Value>,
+    ) -> Result<(), Refused> {
+        let view = self.view();
+        let Some(token) = login.details.as_ref().filter(|_| view.state.areas().entities.has_group_aliases()) else {
+            return Ok(());
+        };
+        let changed = |_| Refused::unauthenticated("the issuer was changed during this login: log in again");
+        let groups = reported(&view.state, issuer, claims).map_err(changed)?;
+        let user_claim = view.state.identity().issuer(issuer).and_then(|issuer| view.state.user_claim(issuer));
+        let name = user_claim.and_then(|claim| alias_name(claim, claims)).filter(|name| !is_of_journal(name));
+        self.sync_groups(token, name, groups).await
+    }
+
+    /// Makes the user of a new token a member of exactly those external groups of their provider whose aliases are in `groups`.
+    ///
+    /// # Errors
+    /// If that cannot be recorded. The token must not be returned then, because it may have the policies of a group that the user has left.
+    pub async fn sync_groups(
+        &self,
+        token: &v1::Token,
+        alias_name: Option<String>,
+        mut groups: Option<Vec<String>>,
+    ) -> Result<(), Refused> {
+        let view = self.view();
+        if view.state.members().level() < ACL_LEVEL || !view.state.areas().entities.has_group_aliases() {
+            return Ok(());
+        }
+        if let Some(groups) = &mut groups {
+            // No alias has a longer name.
+            groups.retain(|name| name.len() <= ENTITY_NAME_BYTES_MAX);
+            if groups.len() > LOGIN_GROUPS_MAX {
+                return Err(Rejection::Limit(format!("this user is in more than {LOGIN_GROUPS_MAX} groups")).into());
+            }
+        }
+        let sync = GroupSync {
+            principal: PrincipalName::parse(&token.principal).map_err(Rejection::from)?,
+            token: Accessor::parse(&token.accessor).map_err(Rejection::from)?,
+            alias_name,
+            groups,
+            ids: [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes())),
+        };
+        if view.state.plan_group_sync(&sync).is_ok_and(|changes| changes.is_empty()) {
+            return Ok(());
+        }
+        let command = Command::Upkeep(Box::new(Upkeep::Area(AreaUpkeep::Entities(EntitiesUpkeep::SyncGroups(sync)))));
+        let (decided, _) = self.submit_own("login", command, TIMEOUT).await?;
+        Ok(decided.answer.map(drop)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_groups_claim_is_one_string_or_a_list_of_strings() {
+        assert_eq!(parse(Some(&json!("ops, dev"))), Ok(vec!["ops, dev".to_owned()]));
+        assert_eq!(parse(Some(&json!(["ops", "dev"]))), Ok(vec!["ops".to_owned(), "dev".to_owned()]));
+        assert_eq!(parse(Some(&json!([]))), Ok(Vec::new()));
+        assert!(parse(None).is_err());
+        for wrong in [json!(null), json!(7), json!(["ops", 7]), json!({ "ops": true }), json!(vec!["a"; LOGIN_GROUPS_MAX + 1])] {
+            assert!(parse(Some(&wrong)).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The name by which a `jwt` or `oidc` mount knows a user: the value of the role's `user_claim`.
+
+use super::jwt::claim;
+use serde_json::{Map, Value};
+
+/// The claim that the journal names people by.
+pub const SUBJECT: &str = "sub";
+
+/// Claims that are the same in all tokens with one subject: names of people, and what a job or a program belongs to.
+///
+/// Entities are found by the subject. Who started a job is no name for it: all who may start one on a branch have the same subject.
+const NAMES: [&str; 26] = [
+    SUBJECT,
+    "email",
+    "name",
+    "nickname",
+    "oid",
+    "phone_number",
+    "preferred_username",
+    "uid",
+    "unique_name",
+    "upn",
+    "username",
+    "kubernetes.io/namespace",
+    "kubernetes.io/serviceaccount/name",
+    "kubernetes.io/serviceaccount/uid",
+    "namespace_id",
+    "namespace_path",
+    "project_id",
+    "project_path",
+    "repository",
+    "repository_id",
+    "repository_owner",
+    "repository_owner_id",
+    "terraform_full_workspace",
+    "terraform_project_id",
+    "terraform_workspace_id",
+    "terraform_workspace_name",
+];
+
+/// The user's name by this claim; empty means the subject. `None` if the token lacks the claim, or the claim does not identify a user.
+#[must_use]
+pub fn alias_name(user_claim: &str, claims: &Map<String, Value>) -> Option<String> {
+    let name = Some(if user_claim.is_empty() { SUBJECT } else { user_claim }).filter(|name| is_name(name))?;
+    claim(claims, name)?.as_str().map(str::to_owned)
+}
+
+/// Whether a name looks like one in the journal for a login by token or certificate. No claim may give anybody such a name. Case
+/// makes no difference in an alias, so it makes none here.
+#[must_use]
+pub fn is_of_journal(name: &str) -> bool {
+    let name = name.to_lowercase();
+    ["cert/", "jwt/"].iter().any(|start| name.starts_with(start))
+}
+
+/// Whether a claim, or the JSON pointer to one, names whoever has the subject.
+#[must_use]
+pub fn is_name(claim: &str) -> bool {
+    NAMES.contains(&claim.strip_prefix('/').unwrap_or(claim))
+}

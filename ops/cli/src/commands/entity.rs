@@ -1,0 +1,223 @@
+//! `holdfast entity`.
+
+use clap::Subcommand;
+use proto_client::v1;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use tonic::Code;
+
+use super::issuer::claim as pair;
+use crate::{
+    exit::{Doing, Failure},
+    output::{table, time},
+    settings::Session,
+};
+
+/// Entities.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Create an entity, or replace its policies and metadata. Its logins and groups stay, and so does a disabled state.
+    #[command(after_help = "Examples:\n  holdfast entity put ana --policy read-production --meta team=payments")]
+    Put {
+        /// The name.
+        name: String,
+        /// Policies for the tokens of all its logins (default: none).
+        #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
+        policies: Vec<String>,
+        /// Free-form metadata. Do not put secrets here.
+        #[arg(long = "meta", value_name = "NAME=VALUE", value_parser = pair)]
+        metadata: Vec<(String, String)>,
+    },
+    /// Show an entity with its logins, groups and policies.
+    #[command(after_help = "Examples:\n  holdfast entity get ana")]
+    Get {
+        /// The name.
+        name: String,
+    },
+    /// List entities.
+    #[command(after_help = "Examples:\n  holdfast entity list\n  holdfast entity list entity_")]
+    List {
+        /// Only names that begin with this.
+        prefix: Option<String>,
+    },
+    /// Tie a login to an entity. If it belongs to another entity, it moves.
+    #[command(after_help = "Examples:\n  holdfast entity link ana ana\n  holdfast entity link ana jwt/idp/00u1a2b3")]
+    Link {
+        /// The name of the entity.
+        name: String,
+        /// The login, as the journal names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME.
+        principal: String,
+    },
+    /// Remove a login from an entity.
+    #[command(after_help = "Examples:\n  holdfast entity unlink ana jwt/idp/00u1a2b3")]
+    Unlink {
+        /// The name of the entity.
+        name: String,
+        /// The login, or the id of its alias.
+        principal: String,
+    },
+    /// Move the logins and groups of other entities to one, and delete those entities with their policies.
+    #[command(after_help = "Examples:\n  holdfast entity merge ana ana-contractor")]
+    Merge {
+        /// The entity that remains.
+        name: String,
+        /// The entities that are deleted.
+        #[arg(required = true)]
+        sources: Vec<String>,
+    },
+    /// Refuse all logins and tokens of an entity.
+    #[command(after_help = "Examples:\n  holdfast entity disable ana")]
+    Disable {
+        /// The name.
+        name: String,
+    },
+    /// Accept the logins and tokens of a disabled entity again.
+    #[command(after_help = "Examples:\n  holdfast entity enable ana")]
+    Enable {
+        /// The name.
+        name: String,
+    },
+    /// Delete an entity. Its logins stay, without its policies and groups.
+    #[command(after_help = "Examples:\n  holdfast entity delete ana")]
+    Delete {
+        /// The name.
+        name: String,
+    },
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let entities = client.entities();
+        let (entity, sentence) = match self {
+            Command::Get { name } => return show(session, &get(session, &name).await?),
+            Command::List { prefix } => return list(session, prefix.unwrap_or_default()).await,
+            Command::Delete { name } => {
+                let done = entities.delete(v1::EntityRequest { name: name.clone() }).await;
+                let index = done.doing(|| format!("delete the entity {name}"))?.index;
+                return session.out.done(&json!({ "name": name, "index": index }), &format!("deleted the entity {name}"));
+            }
+            Command::Put { name, policies, metadata } => {
+                (put(session, &name, policies, metadata.into_iter().collect()).await?, format!("wrote the entity {name}"))
+            }
+            Command::Link { name, principal } => {
+                let linked = entities.link(v1::LinkEntityRequest { name: name.clone(), principal: principal.clone() }).await;
+                (linked.doing(|| format!("link {principal} to {name}"))?, format!("{principal} belongs to the entity {name}"))
+            }
+            Command::Unlink { name, principal } => {
+                let unlinked = entities.unlink(v1::UnlinkEntityRequest { name: name.clone(), alias: principal.clone() }).await;
+                (unlinked.doing(|| format!("unlink {principal} from {name}"))?, format!("unlinked {principal} from {name}"))
+            }
+            Command::Merge { name, sources } => {
+                let what = format!("{} into {name}", sources.join(", "));
+                let merged = entities.merge(v1::MergeEntitiesRequest { name, sources }).await;
+                (merged.doing(|| format!("merge {what}"))?, format!("merged {what}"))
+            }
+            Command::Disable { name } => (set_disabled(session, &name, true).await?, format!("disabled the entity {name}")),
+            Command::Enable { name } => (set_disabled(session, &name, false).await?, format!("enabled the entity {name}")),
+        };
+        session.out.done(&document(&entity), &sentence)
+    }
+}
+
+async fn get(session: &Session, name: &str) -> Result<v1::Entity, Failure> {
+    let found = session.client().await?.entities().get(v1::EntityRequest { name: name.to_owned() }).await;
+    found.doing(|| format!("read the entity {name}"))
+}
+
+async fn put(
+    session: &Session,
+    name: &str,
+    policies: Vec<String>,
+    metadata: BTreeMap<String, String>,
+) -> Result<v1::Entity, Failure> {
+    let (client, doing) = (session.client().await?, || format!("write the entity {name}"));
+    let before = match client.entities().get(v1::EntityRequest { name: name.to_owned() }).await {
+        Err(error) if error.code == Code::NotFound => v1::Entity::default(),
+        found => found.doing(doing)?,
+    };
+    let (disabled, if_version) = (before.disabled, Some(before.version));
+    client
+        .entities()
+        .put(v1::PutEntityRequest { name: name.to_owned(), policies, disabled, metadata, if_version })
+        .await
+        .doing(doing)
+}
+
+async fn set_disabled(session: &Session, name: &str, disabled: bool) -> Result<v1::Entity, Failure> {
+    let v1::Entity { policies, metadata, version, .. } = get(session, name).await?;
+    let request = v1::PutEntityRequest { name: name.to_owned(), policies, disabled, metadata, if_version: Some(version) };
+    session.client().await?.entities().put(request).await.doing(|| format!("write the entity {name}"))
+}
+
+fn show(session: &Session, entity: &v1::Entity) -> Result<(), Failure> {
+    session.out.show(&document(entity), |out| {
+        table::facts(
+            out,
+            [
+                ("entity", format!("{} v{}", entity.name, entity.version)),
+                ("id", entity.id.clone()),
+                ("state", state(entity)),
+                ("logins", logins(entity)),
+                ("groups", entity.groups.join(", ")),
+                ("policies", entity.policies.join(", ")),
+                ("effective policies", entity.effective_policies.join(", ")),
+                ("metadata", pairs(&entity.metadata)),
+                ("updated", time::local(entity.updated_at_ms)),
+            ],
+        )
+    })
+}
+
+async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
+    let (client, mut entities) = (session.client().await?, Vec::new());
+    let mut request = v1::ListEntitiesRequest { prefix, ..Default::default() };
+    loop {
+        let page = client.entities().list(request.clone()).await.doing(|| "list the entities".to_owned())?;
+        entities.extend(page.entities);
+        if page.next_cursor.is_empty() {
+            break;
+        }
+        request.cursor = page.next_cursor;
+    }
+    session.out.show(&json!({ "entities": entities.iter().map(document).collect::<Vec<_>>() }), |out| {
+        let row = |entity: &v1::Entity| {
+            [entity.name.clone(), state(entity), logins(entity), entity.groups.join(","), entity.effective_policies.join(",")]
+        };
+        table::rows(out, &["NAME", "STATE", "LOGINS", "GROUPS", "POLICIES"], entities.iter().map(row))
+    })
+}
+
+fn state(entity: &v1::Entity) -> String {
+    if entity.disabled { "disabled" } else { "enabled" }.to_owned()
+}
+
+/// The principals of an entity, and the aliases under which nobody has logged in yet.
+fn logins(entity: &v1::Entity) -> String {
+    let shown = |alias: &v1::EntityAlias| match alias.principals.as_slice() {
+        [] => format!("{} at {}", alias.name, alias.mount),
+        [principal] if *principal == alias.name => principal.clone(),
+        principals => format!("{} ({})", principals.join(", "), alias.name),
+    };
+    entity.aliases.iter().map(shown).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn pairs(metadata: &BTreeMap<String, String>) -> String {
+    metadata.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(", ")
+}
+
+fn document(entity: &v1::Entity) -> Value {
+    let alias = |alias: &v1::EntityAlias| json!({ "id": alias.id, "mount": alias.mount, "name": alias.name, "principals": alias.principals });
+    json!({
+        "name": entity.name,
+        "id": entity.id,
+        "disabled": entity.disabled,
+        "policies": entity.policies,
+        "effective_policies": entity.effective_policies,
+        "groups": entity.groups,
+        "aliases": entity.aliases.iter().map(alias).collect::<Vec<_>>(),
+        "metadata": entity.metadata,
+        "version": entity.version,
+        "updated": time::utc(entity.updated_at_ms),
+    })
+}
