@@ -48,6 +48,7 @@ if TYPE_CHECKING:
         IncidentReport,
         PendingApproval,
     )
+    from ._identity_models import Entity, EntityAlias, Group, GroupAlias
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
     from ._posture_models import (
         AccessReview,
@@ -78,6 +79,7 @@ else:
     _LAZY_MODULES = (
         "_audit_models",
         "_break_glass_models",
+        "_identity_models",
         "_pipeline_models",
         "_posture_models",
         "_protection_models",
@@ -114,6 +116,8 @@ __all__ = [
     "Client",
     "Deployment",
     "DetectionRule",
+    "Entity",
+    "EntityAlias",
     "EnvironmentViolationError",
     "ExpiryStatus",
     "Exposure",
@@ -121,6 +125,8 @@ __all__ = [
     "FindingCounts",
     "Grant",
     "GrantAction",
+    "Group",
+    "GroupAlias",
     "Health",
     "IncidentReport",
     "Indicator",

@@ -10,6 +10,7 @@ from ._api.audit import AsyncAudit
 from ._api.audit_streams import AsyncAuditStreams
 from ._api.backups import AsyncBackups
 from ._api.break_glass import AsyncBreakGlass
+from ._api.identity import AsyncEntities, AsyncGroups
 from ._api.pdca import AsyncPdca
 from ._api.pipelines import AsyncPipelines
 from ._api.posture import AsyncPosture
@@ -53,6 +54,27 @@ class AuditStreams(Wrapper[AsyncAuditStreams]):
     put = blocking(AsyncAuditStreams.put)
     list = blocking(AsyncAuditStreams.list)
     delete = blocking(AsyncAuditStreams.delete)
+
+
+class Entities(Wrapper[AsyncEntities]):
+    """`Client.entities`."""
+
+    put = blocking(AsyncEntities.put)
+    get = blocking(AsyncEntities.get)
+    list = blocking(AsyncEntities.list)
+    link = blocking(AsyncEntities.link)
+    unlink = blocking(AsyncEntities.unlink)
+    merge = blocking(AsyncEntities.merge)
+    delete = blocking(AsyncEntities.delete)
+
+
+class Groups(Wrapper[AsyncGroups]):
+    """`Client.groups`."""
+
+    put = blocking(AsyncGroups.put)
+    get = blocking(AsyncGroups.get)
+    list = blocking(AsyncGroups.list)
+    delete = blocking(AsyncGroups.delete)
 
 
 class Stores(Wrapper[AsyncStores]):

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from ._api.audit_streams import AsyncAuditStreams
     from ._api.backups import AsyncBackups
     from ._api.break_glass import AsyncBreakGlass
+    from ._api.identity import AsyncEntities, AsyncGroups
     from ._api.pdca import AsyncPdca
     from ._api.pipelines import AsyncPipelines
     from ._api.posture import AsyncPosture
@@ -29,7 +30,21 @@ if TYPE_CHECKING:
     from ._api.rotation import AsyncRotation
     from ._api.routes import AsyncRoutes
     from ._api.stores import AsyncStores
-    from ._areas import Audit, AuditStreams, Backups, BreakGlass, Pdca, Pipelines, Posture, Protection, Rotation, Routes, Stores
+    from ._areas import (
+        Audit,
+        AuditStreams,
+        Backups,
+        BreakGlass,
+        Entities,
+        Groups,
+        Pdca,
+        Pipelines,
+        Posture,
+        Protection,
+        Rotation,
+        Routes,
+        Stores,
+    )
 
 _Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
@@ -190,6 +205,20 @@ class Client(_BaseClient):
         return AuditStreams(AsyncAuditStreams(self._api.transport))
 
     @property
+    def entities(self) -> "Entities":
+        from ._api.identity import AsyncEntities
+        from ._areas import Entities
+
+        return Entities(AsyncEntities(self._api.transport))
+
+    @property
+    def groups(self) -> "Groups":
+        from ._api.identity import AsyncGroups
+        from ._areas import Groups
+
+        return Groups(AsyncGroups(self._api.transport))
+
+    @property
     def stores(self) -> "Stores":
         from ._api.stores import AsyncStores
         from ._areas import Stores
@@ -300,6 +329,18 @@ class AsyncClient(_BaseClient):
         from ._api.audit_streams import AsyncAuditStreams
 
         return AsyncAuditStreams(self._api.transport)
+
+    @property
+    def entities(self) -> "AsyncEntities":
+        from ._api.identity import AsyncEntities
+
+        return AsyncEntities(self._api.transport)
+
+    @property
+    def groups(self) -> "AsyncGroups":
+        from ._api.identity import AsyncGroups
+
+        return AsyncGroups(self._api.transport)
 
     @property
     def stores(self) -> "AsyncStores":

@@ -1,0 +1,59 @@
+"""What calls about entities and groups return."""
+
+from dataclasses import dataclass
+from datetime import datetime
+
+
+@dataclass(frozen=True)
+class EntityAlias:
+    """The name by which an auth mount knows an entity, and the principals that log in under it."""
+
+    id: str
+    mount: str
+    name: str
+    principals: list[str]
+
+
+@dataclass(frozen=True)
+class Entity:
+    """One person or program across all its logins. `effective_policies` includes the policies of its groups."""
+
+    name: str
+    id: str
+    policies: list[str]
+    disabled: bool
+    metadata: dict[str, str]
+    aliases: list[EntityAlias]
+    groups: list[str]
+    effective_policies: list[str]
+    version: int
+    created_at: datetime
+    updated_at: datetime
+
+
+@dataclass(frozen=True)
+class GroupAlias:
+    """A group at an identity provider, which is either an `issuer` or an auth `mount`."""
+
+    name: str
+    issuer: str = ""
+    mount: str = ""
+
+
+@dataclass(frozen=True)
+class Group:
+    """A group of entities. In a list, `members` is empty."""
+
+    name: str
+    id: str
+    policies: list[str]
+    metadata: dict[str, str]
+    members: list[str]
+    member_count: int
+    subgroups: list[str]
+    parents: list[str]
+    external: bool
+    alias: GroupAlias | None
+    version: int
+    created_at: datetime
+    updated_at: datetime

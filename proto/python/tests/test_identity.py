@@ -1,0 +1,32 @@
+import pytest
+
+from holdfast import ConflictError, GroupAlias, NotFoundError
+
+
+def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
+    name = root.environment
+    root.request("PUT", f"/policies/{name}", json={"rules": [{"environment": name, "path": "*", "capabilities": ["read"]}]})
+    root.request("POST", "/machines", json={"name": name, "grants": {"policies": [name], "ttl_ms": 60_000}})
+    root.entities.put(f"{name} a/b", metadata={"team": "orders"})
+    root.entities.put(f"{name} temporary")
+    root.entities.link(f"{name} temporary", f"machine/{name}")
+    group = root.groups.put(name, policies=[name], members=[f"{name} temporary"], if_version=0)
+    with pytest.raises(ConflictError):
+        root.groups.put(name, if_version=group.version + 1)
+
+    entity = root.entities.merge(f"{name} a/b", [f"{name} temporary"])
+    assert (entity.groups, entity.effective_policies, entity.aliases[0].principals) == ([name], [name], [f"machine/{name}"])
+    assert root.entities.list(f"{name} ") == [root.entities.get(entity.name)]
+    assert root.entities.unlink(entity.name, entity.aliases[0].id).aliases == []
+    root.entities.delete(entity.name)
+    assert root.groups.get(name).members == []
+    root.groups.delete(name)
+    with pytest.raises(NotFoundError):
+        root.groups.get(name)
+
+
+def test_an_external_group_shows_its_alias(root):
+    alias = GroupAlias(f"/{root.environment}/Platform Team", mount="jwt")
+    root.groups.put(f"{root.environment}-sso", alias=alias)
+    assert [(group.external, group.alias) for group in root.groups.list(f"{root.environment}-sso")] == [(True, alias)]
+    root.groups.delete(f"{root.environment}-sso")
