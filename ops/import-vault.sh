@@ -82,9 +82,11 @@ say "the import"
 "$holdfast" import vault --yes | tee "$home/first" || [ "${PIPESTATUS[0]}" = 9 ]
 grep -q 'not taken: policies: templated' "$home/first" || fail "a policy that has no equal was not told"
 
-for changed in production/ auth/approle/ 'policy default' secret/expiring; do
+for changed in production/ auth/approle/ secret/expiring; do
     grep -q "not taken: $changed:" "$home/first" || fail "$changed means something else here, and that was not reported"
 done
+[[ $(here policy read default) == *secret/data/shared* ]] || fail "the rule that was added to the policy default is missing"
+[[ $(here read -format=json secret/data/expiring) == *'"deletion_time": "2'* ]] || fail "a version has lost its expiry"
 if here kv get secret/payroll > /dev/null 2>&1; then fail "production/ was merged into secret/"; fi
 [ "$(here read -field=token_type auth/approle/role/batch)" = batch ] || fail "a role has lost its token type"
 

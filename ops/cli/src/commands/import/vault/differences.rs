@@ -1,12 +1,10 @@
-//! Settings of Vault whose meaning would change in an import. Each function returns what to report.
+//! Settings of Vault whose meaning would change in an import.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::transfer::several;
-
-/// The rules of the policy `default` as Vault and OpenBao ship it. Every token of Holdfast has these permissions.
+/// The rules of the policy `default` as Vault and OpenBao ship it.
 const STOCK_RULES: [(&str, &str); 19] = [
     ("auth/token/lookup-self", "read"),
     ("auth/token/renew-self", "update"),
@@ -32,19 +30,14 @@ const STOCK_RULES: [(&str, &str); 19] = [
 /// So many of the first stock rules are in every release.
 const ALWAYS_PRESENT: usize = 5;
 
-/// The paths whose rules were added to, changed in or removed from the policy `default`.
-pub(super) fn of_default_policy(text: &str) -> Option<String> {
+/// Whether the policy `default` has no added, changed or removed rules.
+pub(super) fn is_stock_default(text: &str) -> bool {
     let rules = rules(text);
     let is_stock = |path: &str, words: &BTreeSet<&str>| {
         STOCK_RULES.iter().any(|(stock, capabilities)| *stock == path && *words == capabilities.split(' ').collect())
     };
-    let changed = rules.iter().filter(|(path, words)| !is_stock(path, words)).map(|(path, _)| *path);
-    let removed = STOCK_RULES[..ALWAYS_PRESENT].iter().map(|(path, _)| *path).filter(|path| !rules.contains_key(path));
-    let paths: Vec<&str> = changed.chain(removed).collect();
-    (!paths.is_empty()).then(|| {
-        let advice = "Put added rules in another policy, and give that to the roles and users that need it";
-        format!("its rules for {} were changed in Vault, and Holdfast has the standard ones. {advice}", several(&paths))
-    })
+    rules.iter().all(|(path, words)| is_stock(path, words))
+        && STOCK_RULES[..ALWAYS_PRESENT].iter().all(|(path, _)| rules.contains_key(path))
 }
 
 /// The words in the block of each path, in HCL or JSON. This only has to tell a stock rule from any other.
@@ -100,15 +93,15 @@ mod tests {
     }
 
     #[test]
-    fn every_change_to_the_default_policy_is_reported() {
-        assert_eq!(of_default_policy(&stock()), None);
-        for (text, path) in [
-            (stock() + r#"path "secret/data/shared/*" { capabilities = ["read"] }"#, "secret/data/shared/*"),
-            (stock() + r#"path "*" {capabilities=["read"]}"#, "*"),
-            (stock() + r#"path "cubbyhole/*" { capabilities = ["deny"] }"#, "cubbyhole/*"),
-            (stock().replace("auth/token/renew-self", "sys/renew"), "auth/token/renew-self"),
+    fn every_change_to_the_default_policy_is_noticed() {
+        assert!(is_stock_default(&stock()));
+        for text in [
+            stock() + r#"path "secret/data/shared/*" { capabilities = ["read"] }"#,
+            stock() + r#"path "*" {capabilities=["read"]}"#,
+            stock() + r#"path "cubbyhole/*" { capabilities = ["deny"] }"#,
+            stock().replace("auth/token/renew-self", "sys/renew"),
         ] {
-            assert!(of_default_policy(&text).is_some_and(|report| report.contains(path)), "{path}");
+            assert!(!is_stock_default(&text), "{text}");
         }
     }
 

@@ -5,6 +5,7 @@ use std::{cell::RefCell, collections::BTreeSet};
 use serde_json::{Value, json};
 
 use super::{
+    differences::is_stock_default,
     ledger::Fate,
     server::{Name, Server, Trouble},
     source::Source,
@@ -83,18 +84,24 @@ impl Documents<'_> {
 
     /// What becomes of a document, and what it says in Vault.
     async fn compare(&self, name: &Name) -> Result<(Fate, Value), Trouble> {
-        if self.kind == Kind::Policies && ["default", "root"].contains(&name.text.as_str()) {
+        if self.kind == Kind::Policies && name.text == "root" {
             return Ok((Fate::There, Value::Null));
         }
         let Some((theirs, strange)) = self.read(self.source, &name.text).await? else { return Ok((Fate::There, Value::Null)) };
         if !strange.is_empty() {
             return Ok((Fate::Left(format!("Holdfast does not support {}", strange.join(", no "))), theirs));
         }
-        let ours = if name.is_here { self.read(self.target, &name.text).await? } else { None };
+        // Both servers have a policy `default` from the start. It is copied only if it was changed in Vault.
+        let is_default = self.kind == Kind::Policies && name.text == "default";
+        let is_stock = |document: &Value| is_default && document["policy"].as_str().is_some_and(is_stock_default);
+        if is_stock(&theirs) {
+            return Ok((Fate::There, Value::Null));
+        }
+        let ours = if name.is_here || is_default { self.read(self.target, &name.text).await? } else { None };
         let fate = match ours {
             None => Fate::New,
             Some((ours, _)) if ours == theirs => Fate::There,
-            Some(_) if self.overwrite => Fate::Newer,
+            Some((ours, _)) if self.overwrite || is_stock(&ours) => Fate::Newer,
             Some(_) => Fate::Left("a different one with this name exists here: --overwrite replaces it with Vault's".to_owned()),
         };
         Ok((fate, theirs))
@@ -139,7 +146,8 @@ fn grants(told: &Value) -> Value {
 
 /// One of these policies that a login gives. Without its denials, the others would give more than in Vault.
 fn held(document: &Value, untaken: &BTreeSet<String>) -> Option<String> {
-    texts(document, "token_policies").into_iter().find(|policy| untaken.contains(policy))
+    let default = (document["token_no_default_policy"] == false).then(|| "default".to_owned());
+    texts(document, "token_policies").into_iter().chain(default).find(|policy| untaken.contains(policy))
 }
 
 /// What would count otherwise here, or not at all.

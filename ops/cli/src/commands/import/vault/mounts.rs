@@ -83,11 +83,6 @@ pub(super) async fn find(source: &Source, target: &Target, environment: Option<S
                 found.place(path, login(path, mount, &ours["auth"]));
                 found.report(&format!("auth/{path}"), differences::of_auth_mount(path, mount, &ours["auth"][path]));
             }
-            let report = match source.read("sys/policies/acl/default").await {
-                Ok(policy) => policy.and_then(|policy| differences::of_default_policy(policy["policy"].as_str()?)),
-                Err(_) => Some("it cannot be read, so changes to it are unknown".to_owned()),
-            };
-            found.report("policy default", report);
         }
         Some(name) => {
             let why = format!("they apply to all environments, and `secret/` in them does not mean {name}: import without -e");

@@ -86,6 +86,10 @@ impl Secrets<'_> {
         }
         let mut refused = Vec::new();
         let first = ours.newest + 1;
+        if ours.newest == 0 && theirs.expiring.contains_key(&first) {
+            // A version gets its expiry from the settings that it is written under.
+            self.change("metadata", path, &theirs.about).await?;
+        }
         if ours.newest == 0 && theirs.newest > 0 {
             refused.extend(self.add(path, first, &theirs).await?);
         }
