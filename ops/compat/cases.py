@@ -34,6 +34,13 @@ MOUNTS = [
     Step("GET", "sys/mounts/two"),
     Step("GET", "sys/internal/ui/mounts/one/a"),
     Step("DELETE", "sys/mounts/none"),
+    Step("POST", "sys/policies/password/pin", {"policy": 'length = 2\nrule "charset" { charset = "7" }'}),
+    Step("POST", "sys/policies/password/pin", {"policy": 'length = 6\nrule "charset" { charset = "7" }'}),
+    Step("GET", "sys/policies/password/pin"),
+    Step("GET", "sys/policies/password/pin/generate"),
+    Step("LIST", "sys/policies/password"),
+    Step("DELETE", "sys/policies/password/pin"),
+    Step("GET", "sys/policies/password/pin"),
 ]
 
 VERSIONED = [
@@ -383,6 +390,7 @@ TRANSIT = [
     Step("POST", "transit/cache-config", {"size": 3}),
     Step("POST", "transit/cache-config", {"size": 20}),
     Step("GET", "transit/cache-config"),
+    Step("POST", "sys/plugins/reload/backend", {"mounts": ["transit/"]}),
     Step("LIST", "transit/keys"),
     Step("GET", "transit/keys/a"),
     Step("POST", "transit/keys/a", {}),

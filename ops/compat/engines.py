@@ -135,6 +135,7 @@ PKI = [
     Step("POST", "pki/intermediate/cross-sign", {}),
     Step("POST", "pki/keys/generate/internal", {"key_type": "ec", "key_name": "spare"}),
     Step("GET", "pki/key/spare"),
+    Step("POST", "pki/key/spare", {"key_name": "next"}),
     Step("POST", "pki/keys/generate/other", {}),
     Step("POST", "pki/keys/import", {"pem_bundle": "x"}),
     Step("DELETE", "pki/roles/web"),

@@ -3,6 +3,7 @@
 use super::cross_signing::IssuerIdentity;
 use super::keys::{Key, id_of, kind_of};
 use super::signature::check_request;
+use super::signature::is_signed_by;
 use bytes::Bytes;
 use node_domain::areas::pki::{Issuer, Rank, Subject, SubjectPart, Wish};
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
@@ -90,6 +91,24 @@ fn parsed(der: &[u8]) -> Result<X509Certificate<'_>, String> {
 /// When it is damaged.
 pub fn serial_of(der: &[u8]) -> Result<SerialNumber, String> {
     serial_text(parsed(der)?.raw_serial())
+}
+
+/// Whether the only private key in a PEM text belongs to a certificate.
+#[must_use]
+pub fn is_key_of(text: &str, der: &[u8]) -> bool {
+    let Ok((_, keys)) = bundle(text) else { return false };
+    let [key] = keys.as_slice() else { return false };
+    // A signature proves it. The public half in the text proves nothing.
+    let proof = rcgen::CertificateParams::default().self_signed(key.pair());
+    proof.is_ok_and(|proof| {
+        parsed(proof.der()).is_ok_and(|proof| parsed(der).is_ok_and(|own| is_signed_by(&proof, own.public_key())))
+    })
+}
+
+/// Whether a certificate is signed by its own key.
+#[must_use]
+pub fn is_root(der: &[u8]) -> bool {
+    parsed(der).is_ok_and(|own| own.subject() == own.issuer() && is_signed_by(&own, own.public_key()))
 }
 
 /// A certificate of an authority, as the state keeps it.

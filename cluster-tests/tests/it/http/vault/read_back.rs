@@ -27,6 +27,7 @@ async fn mounts_and_engines_read_back_what_was_written() {
     certificates(&root).await;
     ssh(&root).await;
     password_policies(&root).await;
+    quota_of_a_nested_namespace(&root).await;
 }
 
 async fn mounts(root: &Client<'_>) {
@@ -73,7 +74,7 @@ async fn databases(root: &Client<'_>) {
     let role =
         json!({ "db_name": "shop", "creation_statements": statements, "revocation_statements": ["DROP a, b"], "max_ttl": 0 });
     root.round_trip("database/roles/readers", role).await;
-    root.round_trip("database/roles/readers", json!({ "default_ttl": 172_800 })).await;
+    root.round_trip("database/roles/readers", json!({ "default_ttl": 7_776_000 })).await;
     let read = root.data("database/roles/readers").await;
     assert_eq!((&read["creation_statements"], &read["max_ttl"]), (&statements, &json!(0)), "an update keeps the rest");
 
@@ -94,11 +95,11 @@ async fn certificates(root: &Client<'_>) {
 
     let urls = json!({ "crl_distribution_points": ["http://mount.example/crl"] });
     let cluster = json!({ "aia_path": "http://issuer.example" });
-    // Both are settings of the mount, and neither may overwrite the other.
     let issuer = json!({
         "usage": "issuing-certificates,crl-signing", "revocation_signature_algorithm": "ECDSAWithSHA256",
         "crl_distribution_points": ["{{cluster_aia_path}}/crl"], "enable_aia_url_templating": true,
     });
+    // Both are settings of the mount, and neither may overwrite the other.
     tokio::join!(root.round_trip("staging/pki/config/cluster", cluster), root.round_trip("staging/pki/issuer/root", issuer));
     root.round_trip("staging/pki/config/urls", urls).await;
     assert_eq!(root.data("staging/pki/issuer/default").await["issuer_name"], "root", "it keeps its name");
@@ -115,6 +116,13 @@ async fn certificates(root: &Client<'_>) {
     root.round_trip("staging/pki/roles/web", role).await;
     let template = json!({ "allowed_domains": "{{identity.entity.name}}", "allowed_domains_template": true });
     assert_eq!(root.is_refused("POST", "staging/pki/roles/own", template).await, 400);
+
+    let issue = async || root.post("staging/pki/issue/web", json!({ "common_name": "a", "remove_roots_from_chain": true })).await;
+    let (own, other) = (issue().await["data"].take(), issue().await["data"].take());
+    assert_eq!(own["ca_chain"], json!([]));
+    let revoke = |holder: &Value| json!({ "serial_number": own["serial_number"], "private_key": holder["private_key"] });
+    assert_eq!(root.is_refused("POST", "staging/pki/revoke-with-key", revoke(&other)).await, 400);
+    assert_eq!(root.post("staging/pki/revoke-with-key", revoke(&own)).await["data"]["state"], "revoked");
 
     // The mount's maximum and the issuer's URLs apply through gRPC too.
     root.post("staging/sys/mounts/pki/tune", json!({ "max_lease_ttl": "1h" })).await;
@@ -147,4 +155,12 @@ async fn password_policies(root: &Client<'_>) {
     assert_eq!(root.is_refused("POST", "sys/policies/password/short", json!({ "policy": "length = 2" })).await, 400);
     root.gets("DELETE", "staging/sys/policies/password/bits", Value::Null, &[]).await;
     assert_eq!(root.is_refused("GET", "staging/sys/policies/password/bits/generate", Value::Null).await, 404);
+}
+
+async fn quota_of_a_nested_namespace(root: &Client<'_>) {
+    root.post("staging/sys/namespaces/app", json!({})).await;
+    root.round_trip("sys/quotas/rate-limit/app", json!({ "path": "staging/app/", "rate": 1.0, "interval": 3600 })).await;
+    let inside = ["--header", "x-vault-namespace: staging/app"];
+    root.gets("GET", "sys/mounts", Value::Null, &inside).await;
+    assert_eq!(root.ask("GET", "sys/mounts", Value::Null, &inside).await.code, 429);
 }

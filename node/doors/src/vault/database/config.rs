@@ -189,8 +189,10 @@ fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
     let [user, password] =
         login_of(&call.text("connection_url")?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
-    let (user, password) = (call.text("username")?.or(user), call.text("password")?.or(password));
-    let (known, said) = (find(call, environment, name).await?, said_by(call, user.as_deref())?);
+    let (named, password) = (call.text("username")?, call.text("password")?.or(password));
+    let (known, said) = (find(call, environment, name).await?, said_by(call, named.as_deref().or(user.as_deref()))?);
+    // Terraform sends an empty name if the user is in the URL.
+    let user = named.clone().filter(|name| !name.is_empty()).or(user).or(named);
     let is_new = known.is_none();
     let written = written(vault, call, (environment, KIND, name), SETTINGS).await?;
     let before = reported(vault, environment, name).filter(|_| !is_new);

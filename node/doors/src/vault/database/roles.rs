@@ -9,6 +9,7 @@ use crate::vault::paths::to_holdfast;
 use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client};
 use node_domain::ids::{ConnectionName, EnvironmentName, IdentityName};
+use node_domain::limits::LEASE_MS_MAX;
 use proto::v1;
 use serde_json::{Value, json};
 
@@ -84,7 +85,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let request = known.as_ref().map_or_else(|| without_ttls(call), |known| written.completed(&reported(known)));
     let (call, known) = (&request, known.unwrap_or_default());
     call.refuse_any(&["credential_type"], "Database users always get a password").map_err(Refusal::recorded)?;
-    let statements = statements(call)?;
+    let statements = statements(call)?.replace("{{username}}", "{{name}}");
     let rights_of = if statements.is_empty() {
         known.rights_of
     } else {
@@ -101,8 +102,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         name: name.to_owned(),
         connection: connection.clone(),
         rights_of,
-        ttl_ms: call.span_ms("default_ttl")?.unwrap_or(known.ttl_ms),
-        ttl_ms_max: call.span_ms("max_ttl")?.unwrap_or(known.ttl_ms_max),
+        ttl_ms: ttl_ms(call, "default_ttl")?.unwrap_or(known.ttl_ms),
+        ttl_ms_max: ttl_ms(call, "max_ttl")?.unwrap_or(known.ttl_ms_max),
         ..Default::default()
     };
     let role = client!(call.asker(), credentials_client::CredentialsClient).put_role(role).await?.into_inner();
@@ -116,6 +117,15 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
     let is_there = home.is_ok_and(|home| view.state.rotation().of(&home).connections.contains_key(connection.as_str()));
     let awaited = (!is_there).then(|| format!("the role cannot issue credentials until the connection {db_name:?} exists"));
     Ok(Answer::done(awaited.into_iter().collect()))
+}
+
+/// A TTL of the request. As in Vault, it may be longer than a lease can be.
+fn ttl_ms(call: &Call, name: &str) -> Result<Option<u64>, Refusal> {
+    let ms = call.span_ms(name)?;
+    if ms > Some(LEASE_MS_MAX) {
+        call.warn(format!("{name} is longer than 32 days, which is the longest that a lease lasts"));
+    }
+    Ok(ms.map(|ms| ms.min(LEASE_MS_MAX)))
 }
 
 /// The request for a new role, with 0 for each TTL that it lacks.
@@ -145,8 +155,8 @@ fn statements(call: &Call) -> Result<String, Refusal> {
 }
 
 /// Words that may stand in the statement that makes the user: Holdfast does the same by itself.
-const PLAIN: [&str; 11] =
-    ["WITH", "LOGIN", "INHERIT", "ENCRYPTED", "PASSWORD", "{{PASSWORD}}", "VALID", "UNTIL", "{{EXPIRATION}}", "IDENTIFIED", "BY"];
+const PLAIN: &str = "WITH LOGIN INHERIT ENCRYPTED PASSWORD {{PASSWORD}} VALID UNTIL {{EXPIRATION}} IDENTIFIED BY \
+                     NOBYPASSRLS NOCREATEDB NOCREATEROLE NOREPLICATION NOSUPERUSER";
 
 /// The creation statements that clients are shown for the rights of a role.
 fn shown(rights_of: &str) -> String {
@@ -188,7 +198,7 @@ fn rights_of(statements: &str) -> Option<String> {
         let words: Vec<String> = statement.split_whitespace().map(plain).collect();
         let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
         let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
-        let are_plain = |options: &[&str]| options.iter().all(|option| PLAIN.contains(option));
+        let are_plain = |options: &[&str]| options.iter().all(|option| PLAIN.split(' ').any(|word| word == *option));
         match upper.as_slice() {
             ["GRANT", _, "TO", "{{NAME}}"] => roles.push(words[1].clone()),
             ["CREATE", "ROLE" | "USER", "{{NAME}}", options @ .., "IN", "ROLE", _] if are_plain(options) => {
@@ -224,7 +234,7 @@ mod tests {
         let read = |text: &str| rights_of(text);
         assert_eq!(read("GRANT readers TO \"{{name}}\";"), Some("readers".into()));
         assert_eq!(read(&format!("{made}; GRANT \"readers\" TO \"{{{{name}}}}\"")), Some("readers".into()));
-        assert_eq!(read(&format!("{made} IN ROLE readers;")), Some("readers".into()));
+        assert_eq!(read(&format!("{made} NOSUPERUSER NOCREATEDB IN ROLE readers;")), Some("readers".into()));
         let more = format!("{made}; GRANT SELECT ON ALL TABLES IN SCHEMA public TO \"{{{{name}}}}\";");
         assert_eq!((read(&more), read(made), read("DROP TABLE orders")), (None, None, None));
         assert_eq!(read(&format!("{made} SUPERUSER; GRANT readers TO \"{{{{name}}}}\"")), None);

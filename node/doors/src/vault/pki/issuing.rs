@@ -6,8 +6,10 @@ use super::leases::with_lease;
 use super::texts::{Format, add_key, wish};
 use crate::vault::answer::{Answer, Refusal, missing_is};
 use crate::vault::times::moment_ms;
+use node_services::pki::{certificate, is_key_of, is_root, serial_of};
 use proto::v1;
 use serde_json::{Map, Value, json};
+use zeroize::Zeroizing;
 
 /// What Vault allows a key to do that is signed for without a role, where nobody says it.
 const USAGES: [&str; 3] = ["DigitalSignature", "KeyAgreement", "KeyEncipherment"];
@@ -36,8 +38,9 @@ pub(super) async fn issue(desk: &Desk<'_>, issuer: &str, role: &str) -> Result<A
         bits: call.number_u32("key_bits")?.unwrap_or(0),
         issuer: issuer.to_owned(),
     };
+    let has_roots = !call.is_on("remove_roots_from_chain").unwrap_or(false);
     let made = desk.service().issue(asked).await.map_err(missing_is(unknown(role)))?.into_inner();
-    let mut data = shown(&made, format);
+    let mut data = shown(&made, format, has_roots);
     add_key(&mut data, call, format, &made.private_key, (&made.r#type, made.bits))?;
     Ok(with_lease(desk, &made.certificate.unwrap_or_default(), data.into()))
 }
@@ -70,8 +73,9 @@ pub(super) async fn sign(desk: &Desk<'_>, issuer: &str, role: &str, kind: v1::Si
         path_length: path_length(call)?,
         domains: call.texts("permitted_dns_domains")?.unwrap_or_default(),
     };
+    let has_roots = matches!(kind, Authority | SelfIssued) || !call.is_on("remove_roots_from_chain").unwrap_or(false);
     let made = desk.service().sign(asked).await.map_err(missing_is(unknown(role)))?.into_inner();
-    let mut data = shown(&made, format);
+    let mut data = shown(&made, format, has_roots);
     let signed = made.certificate.unwrap_or_default();
     match kind {
         // Its chain begins with itself.
@@ -85,16 +89,18 @@ pub(super) async fn sign(desk: &Desk<'_>, issuer: &str, role: &str, kind: v1::Si
     Ok(with_lease(desk, &signed, data.into()))
 }
 
-fn shown(made: &v1::IssuedCertificate, format: Format) -> Map<String, Value> {
+fn shown(made: &v1::IssuedCertificate, format: Format, has_roots: bool) -> Map<String, Value> {
+    let mut chain = made.chain.clone();
+    chain.retain(|pem| has_roots || !certificate(pem).is_ok_and(|der| is_root(&der)));
     let signed = made.certificate.clone().unwrap_or_default();
     let mut certificate = format.write(&signed.certificate);
     if format == Format::Bundle {
-        certificate = [vec![certificate], made.chain.iter().map(|pem| format.write(pem)).collect()].concat().join("\n");
+        certificate = [vec![certificate], chain.iter().map(|pem| format.write(pem)).collect()].concat().join("\n");
     }
     let data = json!({
         "certificate": certificate,
         "issuing_ca": made.chain.first().map(|pem| format.write(pem)).unwrap_or_default(),
-        "ca_chain": format.write_all(&made.chain),
+        "ca_chain": format.write_all(&chain),
         "serial_number": signed.serial,
         "not_before": signed.begins_at_ms / 1000,
         "expiration": signed.ends_at_ms / 1000,
@@ -126,7 +132,8 @@ pub(super) async fn all(desk: &Desk<'_>, revoked: bool) -> Result<Vec<v1::Certif
     }
 }
 
-pub(super) async fn revoke(desk: &Desk<'_>) -> Result<Answer, Refusal> {
+/// `needs_key`: the caller has to prove that they have the private key of the certificate.
+pub(super) async fn revoke(desk: &Desk<'_>, needs_key: bool) -> Result<Answer, Refusal> {
     let call = desk.call;
     let said = |name: &str| call.nonempty_text(name);
     let serial = match (said("serial_number")?, said("certificate")?) {
@@ -134,10 +141,18 @@ pub(super) async fn revoke(desk: &Desk<'_>) -> Result<Answer, Refusal> {
         (Some(_), Some(_)) => return Err(Refusal::bad("Must provide either the certificate or the serial to revoke; not both.")),
         (Some(serial), None) => plain(&serial),
         (None, Some(text)) => {
-            let der = node_services::pki::certificate(&text).map_err(Refusal::bad)?;
-            node_services::pki::serial_of(&der).map_err(Refusal::bad)?.to_string()
+            let der = certificate(&text).map_err(Refusal::bad)?;
+            serial_of(&der).map_err(Refusal::bad)?.to_string()
         }
     };
+    if needs_key {
+        desk.vault.recognize(call).await?;
+        let key = Zeroizing::new(call.text("private_key")?.unwrap_or_default());
+        let stored = desk.known().and_then(|known| known.certificates.get(serial.as_str()).cloned());
+        if !stored.is_some_and(|stored| is_key_of(&key, &stored.der)) {
+            return Err(Refusal::bad(format!("private_key is not the key of a stored certificate with serial {serial}")));
+        }
+    }
     let (environment, authority) = (desk.environment.clone(), desk.authority.clone());
     let asked = v1::CertificateRequest { environment, authority, serial: serial.clone() };
     let missing = missing_is(format!("certificate with serial {serial} not found."));

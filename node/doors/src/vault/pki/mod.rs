@@ -146,7 +146,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
         (["key", key], Verb::Delete) => issuers::delete_key(&desk, key).await,
         (["certs"], Verb::List) => issuing::list(&desk, false).await,
         (["certs", "revoked"], Verb::List) => issuing::list(&desk, true).await,
-        (["revoke"], Verb::Write) => issuing::revoke(&desk).await,
+        (["revoke"], Verb::Write) => issuing::revoke(&desk, false).await,
+        (["revoke-with-key"], Verb::Write) => issuing::revoke(&desk, true).await,
         (["issuer", issuer, rest @ ..], Verb::Write) => sign(&desk, issuer, rest).await,
         (rest, Verb::Write) => sign(&desk, "", rest).await,
         _ => Err(Refusal::unsupported_path()),
@@ -163,6 +164,7 @@ fn has_other_name(parts: &[&str]) -> bool {
             | ["intermediate", "cross-sign"]
             | ["config", "auto-tidy" | "cluster"]
             | ["certs", "revoked"]
+            | ["revoke-with-key"]
     )
 }
 

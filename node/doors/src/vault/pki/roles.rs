@@ -9,6 +9,7 @@ use crate::vault::fields::has_template;
 use crate::vault::written::{Form, Setting};
 use proto::v1;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use tonic::Code;
 
 /// Purposes that Vault has flags for, with those.
@@ -37,6 +38,7 @@ const TEMPLATES: [(&str, &str); 2] =
     [("allowed_domains_template", "allowed_domains"), ("allowed_uri_sans_template", "allowed_uri_sans")];
 
 const SETTINGS: &[Setting] = &[
+    Setting::spelled("key_bits", Form::Number),
     Setting::spelled("key_usage", Form::List),
     Setting::spelled("ext_key_usage", Form::List),
     Setting::spelled("server_flag", Form::Flag),
@@ -44,6 +46,7 @@ const SETTINGS: &[Setting] = &[
     Setting::spelled("code_signing_flag", Form::Flag),
     Setting::spelled("email_protection_flag", Form::Flag),
     Setting::spelled("cn_validations", Form::List),
+    Setting::spelled("not_before_duration", Form::Seconds),
     // They are accepted only if there is no template to fill in.
     Setting::spelled("allowed_domains_template", Form::Flag),
     Setting::spelled("allowed_uri_sans_template", Form::Flag),
@@ -138,12 +141,13 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
     if call.text("not_after_bound")?.is_some_and(|bound| !["", "permit"].contains(&bound.as_str())) {
         return Err(Refusal::bad("not_after_bound is not supported: max_ttl limits the expiry of every certificate"));
     }
-    if call.texts("cn_validations")?.is_some_and(|kinds| !kinds.iter().all(|kind| ["email", "hostname"].contains(&kind.as_str())))
-    {
-        return Err(Refusal::bad("cn_validations: the common name is always validated against the role, like every other name"));
-    }
-    if call.texts("cn_validations")?.is_some_and(|kinds| kinds.len() == 1) {
-        return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains"));
+    let validations = call.texts("cn_validations")?.unwrap_or_default();
+    match validations.iter().map(String::as_str).collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>()[..] {
+        [] | ["email", "hostname"] => {}
+        ["disabled"] => {
+            call.warn("cn_validations is stored but has no effect: the common name is validated like every other name")
+        }
+        _ => return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains")),
     }
     let flag = |name: &str, old: bool| Ok::<_, Refusal>(call.flag(name)?.unwrap_or(old));
     let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.span_ms(name)?.unwrap_or(old));

@@ -123,7 +123,7 @@ async fn enable_file(vault: &Vault, call: &Call, path: &str) -> Result<Answer, R
         ..Default::default()
     };
     client!(call.asker(), audit_streams_client::AuditStreamsClient).put(request).await?;
-    let reported = vault.door.view().state.areas().audit_streams.get(path).map(|stream| shown_file(stream));
+    let reported = vault.door.view().state.areas().audit_streams.get(path).map(shown_file);
     if let Some(reported) = reported {
         Written::load(vault, call, (HOME, &device(path)), SETTINGS).await?.store(call, reported).await?;
     }

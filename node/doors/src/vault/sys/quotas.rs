@@ -35,7 +35,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
             check_may_see(vault, call, name).await?;
             let quotas = vault.quotas();
             let found = quotas.all.iter().find(|(known, _)| known == name);
-            found.map(|(name, quota)| Answer::data(shown(name, quota))).ok_or_else(Refusal::missing)
+            found.map(|(name, quota)| Answer::data(shown(vault, name, quota))).ok_or_else(Refusal::missing)
         }
         (KIND, name, Verb::Write) => put(vault, call, name).await,
         (KIND, name, Verb::Delete) => vault.unshelve(call, SHELF, name).await.map(|()| Answer::Nothing),
@@ -48,11 +48,12 @@ async fn check_may_see(vault: &Vault, call: &Call, name: &str) -> Result<(), Ref
     vault.check_may(call, "list", HOME, &format!("{SHELF}/{}", to_holdfast(name))).await
 }
 
-fn shown(name: &str, quota: &Quota) -> Value {
+fn shown(vault: &Vault, name: &str, quota: &Quota) -> Value {
+    let path = quota.path.split_once('/').map(|(first, rest)| format!("{}/{rest}", vault.namespace_path(first)));
     json!({
         "type": KIND,
         "name": name,
-        "path": quota.path,
+        "path": path.as_ref().unwrap_or(&quota.path),
         "role": quota.role,
         "rate": quota.rate,
         "interval": quota.interval_ms / 1000,
@@ -77,7 +78,8 @@ async fn configure(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
 async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
     only_at_root(call, "quotas")?;
     let rate = call.text("rate")?.and_then(|text| text.parse::<f64>().ok()).filter(|rate| rate.is_finite() && *rate > 0.0);
-    let path = place(vault, call, call.text("path")?.unwrap_or_default().trim_start_matches('/'))?;
+    let path = with_environment(vault, call.text("path")?.unwrap_or_default().trim_start_matches('/'));
+    let path = place(vault, call, &path)?;
     let role = call.text("role")?.unwrap_or_default();
     let is_login = path.starts_with("auth/") && path.ends_with('/') && path != "auth/token/";
     if !(role.is_empty() || is_login) {
@@ -97,6 +99,13 @@ async fn put(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> 
     }
     vault.shelve(call, SHELF, name, quota.kept(), "").await?;
     Ok(Answer::Nothing)
+}
+
+/// A path that begins with a namespace, with the name of its environment instead. Requests are counted under that name.
+fn with_environment(vault: &Vault, path: &str) -> String {
+    let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
+    let deepest = ends.map_while(|end| Some(format!("{}{}", vault.namespace_at(&path[..end])?, &path[end..]))).last();
+    deepest.unwrap_or_else(|| path.to_owned())
 }
 
 /// A path as quotas name it: that of a whole mount ends in `/`.
