@@ -51,10 +51,11 @@ const isFree = (port) =>
     server.listen(port, "127.0.0.1", () => server.close(() => done(true)));
   });
 
-/** A base port for a kit, below the range of outgoing connections. */
+/** A base port for a kit, within WEB_PORTS. The default is below the range of outgoing connections. */
 export async function basePort() {
+  const [first, last] = (process.env.WEB_PORTS ?? "20000-30000").split("-").map(Number);
   for (;;) {
-    const base = randomInt(20_000, 30_000);
+    const base = randomInt(first, last - 103);
     if ((await Promise.all([0, 1, 2, 3, 101, 102, 103].map((offset) => isFree(base + offset)))).every(Boolean)) return base;
   }
 }
