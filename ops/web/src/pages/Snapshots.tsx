@@ -4,8 +4,8 @@ import { Field, type FormValues } from "../components/Form";
 import { Card, Empty, Facts, Notice, Page } from "../components/Layout";
 import { Loaded, Requires } from "../components/Problem";
 import { Table } from "../components/Table";
-import { Badge, Tags } from "../components/Text";
-import { bytes, dateTime, duration, number } from "../lib/format";
+import { Badge, Command, Tags } from "../components/Text";
+import { bytes, dateTime, duration, number, shell } from "../lib/format";
 import { useQuery } from "../lib/hooks";
 
 interface Backups {
@@ -51,15 +51,35 @@ function NameButton({ file, name }: { file: string; name?: string }) {
   );
 }
 
-function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_passed, failing }: Backups) {
+function Drills({ place, drill_age_ms, drill_passed }: Backups) {
+  return (
+    <Card title="Restore drills">
+      <div class="stack">
+        {drill_age_ms === undefined ? (
+          <Notice tone="warn" title="No drill has been reported yet" />
+        ) : (
+          <Notice
+            tone={drill_passed ? "good" : "bad"}
+            title={`The last drill ${drill_passed ? "passed" : "failed"} ${duration(drill_age_ms)} ago`}
+          >
+            {!drill_passed && <p>Its report names the step. Treat the snapshots as lost until a drill passes.</p>}
+          </Notice>
+        )}
+        <p class="muted">
+          A drill restores the snapshots into a temporary cluster, which proves that they work. Run it on a machine that can read
+          them and the seal key.
+        </p>
+        <Command>{shell`holdfast drill --from ${place} --seal DIR --report-to-cluster`}</Command>
+      </div>
+    </Card>
+  );
+}
+
+function SnapshotList(backups: Backups) {
+  const { entries, place, bad, saved_age_ms, failing } = backups;
   const save = () => change("POST", "/snapshots").then(() => "Saved a snapshot.");
   const names = useQuery<{ names: { name: string; file: string }[] }>("/snapshots/names").data?.names ?? [];
   const namesOf = (file: string) => names.filter((named) => named.file === file).map(({ name }) => name);
-  const drill = (
-    <>
-      {age(drill_age_ms)} {drill_age_ms !== undefined && <Badge>{drill_passed ? "pass" : "fail"}</Badge>}
-    </>
-  );
   return (
     <>
       {failing && <Notice tone="bad" title="The last scheduled snapshot failed. The alerts give the cause." />}
@@ -69,7 +89,7 @@ function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_p
         </Notice>
       ))}
       <Card title="Backups" actions={<ActionButton label="Save a snapshot now" kind="primary" run={save} />}>
-        <Facts items={{ Location: <code>{place}</code>, "Last snapshot": age(saved_age_ms), "Last restore drill": drill }} />
+        <Facts items={{ Location: <code>{place}</code>, "Last snapshot": age(saved_age_ms) }} />
         <Table
           label="Snapshots"
           rows={entries.toReversed()}
@@ -97,6 +117,7 @@ function SnapshotList({ entries, place, bad, saved_age_ms, drill_age_ms, drill_p
           }}
         />
       </Card>
+      <Drills {...backups} />
     </>
   );
 }

@@ -110,6 +110,22 @@ scenario("an alert is acknowledged, a snapshot saved and the API looked up", asy
   await tab.sees("to_version");
 });
 
+scenario("the snapshots page gives the command for a drill, and then shows its result", async (open) => {
+  await cluster.api("POST /snapshots", {});
+  const tab = await open();
+  await tab.go("snapshots");
+  await tab.sees("No drill has been reported yet");
+  const command = await tab.page.getByRole("region", { name: "Restore drills" }).locator(".command code").innerText();
+  const env = { HOLDFAST_ADDR: cluster.url(), HOLDFAST_CA_FILE: cluster.file("kit/ca.pem"), HOLDFAST_TOKEN: cluster.root };
+  execFileSync("/bin/sh", ["-c", `${BIN}/${command.replace("--seal DIR", "--seal kit/node1")}`], {
+    cwd: cluster.directory,
+    env,
+    stdio: "pipe",
+  });
+  await tab.page.reload();
+  await tab.sees("The last drill passed");
+});
+
 scenario("every command that a page shows is one that the command line accepts", async (open) => {
   const [tab, commands] = [await open(), new Set()];
   for (const view of [...(await views(cluster)), ["", "rotation/markup"], ["", "secrets/staging?folder=empty/"]]) {
