@@ -18,6 +18,8 @@ import { Proofs } from "./pages/audit/Proofs";
 import { Reports } from "./pages/audit/Reports";
 import { Streams } from "./pages/audit/Streams";
 import { Cluster } from "./pages/Cluster";
+import { EntityPage } from "./pages/identity/Entity";
+import { GroupPage } from "./pages/identity/Group";
 import { Leases } from "./pages/Leases";
 import { Entrance } from "./pages/login/Entrance";
 import { Overview } from "./pages/overview/Overview";
@@ -60,6 +62,8 @@ function CurrentPage({ segments: [page = "", second, ...rest], query }: Route) {
       if (!name) return <Approvals tab={second ?? "inbox"} />;
       return second === "promotions" ? <PromotionPage id={name} /> : <BreakGlass id={name} />;
     case "access":
+      if (second === "groups" && name) return <GroupPage name={name} />;
+      if (second === "entities" && name) return <EntityPage name={name} />;
       return second === "policies" && name ? (
         <PolicyEditor name={name} isNew={query.has("new")} />
       ) : (

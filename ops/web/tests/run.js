@@ -6,6 +6,7 @@ import "./suites/secrets.js";
 import "./suites/secrecy.js";
 import "./suites/approvals.js";
 import "./suites/access.js";
+import "./suites/identity.js";
 import "./suites/operations.js";
 import "./suites/pipelines.js";
 import "./suites/stores.js";

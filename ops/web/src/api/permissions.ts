@@ -12,7 +12,11 @@ export interface Viewer {
 
 async function rulesOf(token: Token): Promise<Rule[] | "all"> {
   const roles = await Promise.all(token.roles.map((name) => get<Role>(api`/roles/${name}`).catch(() => null)));
-  const names = new Set([...token.policies, ...roles.flatMap((role) => role?.policies ?? [])]);
+  const names = new Set([
+    ...token.policies,
+    ...(token.identity_policies ?? []),
+    ...roles.flatMap((role) => role?.policies ?? []),
+  ]);
   if (names.has("root")) return "all";
   const policies = await Promise.all([...names].map((name) => get<Policy>(api`/policies/${name}`).catch(() => null)));
   return policies.flatMap((policy) => policy?.rules ?? []).filter((rule) => !rule.deny);

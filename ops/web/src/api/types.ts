@@ -39,6 +39,8 @@ export interface Token {
   principal: string;
   policies: string[];
   roles: string[];
+  /** From its entity and groups. Only in lookups. */
+  identity_policies?: string[];
   login: string;
   expires_at?: string;
   last_used_at?: string;
@@ -83,6 +85,8 @@ export interface Rule {
 export interface Policy {
   name: string;
   rules: Rule[];
+  /** The HCL or JSON of a Vault policy. If it is set, `rules` only summarize it. */
+  vault_text?: string;
   version: number;
   updated_at?: string;
 }

@@ -143,3 +143,39 @@ scenario("login by single sign-on admits only the role's group", async (open) =>
     assert.doesNotMatch(tab.page.url(), /code=/);
   }
 });
+
+scenario("identity: a provider's group is mapped to a role's policies, which a single sign-on then holds", async (open) => {
+  await cluster.api("POST /v1/sys/auth/company", { type: "oidc" });
+  const provider = { oidc_discovery_url: await startProvider(), oidc_client_id: "holdfast", oidc_client_secret: random() };
+  await cluster.api("POST /v1/auth/company/config", { ...provider, default_role: "people" });
+  await cluster.api("POST /v1/auth/company/role/people", {
+    user_claim: "sub",
+    groups_claim: "groups",
+    allowed_redirect_uris: `${cluster.url()}/ui/`,
+  });
+  const [admin, user] = [await open(), await open(null)];
+  async function signOn() {
+    await user.go("secrets/staging");
+    await user.click("SSO");
+    await user.fill({ "Mount path": "company" });
+    await user.click("Continue to your provider");
+  }
+  await signOn();
+  await user.sees(/no access|No environments/);
+  await user.click("Log out");
+  await user.sees("You are logged out");
+
+  await admin.go("access/groups");
+  await admin.click("Map a group");
+  await admin.submit("Create", {
+    "Group at the provider": "developers",
+    "Mount path or issuer": "company",
+    "Add the policies of roles": "developers",
+  });
+  await admin.sees("No members yet");
+  await signOn();
+  await user.sees("Signs session cookies");
+  await admin.page.reload();
+  await admin.sees("staff at company");
+  await admin.isAccessibleText();
+});

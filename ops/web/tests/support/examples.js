@@ -66,7 +66,27 @@ async function protection(cluster) {
   ];
 }
 
+async function identity(cluster) {
+  await cluster.api("PUT /entities/dana", { metadata: { team: "orders" } });
+  await cluster.api("POST /entity-aliases/dana", { principal: "developer" });
+  await cluster.api("PUT /groups/orders-team", { policies: ["developer"], members: ["dana"] });
+  await cluster.api("POST /v1/sys/auth/oidc", { type: "oidc" });
+  await cluster.api("PUT /groups/security", { policies: ["reviewer"], alias: { name: "Security Engineers", mount: "oidc" } });
+  await cluster.api("PUT /v1/sys/policies/acl/shop", { policy: 'path "secret/data/shop/*" {\n  capabilities = ["read"]\n}\n' });
+  return [
+    ["entity", "access/entities/dana"],
+    ["group", "access/groups/orders-team"],
+    ["policy-vault", "access/policies/shop"],
+  ];
+}
+
 /** Returns the views that only this data has. The stores end with this process. */
 export async function addExamples(cluster) {
-  return [...(await pipelines(cluster)), ...(await stores(cluster)), ...(await audit(cluster)), ...(await protection(cluster))];
+  return [
+    ...(await identity(cluster)),
+    ...(await pipelines(cluster)),
+    ...(await stores(cluster)),
+    ...(await audit(cluster)),
+    ...(await protection(cluster)),
+  ];
 }

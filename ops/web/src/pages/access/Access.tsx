@@ -1,5 +1,7 @@
 import { Page, Tabs } from "../../components/Layout";
 import { Requires } from "../../components/Problem";
+import { Entities } from "../identity/Entities";
+import { Groups } from "../identity/Groups";
 import { Machines } from "./Machines";
 import { Policies, Roles } from "./Policies";
 import { Tokens } from "./Tokens";
@@ -8,6 +10,8 @@ import { Users } from "./Users";
 const SECTIONS = [
   { name: "Users", command: "user", capability: "identities", List: Users },
   { name: "Machines", command: "machine", capability: "identities", List: Machines },
+  { name: "Entities", command: "entity", capability: "identities", List: Entities },
+  { name: "Groups", command: "group", capability: "identities", List: Groups },
   { name: "Tokens", command: "token", capability: "tokens", List: Tokens },
   { name: "Roles", command: "role", capability: "policies", List: Roles },
   { name: "Policies", command: "policy", capability: "policies", List: Policies },
@@ -18,7 +22,7 @@ export function Access({ tab }: { tab: string }) {
   return (
     <Page
       title="Access"
-      summary="People and programs get policies, directly or through roles. What no rule allows is denied."
+      summary="People and programs get policies, directly or through roles and groups. What no rule allows is denied."
       command={`holdfast ${command} list`}
     >
       <Tabs label="Access" current={tab} items={SECTIONS.map(({ name }) => [name, `#/access/${name.toLowerCase()}`])} />

@@ -21,7 +21,8 @@ export function GrantFields({ held }: { held?: Held }) {
   );
 }
 
-export function GrantList({ policies, roles }: Held) {
+export function GrantList({ policies, roles = [] }: { policies: string[]; roles?: string[] }) {
+  if (policies.length + roles.length === 0) return <span class="muted">none</span>;
   return (
     <span class="tags">
       {roles.map((name) => (

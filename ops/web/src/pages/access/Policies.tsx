@@ -123,9 +123,9 @@ export function Policies() {
                 ) : (
                   <a href={href(`access/policies/${name}`)}>{name}</a>
                 ),
-              Rules: ({ rules }) => (
+              Rules: ({ rules, vault_text }) => (
                 <>
-                  {count(rules.length, "rule")}
+                  {vault_text ? "Vault policy" : count(rules.length, "rule")}
                   <small class="muted">
                     {[...new Set(rules.map(({ environment }) => (environment === "*" ? "everywhere" : environment)))].join(", ")}
                   </small>

@@ -11,6 +11,7 @@ import { useAction, useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
 import { PolicyImpact, PolicyTest } from "./PolicyTest";
 import { RuleEditor } from "./RuleEditor";
+import { VaultPolicy } from "./VaultPolicy";
 
 let rowsCreated = 0;
 const row = (rule: Rule) => ({ key: rowsCreated++, rule });
@@ -103,14 +104,14 @@ export function PolicyEditor({ name, isNew }: { name: string; isNew: boolean }) 
   return (
     <Page
       title={name}
-      summary="A deny rule overrides every allow rule. The order of the rules does not matter."
+      summary={!query.data?.vault_text && "A deny rule overrides every allow rule. The order of the rules does not matter."}
       crumbs={[
         ["Access", "#/access"],
         ["Policies", "#/access/policies"],
       ]}
       command={shell`holdfast policy get ${name} -o yaml`}
     >
-      <Loaded query={query}>{(policy) => <Editor initial={policy} />}</Loaded>
+      <Loaded query={query}>{(policy) => (policy.vault_text ? <VaultPolicy {...policy} /> : <Editor initial={policy} />)}</Loaded>
     </Page>
   );
 }

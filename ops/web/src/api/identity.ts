@@ -1,0 +1,108 @@
+// Entities and groups.
+import { queryString } from "../lib/router";
+import { api, ApiError, change, get, refresh } from "./client";
+
+interface Item {
+  name: string;
+  id: string;
+  policies: string[];
+  metadata: Record<string, string>;
+  version: number;
+  created_at?: string;
+  updated_at?: string;
+}
+export interface Entity extends Item {
+  disabled: boolean;
+  aliases: { id: string; mount: string; name: string; principals: string[] }[];
+  groups: string[];
+  effective_policies: string[];
+}
+export interface GroupAlias {
+  name: string;
+  issuer: string;
+  mount: string;
+}
+export interface Group extends Item {
+  /** Empty in lists. */
+  members: string[];
+  member_count: number;
+  subgroups: string[];
+  parents: string[];
+  external: boolean;
+  alias?: GroupAlias;
+}
+
+interface Items {
+  entities: Entity;
+  groups: Group;
+}
+export type Collection = keyof Items;
+
+export interface Listing<T> {
+  items: T[];
+  isComplete: boolean;
+}
+
+const PAGES_MAX = 20;
+
+export async function list<C extends Collection>(collection: C): Promise<Listing<Items[C]>> {
+  const items: Items[C][] = [];
+  let cursor = "";
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const page = await get<Record<C, Items[C][]> & { next_cursor: string }>(`/${collection}${queryString({ cursor })}`);
+    items.push(...page[collection]);
+    cursor = page.next_cursor;
+    if (!cursor) break;
+  }
+  return { items, isComplete: !cursor };
+}
+
+/** The fields that a write replaces. The provider decides the members of an external group. */
+function writable(item: Entity | Group): object {
+  const { policies, metadata } = item;
+  if ("disabled" in item) return { policies, metadata, disabled: item.disabled };
+  const { external, alias, members, subgroups } = item;
+  return { policies, metadata, ...(external ? { external, alias } : { members, subgroups }) };
+}
+
+export async function create<C extends Collection>(collection: C, name: string, fields: Partial<Items[C]>): Promise<void> {
+  try {
+    await change("PUT", api`/${collection}/${name}`, { ...fields, if_version: 0 });
+  } catch (error) {
+    if (!(error instanceof ApiError && error.problem.reason === "conflict")) throw error;
+    throw new Error(`${name} already exists. Choose another name.`, { cause: error });
+  }
+}
+
+/** Changes some fields of the current version, and keeps the others. The cluster refuses it if another write comes between. */
+export async function update<C extends Collection>(
+  collection: C,
+  name: string,
+  edit: (current: Items[C]) => Partial<Items[C]>,
+): Promise<void> {
+  const current = await get<Items[C]>(api`/${collection}/${name}`);
+  await change("PUT", api`/${collection}/${name}`, {
+    ...writable({ ...current, ...edit(current) }),
+    if_version: current.version,
+  });
+}
+
+const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b);
+
+/**
+ * Saves the fields of a form that differ from `opened`, the item that filled the form. If someone else has changed one of them, the
+ * first attempt fails and names their value, and the next one replaces it.
+ */
+export function formSaver<C extends Collection>(collection: C, opened: Items[C]) {
+  let known = opened;
+  return (form: Partial<Items[C]>) =>
+    update(collection, opened.name, (current) => {
+      const edited = (Object.keys(form) as (keyof Items[C] & string)[]).filter((field) => !isSame(form[field], opened[field]));
+      const theirs = edited.filter((field) => !isSame(current[field], known[field]));
+      known = current;
+      if (theirs.length === 0) return Object.fromEntries(edited.map((field) => [field, form[field]])) as Partial<Items[C]>;
+      refresh();
+      const changes = theirs.map((field) => `${field} to ${JSON.stringify(current[field])}`).join(" and ");
+      throw new Error(`Someone changed the ${changes} while you were editing. Saving again replaces that.`);
+    });
+}
