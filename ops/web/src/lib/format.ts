@@ -58,7 +58,7 @@ export function shell(parts: TemplateStringsArray, ...values: (string | number)[
 
 /** The API's messages are clauses. Only a first word that is no name gets a capital. */
 export const sentence = (text: string): string =>
-  text.replace(/^(it|the|a|an|no) /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/[^.]$/, "$&.");
+  text.replace(/^(it|this|the|a|an|no) /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/[^.]$/, "$&.");
 
 export const splitList = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
 export const isProduction = (environment: string): boolean => /(^|[-_.])prod(uction)?($|[-_.\d])/i.test(environment);

@@ -45,7 +45,10 @@ scenario("identity: a user gets access through an entity and a group, and a conf
   await tab.isAccessibleText();
   assert.equal(await read(), 200);
 
-  await tab.click("Groups");
+  await tab.go("secrets/development/planted/for-group?tab=access");
+  await tab.page.getByRole("row", { name: /^newcomer user allowed/ }).waitFor();
+
+  await tab.go("access/groups");
   await tab.sees("1 member");
   await tab.isAccessibleText();
   await tab.click("Entities");

@@ -1,5 +1,6 @@
 // Asks the cluster's policy engine about each user, machine and issued token. Each test is an audit record.
 import { call, get } from "../../api/client";
+import { list } from "../../api/identity";
 import type { Viewer } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Grants, Judgement, Machine, Token, User } from "../../api/types";
@@ -22,7 +23,16 @@ const TESTS_MAX = 60;
 async function candidates({ may }: Viewer, environment: string): Promise<Candidate[]> {
   const found: Candidate[] = [{ name: "you", kind: "this session", whom: {} }];
   if (!may("policies")) return found;
-  const add = (name: string, kind: string, { policies, roles, environments }: Grants, mfa: boolean) => {
+  const entities = may("identities") ? (await list("entities")).items : [];
+  const entityOf = new Map(
+    entities.flatMap((entity) =>
+      entity.aliases.flatMap(({ principals }) => principals.map((principal) => [principal, entity] as const)),
+    ),
+  );
+  const add = (name: string, kind: string, { policies: own, roles, environments }: Grants, mfa: boolean) => {
+    const entity = entityOf.get(kind === "machine" ? `machine/${name}` : name);
+    if (entity?.disabled) return;
+    const policies = [...new Set([...own, ...(entity?.effective_policies ?? [])])];
     const isValidHere = environments.length === 0 || environments.includes(environment);
     if (isValidHere && policies.length + roles.length > 0) found.push({ name, kind, whom: { policies, roles, mfa } });
   };
@@ -76,8 +86,8 @@ export function WhoMayRead({ environment, path }: { environment: string; path: s
             />
             <p class="muted footnote">
               {untested > 0 && <strong>{untested} more were not tested. </strong>}
-              This covers the identities that you may list, as of now. It leaves out rules that depend on an address, a user's
-              group policies, and external logins that hold no token.
+              This covers the identities that you may list, as of now. It leaves out rules that depend on an address and external
+              logins that hold no token.
             </p>
           </>
         )}
