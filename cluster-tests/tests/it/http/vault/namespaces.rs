@@ -115,11 +115,11 @@ async fn a_deleted_namespace_leaves_nothing_to_a_new_one_of_its_name() {
 
         root.gets("DELETE", &own, Value::Null, &[]).await;
         assert_eq!(root.is_refused("GET", &own, Value::Null).await, 404);
-        assert_eq!(root.is_refused("POST", &inside("secret/data/app"), secret.clone()).await, 404);
+        assert_eq!(root.ask("POST", &inside("secret/data/app"), secret.clone(), &[]).await.code, 404);
         assert_eq!(root.post(&own, Value::Null).await["data"]["custom_metadata"], json!({}));
         assert_eq!(job.is_refused("GET", "auth/token/lookup-self", Value::Null).await, 403);
         for (path, _) in &contents {
-            assert!([400, 404].contains(&root.is_refused("GET", &inside(path), Value::Null).await), "{path}");
+            assert!([400, 404].contains(&root.ask("GET", &inside(path), Value::Null, &[]).await.code), "{path}");
         }
         assert_eq!(root.post(&inside("secret/data/app"), secret.clone()).await["data"]["version"], 1);
         root.gets("DELETE", &own, Value::Null, &[]).await;
