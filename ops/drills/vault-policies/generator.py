@@ -98,7 +98,9 @@ def as_hcl(value: Any) -> str:
 
 
 def policy_text(random: Random, rules: list[tuple[str, dict[str, Any]]]) -> str:
-    if random.random() < 0.1:
+    # OpenBao's parser rejects some JSON policies with empty lists or nested objects, so those are written only in HCL.
+    is_flat = all(value and not isinstance(value, dict) for _, body in rules for value in body.values())
+    if random.random() < 0.25 and is_flat:
         return json.dumps({"path": dict(rules)})
     return "\n".join(
         f'path "{path}" {{ {", ".join(f"{key} = {as_hcl(value)}" for key, value in body.items())} }}' for path, body in rules
