@@ -29,7 +29,9 @@ async function longestTaskMs({ page, context }, action) {
 
 scenario("a list of 100,000 secrets scrolls and filters without a pause over 50 ms", async (open) => {
   // This measures the browser. The listing repeats a real entry, because a debug server needs minutes to store so many.
-  const [{ secret }] = (await cluster.api("GET /environments/production/secrets?recursive=true&limit=1")).entries;
+  const [{ secret }] = (await cluster.api("GET /environments/production/secrets?recursive=true")).entries.filter(
+    ({ path }) => path === "orders/database",
+  );
   const pathOf = (index) =>
     `team-${String(Math.floor(index / 200)).padStart(3, "0")}/service-${Math.floor(index / 20) % 10}/key-${index}`;
   const tab = await open();
