@@ -29,7 +29,7 @@ impl Views<'_> {
             metadata: entity.metadata.clone(),
             aliases: self.known.aliases_of(entry.id).map(|(entry, alias)| self.entity_alias(entry, alias)).collect(),
             groups: self.parents(entry),
-            effective_policies: strings(&self.known.policies_of(entry.id)),
+            effective_policies: strings(self.known.policies_of(entry.id)),
             version: entry.version,
             created_at_ms: entry.created.as_ms(),
             updated_at_ms: entry.updated.as_ms(),

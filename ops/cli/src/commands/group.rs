@@ -1,6 +1,6 @@
 //! `holdfast group`.
 
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{Args, Subcommand};
 use proto_client::v1;
 use serde_json::{Value, json};
 
@@ -50,7 +50,6 @@ pub(crate) enum Command {
 }
 
 #[derive(Args)]
-#[command(group = ArgGroup::new("provider").args(["issuer", "mount"]))]
 pub(crate) struct Put {
     /// The name.
     name: String,
@@ -64,13 +63,13 @@ pub(crate) struct Put {
     #[arg(long = "subgroup", value_name = "GROUP", conflicts_with = "alias")]
     subgroups: Vec<String>,
     /// Make it an external group: users are members while their identity provider reports this group at login.
-    #[arg(long, value_name = "NAME", requires = "provider")]
+    #[arg(long, value_name = "NAME")]
     alias: Option<String>,
     /// The issuer whose group --alias names.
-    #[arg(long, value_name = "ISSUER", requires = "alias")]
+    #[arg(long, value_name = "ISSUER", conflicts_with = "mount")]
     issuer: Option<String>,
     /// The jwt, oidc or ldap auth mount whose group --alias names.
-    #[arg(long, value_name = "PATH", requires = "alias")]
+    #[arg(long, value_name = "PATH")]
     mount: Option<String>,
     /// Free-form metadata. Do not put secrets here.
     #[arg(long = "meta", value_name = "NAME=VALUE", value_parser = pair)]

@@ -95,7 +95,8 @@ async fn entities_and_internal_groups(desk: &Desk, root: &Client<'_>) {
 
     let header = format!("authorization: Bearer {}", root.token);
     let rest = async |method: &str, path: &str, body: &str| {
-        let arguments = ["--request", method, "--header", &header, "--data-binary", "@-"];
+        let arguments =
+            ["--request", method, "--header", &header, "--header", "content-type: application/json", "--data-binary", "@-"];
         curl(root.cluster, 0, &format!("/api/v1/{path}"), &arguments, body.as_bytes()).await
     };
     let page = rest("GET", "groups?limit=2", "").await.json();
