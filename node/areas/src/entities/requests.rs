@@ -42,7 +42,7 @@ pub(super) async fn list<T>(
 ) -> Reply<(T, String)> {
     let is_group = caller.operation == Operation::GroupRead;
     let folder = if is_group { GROUPS_FOLDER } else { ENTITIES_FOLDER };
-    let command = EntitiesCommand::Look { operation: caller.operation, subject: folder.to_owned(), entry: None };
+    let command = EntitiesCommand::Look { operation: caller.operation, subject: format!("{folder}{}", page.prefix), entry: None };
     let done = services.submit(caller, message, Ok(area(command))).await?;
     let (state, asking) = (&done.view.state, caller.asking(&done.view, caller.token_of_answer(&done.view)?));
     let may_see =

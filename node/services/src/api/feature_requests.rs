@@ -123,12 +123,11 @@ asked_about! {
     v1::AnnounceMaintenanceRequest: posture::MAINTENANCE_FOLDER, v1::ListMaintenanceRequest: posture::MAINTENANCE_FOLDER,
 }
 
-asked_about! { v1::ListEntitiesRequest: ENTITIES_FOLDER, v1::ListGroupsRequest: GROUPS_FOLDER }
-
 asked_with_subject! {
     v1::PutEntityRequest: name by entity_path, v1::EntityRequest: name by entity_path, v1::LinkEntityRequest: name by entity_path,
     v1::UnlinkEntityRequest: name by entity_path, v1::MergeEntitiesRequest: name by entity_path,
     v1::PutGroupRequest: name by group_path, v1::GroupRequest: name by group_path,
+    v1::ListEntitiesRequest: prefix by entity_path, v1::ListGroupsRequest: prefix by group_path,
 }
 
 impl Asked for v1::PostureReportRequest {
