@@ -103,7 +103,13 @@ scenario("a period is summarized and exported, and a spreadsheet would run nothi
     .map((line) => JSON.parse(line).seq);
   assert(seqs.length > 1001 && seqs.every((seq, index) => seq === index + 1));
   const table = await exported("CSV");
-  assert(table.includes(`"'-2+3"`) && !/(^|,)"?[=+@-]/m.test(table.replaceAll(/"\{.*\}"/g, "")));
+  // A comma inside quotes does not start a cell.
+  const cells = table.match(/"(?:[^"]|"")*"|[^,\r\n]+/g);
+  assert(cells.includes(`"'-2+3"`), "the planted formula is exported, with an apostrophe");
+  assert.deepEqual(
+    cells.filter((cell) => /^"?[=+@-]/.test(cell)),
+    [],
+  );
   await tab.page.getByRole("link", { name: /secret.read denied/ }).click();
   await tab.sees("payments/api-key");
 });
