@@ -7,6 +7,7 @@ use crate::ids::{Accessor, EnvironmentId, EnvironmentName, PolicyName, RoleName,
 use crate::keys::{FoundingKeys, KeysCommand, KeysUpkeep};
 use crate::members::MembersUpkeep;
 use crate::operation::Operation;
+use crate::policy::acl::AclRequest;
 use crate::policy::{Question, Rule};
 use crate::recovery::{RecoveryCommand, RecoveryUpkeep};
 use crate::rejection::Rejection;
@@ -16,6 +17,7 @@ use crate::sealed::{Held, Sealed};
 use crate::secret::AboutChange;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 pub use crate::token::TokenWish;
 
@@ -193,6 +195,11 @@ pub enum Command {
     },
     /// Every area that came later.
     Area(Box<AreaCommand>),
+    /// A command that a request to the Vault API led to. Builds below [`ACL_LEVEL`](crate::operation::ACL_LEVEL) do not know it.
+    Vault {
+        request: Arc<AclRequest>,
+        command: Box<Command>,
+    },
 }
 
 /// What the cluster asks of itself.

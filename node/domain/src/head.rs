@@ -39,7 +39,7 @@ impl Ask {
     #[must_use]
     pub fn at(&self, stamp: Stamp) -> Context {
         let Ask { credential, request, fingerprint, address, .. } = *self;
-        Context { stamp, credential, address, request, fingerprint }
+        Context { stamp, credential, address, request, fingerprint, vault: None }
     }
 }
 
@@ -73,7 +73,7 @@ impl Head {
     /// When what was decided does not fit the state it was decided on: a bug, and the node must stop.
     pub fn decide(&mut self, now: Stamp, ask: Ask, command: Command) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
         let stamp = now.max(Stamp(self.state.stamp().0 + 1));
-        let context = ask.at(stamp);
+        let (context, command) = ask.at(stamp).of(command);
         let shown = context.credential.as_ref().and_then(|hash| self.state.token(hash)).cloned();
         let token = authenticate(&self.state, &context, &command).ok().cloned();
         // A refusal quotes the command, so keep what it needs; cloning costs reference counts, not payloads.

@@ -39,6 +39,7 @@ pub mod state;
 pub mod testing;
 pub mod token;
 mod token_text;
+pub mod vault_paths;
 mod words;
 
 pub use batch::{Batch, Decision};

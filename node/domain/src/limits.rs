@@ -2,6 +2,7 @@
 //!
 //! A new area has its bounds in its own file, below `areas`. Those of earlier areas are beside this one.
 
+mod acl;
 mod audit_streams;
 mod break_glass;
 mod entities;
@@ -12,6 +13,7 @@ mod ssh;
 mod stores;
 mod transit;
 
+pub use acl::*;
 pub use audit_streams::*;
 pub use break_glass::*;
 pub use entities::*;

@@ -6,6 +6,8 @@ mod kinds;
 #[macro_use]
 mod plumbing;
 #[macro_use]
+mod acl;
+#[macro_use]
 mod audit_streams;
 #[macro_use]
 mod break_glass;
@@ -51,7 +53,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

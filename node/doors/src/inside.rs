@@ -17,6 +17,7 @@ use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::Rejection;
 use node_domain::ids::TokenHash;
+use node_domain::policy::acl::AclRequest;
 use node_services::api::secrets::SecretsService;
 use node_services::connections::{Visitor, calls};
 use node_services::request::{Call, OneAddress, Oversized, ServiceContext, Shown};
@@ -73,6 +74,7 @@ impl Inside {
             trace: header(&TRACEPARENT),
             user_agent: header(&USER_AGENT),
             oversized: None,
+            vault: None,
             last_refused: Arc::default(),
         }
     }
@@ -92,6 +94,8 @@ pub(crate) struct Asker {
     trace: Option<HeaderValue>,
     user_agent: Option<HeaderValue>,
     oversized: Option<Oversized>,
+    /// The request to the Vault API that its calls are part of, if the token has Vault policies.
+    pub(crate) vault: Option<Arc<AclRequest>>,
     /// The newest call of this caller or of a clone that a service has refused.
     last_refused: Arc<Mutex<Option<Uri>>>,
 }
@@ -105,7 +109,7 @@ impl Asker {
         let header = HeaderValue::try_from(format!("Bearer {token}"));
         let mut header = header.map_err(|_| Status::unauthenticated("the token contains invalid characters"))?;
         header.set_sensitive(true);
-        Ok(Asker { token: Some(header), shown: None, ..self.clone() })
+        Ok(Asker { token: Some(header), shown: None, vault: None, ..self.clone() })
     }
 
     /// The id of a request that this caller gave a name. A UUID is the id; any other text leads to one of the caller's own, so that nobody
@@ -151,7 +155,7 @@ impl Asker {
     pub(crate) fn direct<T>(&self, message: T) -> Call<T> {
         let mut headers = HeaderMap::new();
         self.add_headers(&mut headers);
-        Call::handed_on(headers, self.shown, self.introduction().1, message)
+        Call::handed_on(headers, self.shown, self.introduction().1, message).during(self.vault.clone())
     }
 
     /// Reads a secret, with the outcome that `Secrets.Get` has over gRPC.
@@ -162,7 +166,7 @@ impl Asker {
         if door.gate.is_closed() {
             return Err(door.gate.elsewhere().into());
         }
-        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message)).await?)
+        Ok(SecretsService(door).get(Call::handed_on(headers, self.shown, address, message).during(self.vault)).await?)
     }
 
     fn add_headers(&self, headers: &mut HeaderMap) {
@@ -215,6 +219,9 @@ impl Service<Request<Body>> for Asker {
         }
         if let Some(oversized) = self.oversized.clone() {
             extensions.insert(oversized);
+        }
+        if let Some(vault) = self.vault.clone() {
+            extensions.insert(vault);
         }
         let introduced = self.visitor.clone().filter(|_| calls::introduces(request.uri().path()));
         let (uri, last_refused) = (request.uri().clone(), self.last_refused.clone());

@@ -24,3 +24,4 @@ pub mod ssh;
 pub mod tasks;
 pub mod traces;
 pub mod transit;
+pub mod vault_policy;

@@ -152,6 +152,10 @@ service! {
         test(TestPolicyRequest) -> TestPolicyResponse;
         /// What a policy would have made of past requests.
         simulate(SimulatePolicyRequest) -> SimulatePolicyResponse;
+        /// Lists what changes when stored Vault policies are evaluated by their text.
+        check_upgrade(CheckPolicyUpgradeRequest) -> CheckPolicyUpgradeResponse;
+        /// Evaluates stored Vault policies by their text from now on.
+        confirm_upgrade(ConfirmPolicyUpgradeRequest) -> ConfirmPolicyUpgradeResponse;
     }
     streams {}
 }

@@ -25,7 +25,7 @@ pub(super) struct Viewer {
 impl Viewer {
     /// `view` contains the record of the caller's request.
     pub(super) fn caller(caller: &Caller, view: &Arc<View>) -> Result<Viewer, Rejection> {
-        let Asking { token, address, now } = caller.asking(view, caller.token_of_answer(view)?);
+        let Asking { token, address, now, .. } = caller.asking(view, caller.token_of_answer(view)?);
         Ok(Viewer { view: view.clone(), caller: Some((token.clone(), address)), now })
     }
 
@@ -73,6 +73,6 @@ impl Viewer {
     }
 
     fn asking(&self) -> Option<Asking<'_>> {
-        self.caller.as_ref().map(|(token, address)| Asking { token, address: *address, now: self.now })
+        self.caller.as_ref().map(|(token, address)| Asking { token, address: *address, now: self.now, vault: None })
     }
 }

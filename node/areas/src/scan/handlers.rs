@@ -127,7 +127,7 @@ impl ScanService {
 
     fn values<'a>(
         &'a self,
-        caller: &Caller,
+        caller: &'a Caller,
         view: &'a View,
         (environment, folder): (EnvironmentName, Folder),
         export: ExportId,

@@ -4,6 +4,7 @@
 //! in one place each, so a new one needs no other. `keys`, `identity`, `guard`, `recovery`, `repair`, `members` and `rotation` are older: their records
 //! were released with places of their own.
 
+pub mod acl;
 pub mod archive;
 pub mod audit_streams;
 pub mod break_glass;
@@ -47,6 +48,7 @@ macro_rules! each_area {
             Protection protection: protection::Protection;
             Proofs proofs: proofs::Proofs;
             Stores stores: stores::Stores;
+            Acl acl: acl::AclPolicies;
         }
     };
 }

@@ -8,7 +8,7 @@ use crate::identity::TokenNote;
 use crate::ids::{Accessor, EnvironmentId, EnvironmentName};
 use crate::limits;
 use crate::policy::vault_settings::{OF_SERVER, OWN_TOKENS};
-use crate::policy::{Capability, ROOT, Verdict};
+use crate::policy::{Asking, Capability, ROOT, Verdict};
 use crate::rejection::Rejection;
 use crate::token::{Login, Token};
 use bytes::Bytes;
@@ -74,12 +74,23 @@ impl Desk<'_> {
     /// A token takes `tokens` on the name that it has. In his own name the caller makes one by a smaller right, too: that token may no more than
     /// his and ends with his. If it outlives his, he needs the right to make such tokens as well.
     fn check_may_make(&self, wish: &TokenWish) -> Result<(), Rejection> {
+        self.check_delegated_name(wish)?;
         let Err(denied) = self.permit_system(Capability::Tokens, wish.principal.as_str()) else { return Ok(()) };
         // The smaller right does not overrule a denial.
         let verdict = self.state.judge(&self.asking(), Capability::Tokens, None, wish.principal.as_str());
         let is_denied = matches!(verdict, Verdict::Denied(_));
         let is_own = wish.principal == self.token.principal && !is_denied && (!wish.orphan || self.may_make_orphans());
         if is_own && self.may_as_in_vault(Capability::Tokens, OWN_TOKENS) { Ok(()) } else { Err(denied) }
+    }
+
+    /// A Vault policy lets its holder name an alias for a token. It never lets them create one in the name of somebody with native policies.
+    fn check_delegated_name(&self, wish: &TokenWish) -> Result<(), Rejection> {
+        let name = wish.principal.as_str();
+        let delegation = self.delegation().filter(|_| wish.principal != self.token.principal);
+        if delegation.is_none_or(|delegation| self.state.is_free_principal(self.token, delegation.request, name)) {
+            return Ok(());
+        }
+        self.state.authorize(&Asking { vault: None, ..self.asking() }, Capability::Tokens, None, name).map(drop)
     }
 
     /// Refuses names that mean something else in the journal: the cluster itself, and a holder of the policy root.

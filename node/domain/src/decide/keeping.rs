@@ -71,7 +71,7 @@ impl Desk<'_> {
     }
 
     /// Whether values stand in a folder, or were moved out of it and may come back.
-    fn has_values(&self, environment: &EnvironmentName, folder: &str) -> bool {
+    pub(super) fn has_values(&self, environment: &EnvironmentName, folder: &str) -> bool {
         let (Ok(home), Ok(folder)) = (self.state.environment(environment), Folder::parse(folder)) else { return false };
         let mut versions = home.under(&folder, "").flat_map(|secret| &secret.versions);
         versions.any(|version| version.state != VersionState::Destroyed)
@@ -89,8 +89,11 @@ impl Desk<'_> {
         let maker = |token: &&Token| self.state.token_by_accessor(token.terms.parent.as_ref()?);
         let own = std::iter::successors(Some(&**self.token), maker).filter(|token| token.principal == self.token.principal);
         for token in own {
-            if self.state.grants_of(token).favours(Capability::Destroy, environment, to.as_str(), from.as_str()) {
-                let asking = Asking { token, ..self.asking() };
+            // Rules of Vault policies are not compared, so their holder must be allowed to destroy it where it is.
+            let asking = Asking { token, ..self.asking() };
+            let by_acl = self.state.has_acl(token)
+                && self.state.judge(&asking, Capability::Destroy, Some(environment), to.as_str()).is_allowed();
+            if by_acl || self.state.grants_of(token).favours(Capability::Destroy, environment, to.as_str(), from.as_str()) {
                 let permit = self.state.authorize(&asking, Capability::Destroy, Some(environment), from.as_str());
                 permit.map_err(|rejection| {
                     rejection.because(&format!("; at {to} it could be destroyed, so copy it there instead"))

@@ -24,6 +24,7 @@ mod vault_settings;
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;
+pub(crate) use question::holder;
 
 use crate::areas::Described;
 use crate::command::{Command, Upkeep};
@@ -34,6 +35,7 @@ use crate::ids::{EnvironmentName, RequestId, Revision, SecretId, SecretPath, Sta
 use crate::keys::KeysAnswer;
 use crate::limits;
 use crate::operation::Operation;
+use crate::policy::acl::{AclRequest, Delegation};
 use crate::policy::{Asking, Capability};
 use crate::quoting::without_tokens;
 use crate::rejection::Rejection;
@@ -60,9 +62,20 @@ pub struct Context {
     pub request: RequestId,
     /// Keyed hash of the request's content.
     pub fingerprint: u64,
+    /// The request to the Vault API that the command is part of. It travels in [`Command::Vault`].
+    #[serde(skip)]
+    pub vault: Option<Arc<AclRequest>>,
 }
 
 impl Context {
+    /// Moves what a command says about its request into the context.
+    pub(crate) fn of(self, command: Command) -> (Context, Command) {
+        match command {
+            Command::Vault { request, command } => (Context { vault: Some(request), ..self }, *command),
+            command => (self, command),
+        }
+    }
+
     /// What is kept of the request's content. Another token of the same name is another caller: it is not told whether it has guessed what
     /// was put. The leader's state says whether the token counts: nodes that take a request may be at different levels for a moment.
     pub(crate) fn kept_fingerprint(&self, state: &State) -> u64 {
@@ -118,8 +131,9 @@ pub struct Readable {
 /// # Errors
 /// The refusal. The caller journals it (see [`refusal`]) before anybody is told.
 pub fn decide(state: &State, context: &Context, command: Command) -> Result<(Vec<Event>, Answer), Rejection> {
-    let token = authenticate(state, context, &command);
-    decide_as(state, context, token.ok(), command)
+    let (context, command) = context.clone().of(command);
+    let token = authenticate(state, &context, &command);
+    decide_as(state, &context, token.ok(), command)
 }
 
 /// As [`decide()`], for a caller who is known already: `token` is the one that counts, where one does.
@@ -138,11 +152,13 @@ pub(crate) fn decide_as(
     let token = token.ok_or(Rejection::NotAuthenticated)?;
     let desk = Desk { state, context, token };
     areas::protection::check_not_suspended(&desk, &command)?;
+    areas::acl::check_command(&desk, &command)?;
     if let Some(receipt) = state.receipts.find(&context.request) {
         return desk.answer_again(receipt, &command);
     }
     areas::break_glass::check_report_has_room(&desk, &command)?;
     let (events, answer) = decide_first(&desk, command)?;
+    areas::acl::check_effects(&desk, &events)?;
     areas::break_glass::check_effects(&desk, &events)?;
     areas::pipelines::check_effects(&desk, &events)?;
     areas::protection::check_effects(&desk, &events)?;
@@ -203,6 +219,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::Recovery(command) => desk.decide_recovery(*command),
         Command::Area(command) => areas::decide(desk, &command),
         Command::Rotation(command) => desk.decide_rotation(*command),
+        Command::Vault { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
         Command::Found(_) | Command::Login(_) | Command::Upkeep(_) => {
             Err(Rejection::invalid("this request must be sent without a token"))
         }
@@ -253,7 +270,8 @@ fn is_of_answer(command: &Command) -> bool {
 /// Whether it counts as a use of the token it is asked with: what a node asks for its own sake does not.
 pub(crate) fn is_a_use(command: &Command, answer: Option<&Rejection>) -> bool {
     let asked_again = matches!(answer, Some(Rejection::RulesMoved { .. }));
-    !asked_again && !is_of_answer(command) && !matches!(command, Command::CatchUp)
+    let is_granted = answer.is_none() && areas::acl::is_question(command);
+    !asked_again && !is_granted && !is_of_answer(command) && !matches!(command, Command::CatchUp)
 }
 
 /// The event that journals a refusal of `command`.
@@ -285,7 +303,12 @@ pub(crate) type Decided = Result<(Vec<Event>, Answer), Rejection>;
 impl Desk<'_> {
     /// Who asks, from where, when.
     pub(crate) fn asking(&self) -> Asking<'_> {
-        Asking { token: self.token, address: self.context.address, now: self.context.stamp }
+        Asking { token: self.token, address: self.context.address, now: self.context.stamp, vault: self.context.vault.as_deref() }
+    }
+
+    /// The caller's request to the Vault API, if their Vault policies allow it.
+    pub(crate) fn delegation(&self) -> Option<Delegation<'_>> {
+        self.state.delegation(&self.asking())
     }
 
     /// Number of the record that the `at`-th event of this decision will be.
@@ -461,6 +484,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::Rotation(command) => command.describe(),
         C::Login(command) => command.describe(),
         C::Upkeep(upkeep) => describe_upkeep(upkeep),
+        C::Vault { command, .. } => describe(command),
     }
 }
 

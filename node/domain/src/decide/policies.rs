@@ -11,6 +11,7 @@ use crate::identity::Grants;
 use crate::ids::{PolicyName, PrincipalName, RoleName};
 use crate::limits;
 use crate::operation::Operation;
+use crate::policy::acl::{DEFAULT_POLICY, Delegation, Scope};
 use crate::policy::{Capability, Question, ROOT, Rule, Whom};
 use crate::quoting::without_tokens;
 use crate::rejection::Rejection;
@@ -125,9 +126,9 @@ impl Desk<'_> {
     /// # Errors
     /// When he does not hold one, when one is not there, or when there are none or too many.
     pub(crate) fn check_grants(&self, policies: &[PolicyName], roles: &[RoleName]) -> Result<(), Rejection> {
-        let root = self.holds_root();
+        let (root, may_grant) = (self.holds_root(), self.grantable());
         for policy in policies {
-            if !root && !self.holds_policy(policy) {
+            if !root && !may_grant(policy) {
                 return Err(self.may_not_grant("policy", policy.as_str()));
             }
             if !self.state.policies.contains_key(policy) {
@@ -147,11 +148,24 @@ impl Desk<'_> {
         self.check_denials_stay(policies, roles, &BTreeSet::new())
     }
 
+    /// Which policies the caller may grant: their own, and Vault policies in a request that Vault would let grant them.
+    fn grantable(&self) -> impl Fn(&PolicyName) -> bool {
+        let delegation = self.delegation();
+        move |policy| {
+            let by_request = delegation.is_some_and(|Delegation { request, has_sudo }| {
+                let is_limited = matches!(request.scope, Scope::NewToken { has_role_policies: false, .. }) && !has_sudo;
+                (!is_limited || policy.as_str() == DEFAULT_POLICY) && self.state.is_grantable(request, policy)
+            });
+            by_request || self.holds_policy(policy)
+        }
+    }
+
     /// The policies that entities give to people whom others vouch for: one set for each person. Refuses a caller who lacks any of these policies.
     /// Whoever decides whom a role lets in can log in as any of these people.
     pub(super) fn held_by_vouched(&self) -> Result<BTreeSet<BTreeSet<PolicyName>>, Rejection> {
         let given = self.state.areas.entities.given_to_vouched();
-        let more = given.iter().flatten().find(|policy| !self.holds_policy(policy));
+        let may_grant = self.grantable();
+        let more = given.iter().flatten().find(|policy| !may_grant(policy));
         if let Some(policy) = more.filter(|_| !self.holds_root()) {
             return Err(self.may_not_grant("policy", policy.as_str()));
         }
@@ -175,19 +189,25 @@ impl Desk<'_> {
         let by_entity = self.state.policies_by_entity(self.token);
         let held = self.state.policies_of(&self.token.policies, &self.token.roles).chain(self.state.policies_of(&by_entity, &[]));
         let left_out = held.filter(|held| given.iter().all(|policy| policy.name != held.name));
+        let is_acl = |name: &PolicyName| self.state.areas.acl.get(name.as_str()).is_some();
         let mut compared = 0;
         for held in left_out.filter(|held| self.state.has_denials(&held.name)) {
             let more: BTreeSet<_> = besides.iter().filter(|policies| !policies.contains(&held.name)).flatten().collect();
             let more = more.into_iter().filter_map(|name| self.state.policies.get(name));
-            let allowed: Vec<_> =
-                given.iter().copied().chain(more).flat_map(|policy| &policy.rules).filter(|rule| !rule.deny).collect();
+            let (of_vault, native): (Vec<_>, Vec<_>) = given.iter().copied().chain(more).partition(|policy| is_acl(&policy.name));
+            let allowed: Vec<_> = native.iter().flat_map(|policy| &policy.rules).filter(|rule| !rule.deny).collect();
             // Beyond what is worth comparing, all that denies has to go along.
-            let meets = held.rules.iter().filter(|rule| rule.deny).any(|denial| {
+            let meets_rules = held.rules.iter().filter(|rule| rule.deny).any(|denial| {
                 allowed.iter().any(|rule| {
                     compared += 1;
                     compared > limits::DENIALS_COMPARED_MAX || rule.may_meet(denial)
                 })
             });
+            // Rules of the two kinds cannot be compared. Among Vault policies, Vault lets a caller leave out a deny rule.
+            let meets = match is_acl(&held.name) {
+                true => !allowed.is_empty() || (!of_vault.is_empty() && self.delegation().is_none()),
+                false => meets_rules || !of_vault.is_empty(),
+            };
             if meets {
                 let why = format!(
                     "policy {} denies {} part of what this would grant: grant that policy, too",
@@ -241,6 +261,10 @@ impl Desk<'_> {
     pub(super) fn check_changeable(&self, name: &PolicyName) -> Result<(), Rejection> {
         if name.as_str() == ROOT {
             return Err(Rejection::invalid("the policy root cannot be changed"));
+        }
+        // In Vault, whoever may write a policy may also hold it.
+        if self.delegation().is_some_and(|delegation| self.state.manages_policy(delegation.request, name.as_str())) {
+            return Ok(());
         }
         // Once for all tokens: there may be many.
         let entities = self.state.areas.entities.principals_given(name);

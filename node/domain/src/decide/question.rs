@@ -3,6 +3,7 @@
 use super::{Context, Desk};
 use crate::ids::{Accessor, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
+use crate::policy::acl::AclRequest;
 use crate::policy::{Asking, Explanation, Question, Whom};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -15,6 +16,20 @@ impl Question {
     /// # Errors
     /// When there is nobody to ask it about.
     pub fn answer(&self, state: &State, own: &Token) -> Result<Vec<(Token, Explanation)>, Rejection> {
+        self.answer_during(state, own, None)
+    }
+
+    /// As `answer`. A question about the caller is answered for the request to the Vault API that it is part of.
+    ///
+    /// # Errors
+    /// When there is nobody to ask it about.
+    pub fn answer_during(
+        &self,
+        state: &State,
+        own: &Token,
+        request: Option<&AclRequest>,
+    ) -> Result<Vec<(Token, Explanation)>, Rejection> {
+        let vault = request.filter(|_| self.whom == Whom::Oneself);
         let now = self.at.unwrap_or(state.stamp());
         let tokens = self.tokens(state, own, now)?;
         let answer = |mut token: Token| {
@@ -22,7 +37,7 @@ impl Question {
             if let Some(age_ms) = self.token_age_ms {
                 token.created = Stamp(now.0.saturating_sub(age_ms.saturating_mul(1000)));
             }
-            let asking = Asking { token: &token, address: self.address, now };
+            let asking = Asking { token: &token, address: self.address, now, vault };
             let explanation = state.explain(&asking, self.capability, self.environment.as_ref(), &self.subject);
             (token, explanation)
         };
@@ -53,7 +68,8 @@ impl State {
     /// this token or by another way that is open to him.
     #[must_use]
     pub fn could_change(&self, token: &Arc<Token>, policy: &PolicyName) -> bool {
-        let context = Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0 };
+        let context =
+            Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0, vault: None };
         Desk { state: self, context: &context, token }.check_changeable(policy).is_ok()
     }
 
@@ -77,7 +93,7 @@ fn check_known(state: &State, policies: &[PolicyName], roles: &[RoleName]) -> Re
 }
 
 /// A token that nobody holds. Its accessor is that of no text.
-fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
+pub(crate) fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
     Ok(Token {
         hash: [0; 32],
         accessor: Accessor([0; 12]),

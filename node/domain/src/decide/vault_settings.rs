@@ -13,7 +13,7 @@ use crate::policy::vault_settings::{
     STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, all_identities_of, folder_at, folders, giving_by, is_about_mount,
     is_checked_when_written, is_of_environment, is_of_server, is_same_mount, is_signed, names_in, note_names,
 };
-use crate::policy::{Capability, Policy};
+use crate::policy::{Asking, Capability, Policy};
 use crate::rejection::Rejection;
 use crate::secret::{About, AboutChange, Secret, VersionState};
 use crate::state::{Environment, State};
@@ -217,7 +217,10 @@ impl Desk<'_> {
             name => vec![EnvironmentName::parse(name)?],
         };
         for environment in shown {
-            let may = |capability| self.state.authorize_all_under(&self.asking(), capability, &environment, folder).is_ok();
+            // Permission to mount is no permission to hide secrets.
+            let asking =
+                if self.has_values(&environment, folder) { Asking { vault: None, ..self.asking() } } else { self.asking() };
+            let may = |capability| self.state.authorize_all_under(&asking, capability, &environment, folder).is_ok();
             if ![Capability::Read, Capability::Create, Capability::Update].into_iter().all(may) {
                 let why = format!(
                     "that path exposes the secrets of {environment} to Vault clients, and you may not read and write all of them"
@@ -369,7 +372,9 @@ impl State {
         // Whoever deletes the entry of a mount alone leaves them there.
         let holds_secrets = Folder::parse(folder).is_ok_and(|folder| home.under(&folder, "").any(has_value));
         let is_empty = !holds_secrets && !self.engine_holds(&home.about.name, engine, folder);
-        comes_back || (is_empty && !self.policies.values().any(|policy| gives_in_mount(home, policy, said)))
+        let is_enforced = |policy: &Policy| self.areas.acl.get(policy.name.as_str()).is_none();
+        comes_back
+            || (is_empty && !self.policies.values().any(|policy| is_enforced(policy) && gives_in_mount(home, policy, said)))
     }
 
     /// Whether an engine has something in the folder of a mount: keys, roles, authorities or connections.

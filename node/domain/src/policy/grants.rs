@@ -19,6 +19,8 @@ pub struct Grants {
     rules: Vec<(u32, u32)>,
     /// Nothing where there are too many rules: then they are asked one after the other.
     trees: Option<Trees>,
+    /// The native policies of the same names as the token's Vault policies. Their rules decide nothing.
+    summaries: Vec<Arc<Policy>>,
 }
 
 #[derive(Debug, Default)]
@@ -40,7 +42,33 @@ impl Grants {
             policies.iter().zip(0_u32..).flat_map(|(policy, at)| (0_u32..).zip(&policy.rules).map(move |(rule, _)| (at, rule)));
         let rules: Vec<(u32, u32)> = places.collect();
         let trees = (rules.len() <= limits::COMPILED_RULES_MAX).then(|| Trees::of(&policies));
-        Grants { policies, rules, trees }
+        Grants { policies, rules, trees, summaries: Vec::new() }
+    }
+
+    /// As `of`, where some policies only summarize Vault policies.
+    pub(crate) fn with_summaries(policies: impl Iterator<Item = Arc<Policy>>, is_summary: impl Fn(&Policy) -> bool) -> Grants {
+        let (mut summaries, native): (Vec<_>, Vec<_>) = policies.partition(|policy| is_summary(policy));
+        summaries.sort_by(|one, other| one.name.cmp(&other.name));
+        summaries.dedup_by(|one, other| one.name == other.name);
+        Grants { summaries, ..Grants::of(native) }
+    }
+
+    pub(crate) fn has_acl(&self) -> bool {
+        !self.summaries.is_empty()
+    }
+
+    /// The summaries of the token's Vault policies.
+    pub(crate) fn summaries(&self) -> impl Iterator<Item = &Arc<Policy>> {
+        self.summaries.iter()
+    }
+
+    /// The rules of all policies and summaries, for estimates of what a token can do.
+    pub(crate) fn estimate(&self) -> impl Iterator<Item = &Rule> {
+        self.policies.iter().chain(&self.summaries).flat_map(|policy| &policy.rules)
+    }
+
+    pub(crate) fn allows_something(&self) -> bool {
+        self.first(|rule| !rule.deny).is_some()
     }
 
     /// How many rules there are.

@@ -1,5 +1,6 @@
 //! What rules are judged on, and what comes of it.
 
+use super::acl::AclRequest;
 use super::condition::Circumstances;
 use super::rule::{Policy, Rule};
 use crate::ids::{EnvironmentName, Stamp};
@@ -16,6 +17,8 @@ pub struct Asking<'a> {
     pub address: Option<IpAddr>,
     /// The leader's stamp.
     pub now: Stamp,
+    /// The request to the Vault API that this is part of.
+    pub vault: Option<&'a AclRequest>,
 }
 
 impl Asking<'_> {

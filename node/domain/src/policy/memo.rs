@@ -4,7 +4,6 @@
 //! different grants judge the same. A state whose policies or roles change starts with an empty one.
 
 use super::grants::Grants;
-use super::rule::Policy;
 use crate::ids::{Accessor, PolicyName, RoleName};
 use crate::limits;
 use std::collections::HashMap;
@@ -37,17 +36,14 @@ struct Ready {
 }
 
 impl Memo {
-    /// The grants of a token that has these policies and roles. `found` looks up the policies, also those of the roles, if no grants are ready.
-    pub(crate) fn grants<'a, P>(
+    /// The grants of a token that has these policies and roles. `make` builds them if none are ready.
+    pub(crate) fn grants(
         &self,
         accessor: Accessor,
         policies: &[PolicyName],
         roles: &[RoleName],
-        found: impl FnOnce() -> P,
-    ) -> Arc<Grants>
-    where
-        P: Iterator<Item = &'a Arc<Policy>>,
-    {
+        make: impl FnOnce() -> Grants,
+    ) -> Arc<Grants> {
         let shelf = self.0.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(ready) = shelf.tokens.get(&accessor)
             && ready.held.policies == policies
@@ -56,14 +52,14 @@ impl Memo {
             return ready.grants.clone();
         }
         drop(shelf);
-        self.make(accessor, Held { policies: policies.to_vec(), roles: roles.to_vec() }, found())
+        self.make(accessor, Held { policies: policies.to_vec(), roles: roles.to_vec() }, make)
     }
 
-    fn make<'a>(&self, accessor: Accessor, held: Held, policies: impl Iterator<Item = &'a Arc<Policy>>) -> Arc<Grants> {
+    fn make(&self, accessor: Accessor, held: Held, make: impl FnOnce() -> Grants) -> Arc<Grants> {
         let held = Arc::new(held);
         let known = self.0.read().unwrap_or_else(PoisonError::into_inner).ready(&held);
         // Made without the lock: whoever else asks meanwhile makes the same.
-        let ready = known.unwrap_or_else(|| Ready { held, grants: Arc::new(Grants::of(policies.cloned())) });
+        let ready = known.unwrap_or_else(|| Ready { held, grants: Arc::new(make()) });
         self.0.write().unwrap_or_else(PoisonError::into_inner).keep(accessor, &ready);
         ready.grants
     }

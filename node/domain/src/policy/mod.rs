@@ -17,11 +17,14 @@
 //! What clients of Vault have said of policies, roles and mounts stands in secrets. Changing one of those takes a second right
 //! ([`vault_settings`]).
 //!
+//! Policies that were written through the Vault API have their own model ([`acl`]).
+//!
 //! A listing under a prefix is denied when a denying rule for `list` counts that covers all that could stand there, allowed when
 //! an allowing one could fit something there, and shows only the paths that may be listed themselves.
 //!
 //! `ops/docs/use/policies.md` says the same to whoever writes policies; `tests/it/oracle` says it a third time, too simply to be wrong.
 
+pub mod acl;
 mod capability;
 mod condition;
 mod explain;

@@ -53,6 +53,11 @@ impl PathPattern {
         PathPattern { stem: String::new(), open: true, wild: false }
     }
 
+    /// A pattern that is only shown, as this text.
+    pub(super) fn verbatim(text: &str) -> PathPattern {
+        PathPattern { stem: text.to_owned(), open: false, wild: false }
+    }
+
     /// The pattern without its final `*`.
     pub(super) fn stem(&self) -> &str {
         &self.stem

@@ -88,7 +88,7 @@ impl Replay {
         };
         let Some(accessor) = record.accessor else { return self.counts.without_token += 1 };
         let Some(token) = self.now.token_by_accessor(&accessor) else { return self.counts.token_gone += 1 };
-        let asking = Asking { token, address: record.address, now: record.stamp };
+        let asking = Asking { token, address: record.address, now: record.stamp, vault: None };
         let held = |state: &State| rights.iter().all(|right| right.is_held(state, &asking));
         let (before, after) = (held(&self.now), held(&self.proposed));
         let denied_then = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());

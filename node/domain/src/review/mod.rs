@@ -114,7 +114,9 @@ impl<'a> AccessReview<'a> {
             None => Vec::new(),
         };
         let rules: Vec<Rule> = policy.rules.iter().enumerate().flat_map(narrowed).collect();
-        (self.state.is_reviewable(&policy.name) && rules != policy.rules && rules.len() <= limits::POLICY_RULES_MAX)
+        // Native rules would replace the text of a Vault policy.
+        let is_native = self.state.areas.acl.get(policy.name.as_str()).is_none();
+        (is_native && self.state.is_reviewable(&policy.name) && rules != policy.rules && rules.len() <= limits::POLICY_RULES_MAX)
             .then_some(rules)
     }
 }

@@ -143,7 +143,12 @@ impl State {
             Event::Guard(event) => self.guard.fold(event, &at, &mut self.digest),
             Event::Recovery(event) => self.fold_recovery(event, &at),
             Event::Members(event) => self.fold_members(event, &at),
-            Event::Area(event) => self.areas.fold(event, &at, &mut self.digest),
+            Event::Area(event) => {
+                if matches!(event, AreaEvent::Acl(_)) {
+                    (self.policies_changed, self.memo) = (seq, Memo::default());
+                }
+                self.areas.fold(event, &at, &mut self.digest)
+            }
             Event::Rotation(event) => {
                 if let RotationEvent::AllApprovalsSet { environment, promotions, .. } = event {
                     self.guard.settings.need_approvals(environment, *promotions, &mut self.digest);
@@ -176,6 +181,7 @@ impl State {
 
     pub(super) fn fold_policy(&mut self, policy: Policy) {
         self.memo = Memo::default();
+        self.areas.acl.remove(&policy.name, &mut self.digest);
         self.digest.add(row::POLICY, &policy);
         if let Some(old) = self.policies.insert(policy.name.clone(), Arc::new(policy)) {
             self.digest.subtract(row::POLICY, &old);
@@ -185,6 +191,7 @@ impl State {
     fn drop_policy(&mut self, name: &PolicyName, seq: Revision) -> Result<(), &'static str> {
         self.policies_changed = seq;
         self.memo = Memo::default();
+        self.areas.acl.remove(name, &mut self.digest);
         let old = self.policies.remove(name).ok_or("its policy does not exist")?;
         self.digest.subtract(row::POLICY, &old);
         Ok(())

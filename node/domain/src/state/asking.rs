@@ -2,6 +2,7 @@
 
 use super::{Permit, State};
 use crate::ids::{EnvironmentName, PolicyName, RoleName};
+use crate::policy::acl::Extent;
 use crate::policy::vault_settings::{Besides, CONNECTIONS, besides, besides_below};
 use crate::policy::{Asking, Capability, Explanation, Grants, Policy, Sight, Verdict};
 use crate::rejection::{ALSO_NEEDS, Rejection, SYSTEM};
@@ -9,6 +10,8 @@ use crate::token::Token;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+const NATIVE_ONLY: &str = "a Vault policy cannot manage native policies, logins that have them, or another namespace";
 
 impl State {
     /// Asks the token's rules whether it may use `capability` on `subject`.
@@ -66,11 +69,9 @@ impl State {
         environment: &EnvironmentName,
         prefix: &str,
     ) -> Result<Permit<String>, Rejection> {
-        let verdict = if asking.is_bound_elsewhere(Some(environment)) {
-            Verdict::BoundElsewhere
-        } else {
-            self.grants_of(asking.token).judge_all_under(capability, environment, prefix, &asking.circumstances())
-        };
+        let verdict = self.judge_by(asking, (capability, Some(environment), prefix), Extent::All, |grants| {
+            grants.judge_all_under(capability, environment, prefix, &asking.circumstances())
+        });
         let besides = besides_below(capability, environment, prefix).iter().filter(|_| verdict.is_allowed());
         let missing = besides.map(|also| self.judge_one(asking, *also, None, "")).find(|also| !also.is_allowed());
         let verdict = missing.unwrap_or(verdict);
@@ -140,10 +141,31 @@ impl State {
         environment: Option<&EnvironmentName>,
         subject: &str,
     ) -> Verdict {
-        if asking.is_bound_elsewhere(environment) {
-            return Verdict::BoundElsewhere;
+        self.judge_by(asking, (capability, environment, subject), Extent::One, |grants| {
+            grants.judge(capability, environment, subject, &asking.circumstances())
+        })
+    }
+
+    /// Combines the verdict of the token's native rules with its bindings and its Vault policies.
+    fn judge_by(
+        &self,
+        asking: &Asking<'_>,
+        target: (Capability, Option<&EnvironmentName>, &str),
+        extent: Extent,
+        by_rules: impl FnOnce(&Grants) -> Verdict,
+    ) -> Verdict {
+        let grants = self.grants_of(asking.token);
+        if grants.has_acl() {
+            return self.judge_with_acl((asking, &grants), target, extent, by_rules(&grants));
         }
-        self.grants_of(asking.token).judge(capability, environment, subject, &asking.circumstances())
+        if asking.is_bound_elsewhere(target.1) { Verdict::BoundElsewhere } else { by_rules(&grants) }
+    }
+
+    /// Whether a native deny rule or an environment binding refuses this, whatever the token's Vault policies say.
+    #[must_use]
+    pub fn forbids(&self, asking: &Asking<'_>, capability: Capability, environment: &EnvironmentName, subject: &str) -> bool {
+        let verdict = self.grants_of(asking.token).judge(capability, Some(environment), subject, &asking.circumstances());
+        asking.is_bound_elsewhere(Some(environment)) || matches!(verdict, Verdict::Denied(_))
     }
 
     /// Which rule decides whether anything may be listed under `prefix`.
@@ -160,16 +182,15 @@ impl State {
         environment: &EnvironmentName,
         prefix: &str,
     ) -> Verdict {
-        if asking.is_bound_elsewhere(Some(environment)) {
-            return Verdict::BoundElsewhere;
-        }
-        self.grants_of(asking.token).judge_under(capability, environment, prefix, &asking.circumstances())
+        self.judge_by(asking, (capability, Some(environment), prefix), Extent::Any, |grants| {
+            grants.judge_under(capability, environment, prefix, &asking.circumstances())
+        })
     }
 
     /// Which paths of `environment` the token may list.
     #[must_use]
     pub fn sight<'a>(&self, asking: &Asking<'a>, environment: &EnvironmentName) -> Sight<'a> {
-        Sight::new(self.grants_of(asking.token), *asking, environment.clone())
+        Sight::new(self, *asking, environment.clone())
     }
 
     /// The verdict, with every rule that is about the request and why it does or does not count.
@@ -199,7 +220,10 @@ impl State {
 
     /// Whether the policy denies anything at all.
     pub(crate) fn has_denials(&self, policy: &PolicyName) -> bool {
-        self.policies.get(policy).is_some_and(|policy| policy.rules.iter().any(|rule| rule.deny))
+        match self.areas.acl.get(policy.as_str()) {
+            Some(policy) => policy.has_denials(),
+            None => self.policies.get(policy).is_some_and(|policy| policy.rules.iter().any(|rule| rule.deny)),
+        }
     }
 
     /// The rules of a token, made ready to be asked.
@@ -210,7 +234,10 @@ impl State {
         if !given.is_empty() {
             policies.to_mut().extend(given);
         }
-        self.memo.grants(token.accessor, &policies, &token.roles, || self.policies_of(&policies, &token.roles))
+        self.memo.grants(token.accessor, &policies, &token.roles, || {
+            let is_summary = |policy: &Policy| self.areas.acl.get(policy.name.as_str()).is_some();
+            Grants::with_summaries(self.policies_of(&policies, &token.roles).cloned(), is_summary)
+        })
     }
 
     /// The policies of these names and those of these roles, some of them more than once.
@@ -238,12 +265,14 @@ impl State {
         }
         let besides = environment.and_then(|environment| self.besides(capability, environment, subject.as_ref()));
         let besides = besides.map(|besides| format!("{ALSO_NEEDS}{} on {:?}, too", besides.any_of[0].word(), besides.subject));
+        let is_of_identity = matches!(capability, Capability::Identities | Capability::Policies) && *verdict == Verdict::NoRule;
+        let native = (is_of_identity && self.delegation(asking).is_some()).then(|| NATIVE_ONLY.to_owned());
         Err(Rejection::Denied {
             principal: asking.token.principal.to_string(),
             capability: capability.word().into(),
             subject: subject.as_ref().to_owned(),
             environment: environment.map_or_else(|| SYSTEM.to_owned(), ToString::to_string),
-            why: verdict.why(asking.token) + &besides.unwrap_or_default(),
+            why: native.unwrap_or_else(|| verdict.why(asking.token)) + &besides.unwrap_or_default(),
         })
     }
 }

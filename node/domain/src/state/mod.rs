@@ -25,7 +25,7 @@ pub use receipts::{Receipt, Receipts};
 pub(crate) use vault_mounts::TokenLimits;
 pub use vault_mounts::{AuthMount, MountTtls};
 
-use crate::areas::Areas;
+use crate::areas::{Area, Areas};
 use crate::folder::Folder;
 use crate::guard::{GuardState, ReuseIndex};
 use crate::identity::IdentityState;
@@ -35,6 +35,7 @@ use crate::ids::{
 };
 use crate::keys::KeysState;
 use crate::members::MembersState;
+use crate::policy::acl::AclPolicy;
 use crate::policy::{Memo, Policy, Role};
 use crate::record::Digest;
 use crate::recovery::RecoveryState;
@@ -363,6 +364,13 @@ impl State {
     pub fn supposing(&self, policy: Policy) -> State {
         let mut supposed = self.clone();
         supposed.fold_policy(policy);
+        supposed
+    }
+
+    /// The state as it would be if these policies were evaluated by their text.
+    pub(crate) fn supposing_acl(&self, policies: &[AclPolicy]) -> State {
+        let mut supposed = State { memo: Memo::default(), ..self.clone() };
+        policies.iter().for_each(|policy| supposed.areas.acl.take(Arc::new(policy.clone())));
         supposed
     }
 }

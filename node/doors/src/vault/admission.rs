@@ -28,6 +28,7 @@ impl Vault {
             let mut call = Call::read(&self.inside, head, self.door.authn.clock.now()).await?;
             let checked = match self.find_namespace(&mut call) {
                 Ok(()) => {
+                    self.assume_acl(&mut call);
                     self.lead(&mut call);
                     self.check_large(&call, &sent).await
                 }

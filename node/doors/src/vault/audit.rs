@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use node_core::status::Refused;
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
-use node_domain::policy::{Asking, Capability};
+use node_domain::policy::Capability;
 use node_domain::{Command, Rejection};
 use node_services::request::Caller;
 use proto::v1;
@@ -104,7 +104,7 @@ impl Vault {
         let now = view.state.stamp().max(call.now);
         let token = view.state.authenticate(credential.as_ref(), address, now).ok()?;
         let home = (!environment.is_empty()).then(|| EnvironmentName::parse(environment)).transpose().ok()?;
-        let asking = Asking { token, address, now };
+        let asking = call.asking(token, now);
         match view.state.authorize(&asking, Capability::parse(capability).ok()?, home.as_ref(), path) {
             Err(Rejection::Denied { capability, subject, why, .. }) => {
                 Some(Denial { capability, environment: environment.to_owned(), subject, why })
@@ -114,7 +114,7 @@ impl Vault {
     }
 
     /// The permission may have been granted a moment ago, through another node.
-    async fn catch_up(&self, call: &Call) {
+    pub(super) async fn catch_up(&self, call: &Call) {
         let (caller, _) = self.door.receive(call.asker().direct(v1::LookupSelfRequest {}), Operation::CatchUp);
         if caller.admitted().is_ok() {
             self.door.catch_up(&caller).await;
@@ -139,7 +139,7 @@ impl Vault {
         Rejection::Denied { principal, capability, subject: asked.subject.clone(), environment: place, why }
     }
 
-    fn caller(&self, call: &Call, asked: &Asked) -> (Caller, v1::GetRequest) {
+    pub(super) fn caller(&self, call: &Call, asked: &Asked) -> (Caller, v1::GetRequest) {
         let about = v1::GetRequest { environment: asked.environment.clone(), path: asked.subject.clone(), version: 0 };
         self.door.receive(call.asker().direct(about), asked.operation)
     }

@@ -10,6 +10,7 @@ use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
 use node_domain::ids::{Stamp, TokenHash};
+use node_domain::policy::acl::AclRequest;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -114,6 +115,15 @@ impl Call {
     /// send one with many requests.
     pub(super) fn asker(&self) -> Asker {
         self.asker.clone().with_request_id(uuid::Uuid::new_v4())
+    }
+
+    /// The request as the token's Vault policies see it, if it has any.
+    pub(super) fn acl(&self) -> Option<&Arc<AclRequest>> {
+        self.asker.vault.as_ref()
+    }
+
+    pub(super) fn set_acl(&mut self, request: AclRequest) {
+        self.asker.vault = Some(Arc::new(request));
     }
 
     /// The token that the caller shows, as its hash, and the address that he comes from.

@@ -4,6 +4,7 @@
 //! the state beside them says how to translate, or belongs to what a service has just answered.
 //!
 //! - A mount is a view of an environment, or of a folder of the environment `vault` ([`mounts`]).
+//! - Vault policies decide on the request's own path ([`authorization`]).
 //! - What only Vault's clients know of is kept as secrets of the environment `vault` ([`shelf`]).
 
 mod acl;
@@ -11,6 +12,7 @@ mod admission;
 mod answer;
 mod audit;
 mod auth;
+mod authorization;
 mod call;
 mod cubbyhole;
 mod database;
@@ -46,7 +48,7 @@ use node_core::status::Code;
 use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName};
 use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
-use node_domain::policy::{Asking, Capability, Verdict};
+use node_domain::policy::{Capability, Verdict};
 use node_services::api::convert;
 use node_services::api::seal::SealService;
 use node_services::request::{self, ServiceContext, Shown};
@@ -61,7 +63,7 @@ use tokio::time::Instant;
 #[doc(hidden)]
 #[must_use]
 pub fn patterns_in_policy(text: &str) -> Option<usize> {
-    acl::parse(text).ok().map(|lines| lines.len())
+    node_services::vault_policy::parse(text).ok().map(|rules| acl::lines(&rules).len())
 }
 
 /// How long a request waits for a cluster that is being founded, and how often it looks.
@@ -126,11 +128,15 @@ impl Vault {
         }
         let (asked, namespace) = (call.whole(&call.path), call.namespace.clone());
         let of_logins = namespace.clone().filter(|_| call.path.starts_with("auth/"));
+        let refused = self.attach_acl(&mut call);
         self.lead(&mut call);
         if call.path.starts_with("auth/") {
             auth::spell_policies(self, &mut call);
         }
         self.check_quotas(&call, asked, namespace.is_some()).await?;
+        if let Some(sent) = refused {
+            self.appeal(&sent, &mut call).boxed().await?;
+        }
         if let Some(namespace) = &of_logins
             && let Err(refusal) = self.check_named(&call, namespace).await
         {
@@ -192,7 +198,8 @@ impl Vault {
     fn asked_by<T>(&self, call: &Call, token: &str, message: T) -> request::Call<T> {
         let (_, address) = call.introduction();
         let credential = (!token.is_empty()).then(|| self.door.sealing.token_hash(token.trim()));
-        request::Call::by(Shown { credential, ..Shown::default() }, address, message)
+        let acl = call.acl().filter(|_| token == *call.token).cloned();
+        request::Call::by(Shown { credential, ..Shown::default() }, address, message).during(acl)
     }
 
     /// Refuses whoever may not do this, before anything is done that leads to it. No environment is the system.
@@ -231,10 +238,10 @@ impl Vault {
     }
 
     fn is_denied(&self, call: &Call, environment: &str, rights: &[(&str, String)]) -> bool {
-        let ((credential, address), view) = (call.introduction(), self.door.view());
+        let ((credential, _), view) = (call.introduction(), self.door.view());
         let token = credential.and_then(|hash| view.state.token(&hash));
         token.zip(EnvironmentName::parse(environment).ok()).is_some_and(|(token, home)| {
-            let asking = Asking { token, address, now: call.now };
+            let asking = call.asking(token, call.now);
             let judge = |right: Capability, path: &str| view.state.judge(&asking, right, Some(&home), path);
             let is_denied = |right: &str, path: &str| {
                 Capability::parse(right).is_ok_and(|right| matches!(judge(right, path), Verdict::Denied(_)))
@@ -257,7 +264,7 @@ impl Vault {
         let (now, home) = (view.state.stamp(), EnvironmentName::parse(environment));
         let known = view.state.authenticate(credential.as_ref(), address, now).ok().zip(home.ok());
         known.is_some_and(|(token, home)| {
-            view.state.authorize_under(&Asking { token, address, now }, capability, &home, below.to_owned()).is_ok()
+            view.state.authorize_under(&call.asking(token, now), capability, &home, below.to_owned()).is_ok()
         })
     }
 

@@ -185,7 +185,7 @@ fn of_login(vault: &Vault, rest: &str) -> ByVerb {
 }
 
 /// Old clients put a token at the end of the path: `auth/token/lookup/TOKEN`.
-fn without_credential(path: &str) -> &str {
+pub(super) fn without_credential(path: &str) -> &str {
     let takes_token = ["lookup", "renew", "revoke"]
         .iter()
         .any(|work| path.strip_prefix("auth/token/").is_some_and(|rest| rest.starts_with(work)));

@@ -1,74 +1,8 @@
-//! Paths of Vault hold any character; those of Holdfast do not. What does not fit is written as `~` and its code: `a b` is `a~20b`.
+//! Paths as Vault clients write them.
 
 use std::collections::BTreeSet;
 
-/// The path in Holdfast.
-pub(super) fn to_holdfast(path: &str) -> String {
-    path.split('/').map(segment).collect::<Vec<_>>().join("/")
-}
-
-/// The folder in Holdfast for a path that names one, with a slash at its end or without. Empty, or ends in `/`.
-pub(super) fn folder_to_holdfast(path: &str) -> String {
-    match path.trim_end_matches('/') {
-        "" => String::new(),
-        path => format!("{}/", to_holdfast(path)),
-    }
-}
-
-fn segment(text: &str) -> String {
-    match text {
-        "" => return "~".into(),
-        "~" | "." | ".." | "+" => return text.bytes().map(code).collect(),
-        _ => {}
-    }
-    let mut written = String::with_capacity(text.len());
-    for (at, byte) in text.bytes().enumerate() {
-        let is_plain = byte.is_ascii_alphanumeric() || b"-_.@:=,+".contains(&byte);
-        if is_plain || (byte == b'~' && coded(&text.as_bytes()[at + 1..]).is_none()) {
-            written.push(char::from(byte));
-        } else {
-            written.push_str(&code(byte));
-        }
-    }
-    written
-}
-
-fn code(byte: u8) -> String {
-    format!("~{byte:02X}")
-}
-
-/// The byte whose code these begin with.
-fn coded(bytes: &[u8]) -> Option<u8> {
-    let digit = |byte: u8| match byte {
-        b'0'..=b'9' => Some(byte - b'0'),
-        b'A'..=b'F' => Some(byte - b'A' + 10),
-        _ => None,
-    };
-    Some(digit(*bytes.first()?)? << 4 | digit(*bytes.get(1)?)?)
-}
-
-/// The path as clients of Vault know it.
-pub(super) fn to_vault(path: &str) -> String {
-    let segments = path.split('/').map(|segment| {
-        if segment == "~" {
-            return String::new();
-        }
-        let (mut bytes, mut read) = (segment.as_bytes(), Vec::with_capacity(segment.len()));
-        while let Some((first, rest)) = bytes.split_first() {
-            let found = (*first == b'~').then(|| coded(rest)).flatten();
-            read.push(found.unwrap_or(*first));
-            bytes = if found.is_some() { &rest[2..] } else { rest };
-        }
-        String::from_utf8(read).unwrap_or_else(|_| segment.to_owned())
-    });
-    segments.collect::<Vec<_>>().join("/")
-}
-
-/// As [`to_vault`], but `None` for a path that [`to_holdfast`] never writes. Otherwise whoever may write that path could change what another
-/// path has under the same name.
-pub(super) fn name_at(path: &str) -> Option<String> {
-    Some(to_vault(path)).filter(|name| to_holdfast(name) == path)
-}
+pub(super) use node_domain::vault_paths::{folder_to_holdfast, name_at, to_holdfast, to_vault};
 
 /// What stands in a folder of these paths, each name once.
 pub(super) fn entries<'a>(paths: impl Iterator<Item = &'a str>, folder: &str) -> Vec<String> {
@@ -77,40 +11,4 @@ pub(super) fn entries<'a>(paths: impl Iterator<Item = &'a str>, folder: &str) ->
         None => rest.to_owned(),
     });
     names.collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use node_domain::ids::SecretPath;
-
-    #[test]
-    fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
-        let paths = [
-            "db/password",
-            "http://test.com",
-            "a b",
-            "~",
-            "~/~",
-            "a~b",
-            "a~20b",
-            "a~7E20b",
-            ".",
-            "a/../b",
-            "+",
-            "é/ü",
-            "100%",
-            "a//b",
-            "~20",
-        ];
-        let mut seen = std::collections::BTreeSet::new();
-        for path in paths {
-            let written = to_holdfast(path);
-            assert!(SecretPath::parse(&written).is_ok(), "{path} is {written}");
-            assert_eq!(name_at(&written).as_deref(), Some(path));
-            assert!(seen.insert(written));
-        }
-        assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "what fits stays as it is");
-        assert_eq!((to_vault("~74eam").as_str(), name_at("~74eam")), ("team", None), "a name has one path");
-    }
 }

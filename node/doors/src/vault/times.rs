@@ -3,28 +3,7 @@
 use jiff::Timestamp;
 use node_domain::ids::Stamp;
 
-const UNITS: [(&str, f64); 7] =
-    [("ms", 1.0), ("us", 0.001), ("ns", 0.000_001), ("d", 86_400_000.0), ("h", 3_600_000.0), ("m", 60_000.0), ("s", 1000.0)];
-
-/// Milliseconds of `90`, `90s`, `1h30m`, `-1s`.
-pub(super) fn parse_ms(text: &str) -> Option<i64> {
-    let text = text.trim();
-    if let Ok(seconds) = text.parse::<i64>() {
-        return seconds.checked_mul(1000);
-    }
-    let (sign, mut rest) = text.strip_prefix('-').map_or((1.0, text), |rest| (-1.0, rest));
-    let mut ms = 0.0;
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|next: char| !next.is_ascii_digit() && next != '.')?);
-        let (unit, each) = UNITS.iter().find(|(unit, _)| after.starts_with(unit))?;
-        ms += number.parse::<f64>().ok()? * each;
-        rest = &after[unit.len()..];
-    }
-    let whole = (sign * ms).round();
-    // Beyond this a number of that kind is not exact.
-    #[allow(clippy::cast_possible_truncation)]
-    (!text.is_empty() && whole.abs() < 9e15).then_some(whole as i64)
-}
+pub(super) use node_services::vault_policy::duration::parse_ms;
 
 /// As Go prints a duration: `30m0s`, `0s`.
 pub(super) fn of_go(ms: u64) -> String {

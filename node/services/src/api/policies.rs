@@ -5,7 +5,7 @@ use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::policy::{Capability, Question, Whom};
+use node_domain::policy::{Capability, Policy, Question, Whom};
 use node_domain::replay::Replay;
 use node_domain::{Command, Rejection, State};
 use proto::v1;
@@ -26,6 +26,8 @@ served! {
         delete(v1::DeletePolicyRequest) -> v1::DeletePolicyResponse;
         test(v1::TestPolicyRequest) -> v1::TestPolicyResponse;
         simulate(v1::SimulatePolicyRequest) -> v1::SimulatePolicyResponse;
+        check_upgrade(v1::CheckPolicyUpgradeRequest) -> v1::CheckPolicyUpgradeResponse;
+        confirm_upgrade(v1::ConfirmPolicyUpgradeRequest) -> v1::ConfirmPolicyUpgradeResponse;
     }
 }
 
@@ -34,6 +36,9 @@ impl PoliciesService {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyPut);
         let policy = message.policy.clone().unwrap_or_default();
         let parse = || {
+            if !policy.vault_text.is_empty() {
+                return Err(Rejection::invalid("vault_text cannot be written here: write Vault policies through the Vault API"));
+            }
             let rules = policy_rules::parse(&policy.rules)?;
             Ok::<_, Rejection>(Command::PutPolicy { name: PolicyName::parse(&policy.name)?, rules })
         };
@@ -51,7 +56,8 @@ impl PoliciesService {
     async fn list(&self, call: Call<v1::ListPoliciesRequest>) -> Reply<v1::ListPoliciesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyList);
         let done = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?;
-        Ok(v1::ListPoliciesResponse { policies: done.view.state.policies().map(policy_rules::show_policy).collect() })
+        let state = &done.view.state;
+        Ok(v1::ListPoliciesResponse { policies: state.policies().map(|policy| with_text(state, policy)).collect() })
     }
 
     async fn delete(&self, call: Call<v1::DeletePolicyRequest>) -> Reply<v1::DeletePolicyResponse> {
@@ -79,9 +85,9 @@ impl PoliciesService {
         let done = self.0.submit(&caller, &message, command).await?;
         let question = parsed?;
         let own = caller.token(&done.view)?.clone();
-        let view = done.view.clone();
+        let (view, request) = (done.view.clone(), caller.vault.clone());
         // Looking for the tokens of a principal looks at all of them.
-        let answered = tokio::task::spawn_blocking(move || question.answer(&view.state, &own)).await;
+        let answered = tokio::task::spawn_blocking(move || question.answer_during(&view.state, &own, request.as_deref())).await;
         let answers = answered.map_err(|error| Refused::fault("test a policy", &error))??;
         let policies = done.view.state.policies_changed().0;
         let judgements = answers.iter().map(|(token, explanation)| policy_rules::show_judgement(token, explanation)).collect();
@@ -105,7 +111,12 @@ impl PoliciesService {
 fn show_policy(state: &State, name: &str) -> Reply<v1::Policy> {
     let name = PolicyName::parse(name).map_err(|bad| Refused::invalid_argument(bad.to_string()))?;
     let policy = state.policy(&name).ok_or_else(|| Refused::not_found(format!("policy {name} was deleted meanwhile")))?;
-    Ok(policy_rules::show_policy(policy))
+    Ok(with_text(state, policy))
+}
+
+fn with_text(state: &State, policy: &Policy) -> v1::Policy {
+    let vault_text = state.areas().acl.get(policy.name.as_str()).map(|written| written.text.clone()).unwrap_or_default();
+    v1::Policy { vault_text, ..policy_rules::show_policy(policy) }
 }
 
 fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection> {

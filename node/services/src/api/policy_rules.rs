@@ -59,6 +59,7 @@ pub fn show_rule(rule: &Rule) -> v1::Rule {
 
 pub(crate) fn show_policy(policy: &Policy) -> v1::Policy {
     v1::Policy {
+        vault_text: String::new(),
         name: policy.name.to_string(),
         rules: policy.rules.iter().map(show_rule).collect(),
         version: policy.version,

@@ -200,7 +200,7 @@ impl SealService {
         let view = door.view();
         let now = view.state.stamp().max(door.authn.clock.now());
         let token = view.state.authenticate(caller.ask.credential.as_ref(), caller.ask.address, now)?;
-        let asking = Asking { token, address: caller.ask.address, now };
+        let asking = Asking { token, address: caller.ask.address, now, vault: caller.vault.as_deref() };
         view.state.authorize(&asking, Capability::Keys, None, format!("node-{}", door.node_id))?;
         tracing::warn!(accessor = %token.accessor, why = %lost, "this node was sealed without an audit record: the record will be written when it is unsealed");
         let alone = SealedAlone::new(token.accessor, now);

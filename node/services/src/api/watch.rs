@@ -136,7 +136,7 @@ impl Watch {
     }
 
     /// What the watcher may see. A token that was revoked, or a right that was taken away, ends the watch.
-    fn sight<'a>(&self, view: &'a View) -> Result<Sight<'a>, Refused> {
+    fn sight<'a>(&'a self, view: &'a View) -> Result<Sight<'a>, Refused> {
         let sight = self.caller.token(view).and_then(|token| {
             let asking = self.caller.asking(view, token);
             view.state.authorize_listing(&asking, &self.environment, self.folder.clone().into())?;

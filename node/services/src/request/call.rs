@@ -3,6 +3,7 @@
 use crate::request::caller::{Oversized, Shown};
 use axum::http::HeaderMap;
 use node_core::status::Refused;
+use node_domain::policy::acl::AclRequest;
 use rustls_pki_types::CertificateDer;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,6 +26,8 @@ pub struct Call<T> {
     pub(crate) shown: Option<Shown>,
     /// Why the message was not decoded, if it was too large.
     pub(crate) oversized: Option<Oversized>,
+    /// The request to the Vault API that it is part of. Only this process can set it.
+    pub(crate) vault: Option<Arc<AclRequest>>,
 }
 
 pub(super) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
@@ -44,6 +47,12 @@ impl<T> Call<T> {
 
     /// A call that a door for plain HTTP hands on, with these headers of its request.
     pub fn handed_on(headers: HeaderMap, shown: Option<Shown>, address: Option<IpAddr>, message: T) -> Call<T> {
-        Call { message, headers, address, certificates: None, has_one_address: true, shown, oversized: None }
+        Call { message, headers, address, certificates: None, has_one_address: true, shown, oversized: None, vault: None }
+    }
+
+    /// The same call as a part of this request to the Vault API.
+    #[must_use]
+    pub fn during(self, vault: Option<Arc<AclRequest>>) -> Call<T> {
+        Call { vault, ..self }
     }
 }

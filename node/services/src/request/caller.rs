@@ -8,8 +8,10 @@ use node_core::network::{Network, network};
 use node_domain::ids::TokenHash;
 use node_domain::operation::Operation;
 use node_domain::policy::Asking;
+use node_domain::policy::acl::AclRequest;
 use node_domain::token::Token;
-use node_domain::{Ask, Rejection};
+use node_domain::{Ask, Command, Rejection};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -56,6 +58,8 @@ pub struct Caller {
     pub(crate) throttled: Option<Box<Throttled>>,
     /// Whether the call arrived before this node knew its cluster, and so before it could know any token.
     pub(crate) is_early: bool,
+    /// The request to the Vault API that the call is part of.
+    pub(crate) vault: Option<Arc<AclRequest>>,
 }
 
 impl Caller {
@@ -110,8 +114,16 @@ impl Caller {
     }
 
     /// Who asks, from where, at the stamp of `view`.
-    pub fn asking<'a>(&self, view: &View, token: &'a Token) -> Asking<'a> {
-        Asking { token, address: self.ask.address, now: view.state.stamp() }
+    pub fn asking<'a>(&'a self, view: &View, token: &'a Token) -> Asking<'a> {
+        Asking { token, address: self.ask.address, now: view.state.stamp(), vault: self.vault.as_deref() }
+    }
+
+    /// The command as the leader gets it: with the request to the Vault API that it is part of.
+    pub(crate) fn sending(&self, command: Command) -> Command {
+        match self.vault.clone() {
+            Some(request) => Command::Vault { request, command: Box::new(command) },
+            None => command,
+        }
     }
 }
 
@@ -185,6 +197,7 @@ mod tests {
             flaw: None,
             throttled: None,
             is_early: false,
+            vault: None,
         }
     }
 

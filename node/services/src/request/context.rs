@@ -100,7 +100,7 @@ impl ServiceContext {
     /// As `receive`, without the token that may have been shown: logging in needs none, and uses none up.
     pub fn receive_login<T: Asked>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
         let (mut caller, message) = self.take_in(call, operation);
-        caller.ask.credential = None;
+        (caller.ask.credential, caller.vault) = (None, None);
         caller.shown = Shown::default();
         (self.measured(caller, &message), message)
     }
@@ -117,9 +117,12 @@ impl ServiceContext {
     }
 
     fn take_in<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let Call { message, headers, address, certificates, has_one_address, shown, oversized } = call;
+        let Call { message, headers, address, certificates, has_one_address, shown, oversized, vault } = call;
         (
-            self.caller_of(Call { message: (), headers, address, certificates, has_one_address, shown, oversized }, operation),
+            self.caller_of(
+                Call { message: (), headers, address, certificates, has_one_address, shown, oversized, vault },
+                operation,
+            ),
             message,
         )
     }
@@ -127,7 +130,7 @@ impl ServiceContext {
     /// Who makes a call, and how long he waits.
     fn caller_of(&self, call: Call<()>, operation: Operation) -> Caller {
         let shown = self.shown(&call);
-        let Call { headers, address, has_one_address, oversized, .. } = call;
+        let Call { headers, address, has_one_address, oversized, vault, .. } = call;
         let asked_id =
             headers.get("x-request-id").map(|value| value.to_str().ok().and_then(|text| uuid::Uuid::try_parse(text).ok()));
         let flaw = matches!(asked_id, Some(None)).then(|| Rejection::invalid("x-request-id must be a UUID"));
@@ -138,7 +141,7 @@ impl ServiceContext {
         let deadline = Instant::now() + timeout.unwrap_or(DEADLINE_DEFAULT).min(DEADLINE_MAX);
         let patience = if has_one_address { PATIENCE_OF_ONE_ADDRESS } else { PATIENCE };
         let traced = self.traces.begin(&headers);
-        let mut caller = Caller { flaw, deadline, patience, traced, ..self.caller(shown, address, id, operation) };
+        let mut caller = Caller { flaw, deadline, patience, traced, vault, ..self.caller(shown, address, id, operation) };
         source::add_program(&mut caller.ask.source, calling_program(&headers));
         caller
     }
@@ -155,7 +158,18 @@ impl ServiceContext {
         };
         let deadline = Instant::now() + DEADLINE_DEFAULT;
         let is_early = !self.view().state.is_founded();
-        Caller { ask, operation, deadline, patience: PATIENCE, traced: None, shown, flaw: None, throttled: None, is_early }
+        Caller {
+            ask,
+            operation,
+            deadline,
+            patience: PATIENCE,
+            traced: None,
+            shown,
+            flaw: None,
+            throttled: None,
+            is_early,
+            vault: None,
+        }
     }
 
     /// The caller's token, looked up.
@@ -181,7 +195,7 @@ impl ServiceContext {
     pub fn foresee(&self, caller: &Caller, command: &Command) -> Option<Rejection> {
         let view = self.view();
         let now = view.state.stamp().max(self.authn.clock.now());
-        node_domain::decide(&view.state, &caller.ask.at(now), command.clone()).err()
+        node_domain::decide(&view.state, &caller.ask.at(now), caller.sending(command.clone())).err()
     }
 
     /// Whether the holder of a token may see the cluster, as far as this node knows: for what is looked at just when nobody can record it.
@@ -192,8 +206,12 @@ impl ServiceContext {
         let view = self.view();
         let now = view.state.stamp().max(self.authn.clock.now());
         let token = view.state.authenticate(credential, address, now)?;
-        let permit =
-            view.state.authorize(&Asking { token, address, now }, Capability::Cluster, None, format!("node-{}", self.node_id));
+        let permit = view.state.authorize(
+            &Asking { token, address, now, vault: None },
+            Capability::Cluster,
+            None,
+            format!("node-{}", self.node_id),
+        );
         permit.map(drop)
     }
 
@@ -330,6 +348,7 @@ impl ServiceContext {
     ) -> impl Future<Output = Result<Result<(Decided, Arc<View>), Lost>, Rejection>> + Send {
         async move {
             if caller.shown.is_known || self.knows(caller.ask.credential.as_ref(), caller.ask.address) {
+                let command = caller.sending(command);
                 return Ok(self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await);
             }
             self.submit_unknown(caller, command).await

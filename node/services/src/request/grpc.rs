@@ -38,8 +38,8 @@ impl<T> From<Request<T>> for Call<T> {
         let (certificates, shown) = (request.peer_certs(), request.extensions().get().copied());
         let has_one_address = request.extensions().get::<OneAddress>().is_some();
         let (metadata, mut extensions, message) = request.into_parts();
-        let oversized = extensions.remove();
-        Call { message, headers: metadata.into_headers(), address, certificates, has_one_address, shown, oversized }
+        let (oversized, vault) = (extensions.remove(), extensions.remove());
+        Call { message, headers: metadata.into_headers(), address, certificates, has_one_address, shown, oversized, vault }
     }
 }
 

@@ -168,7 +168,8 @@ impl ServiceContext {
                 });
             }
         }
-        let submitted = self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await;
+        let submitted =
+            self.conduit.submit_for_caller(caller.ask.clone(), caller.sending(command), (caller.deadline, caller.patience)).await;
         let is_refused = submitted.as_ref().is_ok_and(|(decided, _)| decided.answer.is_err());
         match taken {
             Ok(()) if !is_refused => self.refusals.left.lock().give_back(network, records, Instant::now()),

@@ -4,6 +4,7 @@ mod review;
 mod rule;
 mod simulate;
 mod test;
+mod upgrade;
 
 use clap::Subcommand;
 use proto_client::v1;
@@ -75,6 +76,19 @@ pub(crate) enum Command {
     Simulate(simulate::Simulate),
     /// List the permissions that were not used, and propose smaller policies (access review).
     Review(review::Review),
+    /// List what changes when stored Vault policies are evaluated as Vault does.
+    #[command(after_help = "Examples:\n  holdfast policy check-upgrade\n  holdfast policy check-upgrade -o json")]
+    CheckUpgrade,
+    /// Evaluate stored Vault policies as Vault does from now on.
+    #[command(after_help = "Examples:\n  holdfast policy confirm-upgrade app deploy\n  holdfast policy confirm-upgrade --all")]
+    ConfirmUpgrade {
+        /// The policies.
+        #[arg(value_name = "NAME", required_unless_present = "all", conflicts_with = "all")]
+        names: Vec<String>,
+        /// Every policy that `holdfast policy check-upgrade` lists.
+        #[arg(long)]
+        all: bool,
+    },
     /// Delete a policy. Tokens that have it lose its permissions.
     #[command(after_help = "Examples:\n  holdfast policy delete deploy-2")]
     Delete {
@@ -92,6 +106,8 @@ impl Command {
                 put(session, name, allow.into_iter().chain(deny).map(|rule| rule.under(when.clone())).collect()).await
             }
             Command::Get { name } => show(session, name).await,
+            Command::CheckUpgrade => upgrade::check(session).await,
+            Command::ConfirmUpgrade { names, all } => upgrade::confirm(session, names, all).await,
             Command::List => list(session).await,
             Command::Delete { name } => delete(session, name).await,
             Command::Test(question) => question.test(session).await,
@@ -140,6 +156,9 @@ async fn show(session: &Session, name: String) -> Result<(), Failure> {
     let policy = answer.doing(|| format!("read the policy {name}"))?;
     session.out.show(&document(&policy), |out| {
         writeln!(out, "{} v{}, {}", policy.name, policy.version, time::local(policy.updated_at_ms))?;
+        if !policy.vault_text.is_empty() {
+            return writeln!(out, "{}", policy.vault_text.trim_end());
+        }
         let row = |rule: &v1::Rule| rule::cells(rule);
         table::rows(out, &rule::TITLES, policy.rules.iter().map(row))
     })
@@ -166,12 +185,16 @@ async fn delete(session: &Session, name: String) -> Result<(), Failure> {
 }
 
 fn document(policy: &v1::Policy) -> Value {
-    json!({
+    let mut document = json!({
         "name": policy.name,
         "rules": policy.rules.iter().map(rule::document).collect::<Vec<_>>(),
         "version": policy.version,
         "updated": time::utc(policy.updated_at_ms),
-    })
+    });
+    if !policy.vault_text.is_empty() {
+        document["vault_text"] = policy.vault_text.as_str().into();
+    }
+    document
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ impl State {
             return false;
         }
         let grants = self.grants_of(token);
-        let mut rules = grants.policies().flat_map(|policy| &policy.rules);
+        let mut rules = grants.estimate();
         rules.any(|rule| {
             let here = rule.environment.as_ref().is_none_or(|named| named == environment);
             here && !rule.deny && ON_SECRETS.iter().any(|capability| rule.capabilities.has(*capability))

@@ -7,6 +7,7 @@ use crate::identity::Grants;
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::policy::ROOT;
+use crate::policy::acl::AclRequest;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::{Login, Terms, Token};
@@ -17,8 +18,8 @@ use std::sync::Arc;
 impl State {
     /// Whether the holder of this token could let in people for whom others vouch, and give them this.
     #[must_use]
-    pub fn could_let_in(&self, token: &Arc<Token>, grants: &Grants) -> bool {
-        let context = Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0 };
+    pub fn could_let_in(&self, token: &Arc<Token>, vault: Option<Arc<AclRequest>>, grants: &Grants) -> bool {
+        let context = Context { stamp: self.stamp(), credential: None, address: None, request: [0; 16], fingerprint: 0, vault };
         Desk { state: self, context: &context, token }.check_giving(grants, None).is_ok()
     }
 }

@@ -146,7 +146,7 @@ impl Desk<'_> {
     /// Refuses a token that was made without Vault's policy `default`. Other tokens may look at, renew and end themselves without any policy.
     pub(in crate::decide) fn check_not_bare(&self) -> Result<(), Rejection> {
         let note = self.state.identity.token_note(&self.token.accessor);
-        if !note.is_some_and(|note| note.is_bare) {
+        if !note.is_some_and(|note| note.is_bare) || self.delegation().is_some() {
             return Ok(());
         }
         Err(Rejection::Denied {
@@ -165,7 +165,9 @@ pub(super) fn noted(state: &State, mut events: Vec<Event>, note: Option<TokenNot
     if let Some(Event::TokenCreated { mut token }) = events.pop_if(|event| matches!(event, Event::TokenCreated { .. })) {
         if note.is_bare {
             // A token without any other policy has this one. It is taken away, unless somebody has written it and it denies something.
-            token.policies.retain(|name| name.as_str() != DEFAULT || state.has_denials(name));
+            token
+                .policies
+                .retain(|name| name.as_str() != DEFAULT || (state.has_denials(name) && state.areas.acl.get(DEFAULT).is_none()));
         }
         let note = Box::new(TokenNote { token: token.accessor, ..note });
         events.push(Event::Identity(IdentityEvent::TokenCreatedWith { token, note }));

@@ -134,7 +134,7 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
     let world = given([holds_token("ana", &["root"], 0), added("a", 1), added_in("staging", "a", 1)]);
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
     let bound = Token { terms: Terms { environments: vec![environment("staging")], ..Terms::default() }, ..token };
-    let asking = node_domain::policy::Asking { token: &bound, address: None, now: world.now };
+    let asking = node_domain::policy::Asking { token: &bound, address: None, now: world.now, vault: None };
     let ask = |place: Option<&str>| {
         let place = place.map(environment);
         let permit = world.state.authorize(&asking, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());

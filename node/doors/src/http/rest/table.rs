@@ -132,6 +132,8 @@ pub(super) static OPERATIONS: &[Operation] = &[
     delete("/policies/{name}", "Policies.Delete"),
     post("/policy-tests", "Policies.Test"),
     post("/policy-simulations", "Policies.Simulate"),
+    get("/policy-upgrade", "Policies.CheckUpgrade"),
+    post("/policy-upgrade", "Policies.ConfirmUpgrade"),
     get("/roles", "Roles.List"),
     get("/roles/{name}", "Roles.Get"),
     put("/roles/{name}", "Roles.Put"),

@@ -3,9 +3,9 @@
 //! Where a mount holds no secrets, each thing that is done with a key or a role has a path of its own, in Vault as in Holdfast. So it becomes
 //! several mounts, each with one table.
 
+use super::lines::Lines;
 use super::patterns::decided;
 use super::system::system_rule;
-use super::text::Lines;
 use crate::vault::mounts::{DATABASE, Mount, PKI, Place, SSH, TRANSIT};
 use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use proto::v1;

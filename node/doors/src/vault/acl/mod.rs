@@ -1,5 +1,8 @@
 //! ACL policies of Vault, as rules of Holdfast that mean the same.
 //!
+//! The rules decide only in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL), and for policies from then that nobody has
+//! confirmed. For all others they are a [`summary`].
+//!
 //! In Vault the most specific pattern decides alone; in Holdfast all rules count, and a denial wins. So a pattern that takes something away
 //! from a wider one becomes a denial, and what could only be said by an exception from that is refused. One capability of Holdfast can
 //! allow more than one of Vault: who may list names sees when versions were written, and who may hide versions brings them back. No
@@ -9,21 +12,21 @@
 #[cfg(test)]
 mod agreement_tests;
 mod keys;
+mod lines;
 mod namespaces;
 mod patterns;
-mod plain_hcl;
 mod reach;
 mod regions;
-pub(super) mod syntax;
 mod system;
-mod text;
 
-pub(super) use text::{Lines, parse};
+pub(super) use lines::{Lines, lines, parse};
 
 use super::mounts::{DATABASE, Mount, OF_SECRETS, Place};
 use super::paths::to_holdfast;
 use super::shelf::{HOME, SIGNED_FOR};
 use node_domain::limits::POLICY_RULES_MAX;
+use node_domain::policy::Rule;
+use node_services::api::policy_rules;
 use patterns::below;
 use proto::v1;
 use regions::{besides, of_mount, rule, says};
@@ -45,6 +48,14 @@ pub(super) fn translate(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_c
         return Err(format!("a policy has at most {POLICY_RULES_MAX} paths"));
     }
     rules(lines, mounts, is_of_cluster)
+}
+
+/// Rules that come close to the policy, for reports. Lines that cannot be translated together are translated one by one.
+pub(super) fn summary(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_cluster: bool) -> Vec<Rule> {
+    let alone = |line: (&String, &BTreeSet<String>)| rules(&[(line.0.clone(), line.1.clone())].into(), mounts, is_of_cluster);
+    let all = translate(lines, mounts, is_of_cluster).unwrap_or_else(|_| lines.iter().flat_map(alone).flatten().collect());
+    let valid = all.iter().flat_map(|rule| policy_rules::parse(std::slice::from_ref(rule))).flatten();
+    valid.take(POLICY_RULES_MAX).collect()
 }
 
 fn rules(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_cluster: bool) -> Result<Vec<v1::Rule>, String> {

@@ -3,9 +3,9 @@
 //! for a policy of the namespace.
 
 use super::keys::parts;
+use super::lines::Lines;
 use super::patterns::{below, decided};
 use super::system::{WHOLE, system_rule};
-use super::text::Lines;
 use crate::vault::mounts::{DATABASE, Mount};
 use node_domain::ids::EnvironmentName;
 use proto::v1;

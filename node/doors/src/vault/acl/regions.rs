@@ -6,8 +6,8 @@
 //! the policy does not allow there, and deny all that it denies in so many words.
 
 use super::keys::{Table, UNDELETE};
+use super::lines::Lines;
 use super::patterns::{below, covers, decided};
-use super::text::Lines;
 use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;
 use proto::v1;

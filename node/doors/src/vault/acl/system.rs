@@ -1,8 +1,8 @@
 //! The system's own paths in a policy: what decides about users, policies and the cluster.
 
 use super::SIGNED_TOKENS;
+use super::lines::Lines;
 use super::patterns::{below, decided};
-use super::text::Lines;
 use crate::vault::shelf::HOME;
 use node_domain::policy::vault_settings::{ORPHANS, ORPHANS_APART, OWN_TOKENS};
 use proto::v1;

@@ -205,6 +205,28 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
     Ok(answer)
 }
 
+/// Whether a write to this path below `auth/` creates a role or a user. Vault checks this only for these paths.
+pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
+    let (logins, view) = (vault.logins(), vault.door.view());
+    let Some((mount, rest)) = mount_of(&logins, rest) else { return false };
+    let Some((folder, name)) = rest.trim_end_matches('/').split_once('/').filter(|(_, name)| !name.contains('/')) else {
+        return false;
+    };
+    let identity = || IdentityName::parse(&mount.identity(name)).ok();
+    match (mount.kind, folder) {
+        ("token", "roles") => token_roles::Role::own(vault, call, name).is_none(),
+        ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
+        ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
+        ("jwt" | "kubernetes" | OIDC, "role") => vault.shelved("roles-elsewhere", &format!("{}/{name}", mount.path)).is_none(),
+        _ => false,
+    }
+}
+
+/// Whether the token role says which policies its tokens may have.
+pub(super) fn role_names_policies(vault: &Vault, call: &Call, role: &str) -> bool {
+    token_roles::Role::of(vault, call, role).is_some_and(|role| role.has("allowed_policies") || role.has("allowed_policies_glob"))
+}
+
 /// Who logs in under a name of a mount, as the journal calls him, where that can be known before he does.
 pub(super) fn principals_of(vault: &Vault, kind: &str, path: &str, name: &str) -> Vec<PrincipalName> {
     let mount = Mount { kind, path };

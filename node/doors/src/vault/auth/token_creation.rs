@@ -97,11 +97,15 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         let why = format!("root or sudo privileges required to {what}");
         Refusal::bad(&why).for_lack_of(crate::vault::answer::Denial::of_request("tokens", why))
     };
-    if text.is_some() && !holds_root {
+    let acl_sudo = vault.acl_sudo(call);
+    if text.is_some() && !holds_root && acl_sudo != Some(true) {
         return Err(needs_sudo("specify token id"));
     }
-    if is_alone && !holds_root && vault.check_may(call, "identities", HOME, ORPHANS).await.is_err() {
+    if is_alone && !holds_root && (acl_sudo == Some(false) || vault.check_may(call, "identities", HOME, ORPHANS).await.is_err()) {
         return Err(needs_sudo("create orphan token"));
+    }
+    if acl_sudo == Some(false) && call.span_ms("period")?.is_some_and(|ms| ms > 0) {
+        return Err(needs_sudo("create periodic token"));
     }
     let principal = principal(vault, call, &own).await?;
     let role = match role {
@@ -119,6 +123,13 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     // A request that names neither policies nor a role asks for all that the maker's own token gives.
     let roles = if call.field("policies").is_none() && role.is_none() { own.roles.clone() } else { Vec::new() };
     let mut policies = policies(vault, call, &role, &own, note.as_ref())?;
+    let is_held =
+        |name: &String| name == DEFAULT || own.policies.contains(name) || Holder::of(vault, &own).policies.contains(name);
+    let has_role_policies = role.has("allowed_policies") || role.has("allowed_policies_glob");
+    if acl_sudo == Some(false) && !has_role_policies && own.roles.is_empty() && !policies.iter().all(is_held) {
+        let why = "child policies must be subset of parent";
+        return Err(Refusal::bad(why).for_lack_of(crate::vault::answer::Denial::of_request("grant", why)));
+    }
     // With roles, the policies are those of the maker, which exist, and there may be none.
     if roles.is_empty() {
         await_policies(vault, call, &mut policies).await?;

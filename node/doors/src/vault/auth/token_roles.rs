@@ -41,7 +41,7 @@ impl Role {
         Role::own(vault, call, name).or_else(|| Role::own(vault, &call.within(None), name))
     }
 
-    fn own(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
+    pub(super) fn own(vault: &Vault, call: &Call, name: &str) -> Option<Role> {
         vault.shelved(SHELF, &call.whole(name)).filter(|role| role.get(NAMESPACE) == call.namespace.as_ref()).map(Role)
     }
 

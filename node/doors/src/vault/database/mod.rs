@@ -64,6 +64,23 @@ async fn answer_in(vault: &Vault, call: &Call, mount: Option<&Mount>, path: &str
     }
 }
 
+/// Whether a write to this path of a mount creates a connection or a role.
+pub(super) fn is_missing(vault: &Vault, mount: &Mount, rest: &str) -> bool {
+    let (Some((kind, name)), Ok(home)) =
+        (rest.split_once('/'), node_domain::ids::EnvironmentName::parse(&mount.place.environment))
+    else {
+        return false;
+    };
+    let (view, name) = (vault.door.view(), format!("{}{name}", mount.names_begin()));
+    let rotation = view.state.rotation().of(&home);
+    match kind {
+        "config" => !rotation.connections.keys().any(|known| known.as_str() == name),
+        "roles" => !view.state.areas().leases.roles(&home).any(|role| role.name.as_str() == name),
+        "static-roles" => !rotation.schedules.keys().any(|target| target.prefix().strip_prefix("static-creds/") == Some(&name)),
+        _ => false,
+    }
+}
+
 async fn create(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Result<Answer, Refusal> {
     let asked = v1::CreateCredentialsRequest { environment, role: role.to_owned(), ttl_ms };
     let made = client!(call.asker(), credentials_client::CredentialsClient).create(asked).await?.into_inner();

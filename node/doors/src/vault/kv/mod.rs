@@ -78,6 +78,13 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
     }
 }
 
+/// Whether a write to this path creates a secret. Deleted and destroyed versions leave its metadata, and so it still exists.
+pub(super) fn is_missing(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> bool {
+    let path =
+        if mount.is_versioned { rest.strip_prefix("data/").or_else(|| rest.strip_prefix("metadata/")) } else { Some(rest) };
+    path.is_some_and(|path| !Target::new(vault, call, &mount.place, path).known().is_some_and(|known| known.is_there()))
+}
+
 /// Refuses a scan of anything but key-value secrets. Other parts would take it for a list.
 pub(super) fn check_scan(vault: &Vault, call: &Call) -> Result<(), Refusal> {
     if !call.is_scan {

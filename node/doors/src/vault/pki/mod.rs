@@ -96,6 +96,11 @@ impl<'a> Desk<'a> {
     }
 }
 
+/// Whether everybody may ask for this path of a mount.
+pub(super) fn is_open(rest: &str, verb: Verb) -> bool {
+    open::wanted(&rest.split('/').collect::<Vec<_>>(), verb).is_some()
+}
+
 pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
     let desk = Desk::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();

@@ -3,9 +3,10 @@
 use crate::vault::Vault;
 use crate::vault::acl::{SIGNED_TOKENS, rights, signed_tokens};
 use crate::vault::answer::{Answer, Refusal};
-use crate::vault::call::Call;
+use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::Mount;
 use node_domain::ids::{Accessor, EnvironmentName};
+use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
 use node_domain::policy::{Asking, Capability};
 use node_domain::token::Token;
 use serde_json::{Map, Value};
@@ -22,7 +23,14 @@ pub(super) async fn answer(vault: &Vault, call: &Call, area: &str) -> Result<Ans
     // Whose rights others have is for those to know who may see tokens.
     let is_own = accessor.as_ref().is_ok_and(|accessor| accessor.to_string() == own.accessor);
     let is_root = own.policies.iter().any(|policy| policy == "root");
-    let found = accessor.ok().filter(|_| is_own || is_root).and_then(|accessor| view.state.token_by_accessor(&accessor).cloned());
+    let namespace = call.acl().and_then(|request| request.namespace.as_ref());
+    let by_acl = |token: &Token| {
+        area != "capabilities-self"
+            && vault.acl_sudo(call).is_some()
+            && namespace.is_none_or(|name| view.state.is_token_of(name, token))
+    };
+    let found = accessor.ok().and_then(|accessor| view.state.token_by_accessor(&accessor).cloned());
+    let found = found.filter(|token| is_own || is_root || by_acl(token));
     let token = Arc::new(found.ok_or_else(|| Refusal::bad("invalid token").recorded())?);
     let paths = call.texts("paths")?.or(call.texts("path")?).unwrap_or_default();
     if paths.is_empty() {
@@ -42,26 +50,45 @@ fn of_path(vault: &Vault, call: &Call, token: &Token, path: &str) -> Vec<&'stati
     if token.policies.iter().any(|policy| policy.as_str() == "root") {
         return vec!["root"];
     }
-    if path.starts_with("cubbyhole/") {
-        return vec!["create", "delete", "list", "read", "update"];
-    }
     let view = vault.door.view();
-    let asking = Asking { token, address: None, now: view.state.stamp() };
+    let asking = Asking { token, address: None, now: view.state.stamp(), vault: None };
+    let (request, led) = vault.locate(&call.at(Verb::Read, path.trim_start_matches('/')));
+    let mut words = Vec::new();
+    let acl = view.state.acl(token, &request);
+    let granted = acl.as_ref().map(|acl| acl.capabilities(&request.paths)).unwrap_or_default();
+    if granted.allows_something() {
+        let forbidden = native_words(vault, &led, &led.path, |rights| {
+            rights.iter().any(|(right, home, path)| view.state.forbids(&asking, *right, home, path))
+        });
+        words.extend(granted.each().map(AclCapability::word).filter(|word| !forbidden.contains(word)));
+    }
+    if acl.is_none() && path.starts_with("cubbyhole/") {
+        words.extend(["create", "delete", "list", "read", "update"]);
+    } else if !granted.is_deny() && acl.is_none_or(|acl| acl.has_native_rules()) {
+        // Only the native policies are asked: they decide where the Vault policies allow nothing.
+        let nothing = AclRequest::new(AclCapability::Deny, "", Scope::Other);
+        let asking = Asking { vault: Some(&nothing), ..asking };
+        let may = |(right, home, path): &Right| view.state.authorize(&asking, *right, Some(home), path).is_ok();
+        words.extend(native_words(vault, call, path, |rights| rights.iter().all(may)));
+    }
+    words.sort_unstable();
+    words.dedup();
+    if words.is_empty() { vec!["deny"] } else { words }
+}
+
+/// A native capability on a path of an environment.
+type Right = (Capability, EnvironmentName, String);
+
+/// The words of Vault at a path for which the native capabilities that they take pass the test.
+fn native_words(vault: &Vault, call: &Call, path: &str, passes: impl Fn(&[Right]) -> bool) -> Vec<&'static str> {
     let signed = path.strip_prefix(SIGNED_TOKENS).map(|role| (signed_tokens(), role.to_owned()));
     let database = || Some((Mount::of_databases(&vault.environment_of(call)?), path.strip_prefix("database/")?.to_owned()));
     let found = signed.or_else(|| vault.mount_of(call, path.trim_end_matches('/'))).or_else(database);
-    let found = found.and_then(|(mount, rest)| {
-        let environment = EnvironmentName::parse(&mount.place.environment).ok()?;
-        let may = |capability: &str, subject: &str| {
-            Capability::parse(capability)
-                .is_ok_and(|capability| view.state.authorize(&asking, capability, Some(&environment), subject).is_ok())
-        };
-        let rights = rights(&mount, &rest).into_iter();
-        let mut words: Vec<_> =
-            rights.filter(|(_, needed, subject)| needed.split(',').all(|one| may(one, subject))).map(|(word, ..)| word).collect();
-        words.sort_unstable();
-        words.dedup();
-        Some(words)
-    });
-    found.filter(|words| !words.is_empty()).unwrap_or_else(|| vec!["deny"])
+    let Some((mount, rest)) = found else { return Vec::new() };
+    let Ok(home) = EnvironmentName::parse(&mount.place.environment) else { return Vec::new() };
+    let is_passed = |(_, needed, subject): &(&str, &str, String)| {
+        let each = needed.split(',').filter_map(|word| Some((Capability::parse(word).ok()?, home.clone(), subject.clone())));
+        passes(&each.collect::<Vec<_>>())
+    };
+    rights(&mount, &rest).into_iter().filter(is_passed).map(|(word, ..)| word).collect()
 }

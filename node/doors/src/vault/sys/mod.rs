@@ -78,8 +78,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
             password_policies::answer(vault, call, &path["password".len()..]).await
         }
         ("policies", ..) => match path.strip_prefix("acl") {
-            Some(name) => policies::answer(vault, call, name.trim_start_matches('/'), true).await,
-            None => Err(Refusal::unsupported_path()),
+            Some(name) if name.is_empty() || name.starts_with('/') => {
+                policies::answer(vault, call, name.trim_start_matches('/'), true).await
+            }
+            _ => Err(Refusal::unsupported_path()),
         },
         ("policy", ..) => policies::answer(vault, call, path, false).await,
         ("wrapping", ..) => wrapping::answer(vault, call, path).await,

@@ -92,6 +92,7 @@ pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answe
     let (mount, _) = vault
         .mount_of(call, path.trim_end_matches('/'))
         .filter(|(mount, _)| vault.shows_mount(call, mount))
+        .filter(|(mount, _)| vault.reaches(call, mount))
         .ok_or_else(refused)?;
     let mut shown = mount.show();
     shown["path"] = mount.path.into();
@@ -382,7 +383,9 @@ pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Answer, Refusal
 fn policies_about(vault: &Vault, mount: &Mount, is_meant: fn(&Rule) -> bool) -> Vec<String> {
     let view = vault.door.view();
     let is_about = |rule: &Rule| is_meant(rule) && is_about_mount(rule, &mount.about);
-    let found = view.state.policies().filter(|policy| mount.is_made() && policy.rules.iter().any(is_about));
+    // A policy that is evaluated by its text stays with its paths.
+    let translated = view.state.policies().filter(|policy| view.state.areas().acl.get(policy.name.as_str()).is_none());
+    let found = translated.filter(|policy| mount.is_made() && policy.rules.iter().any(is_about));
     found.map(|policy| policy.name.to_string()).collect()
 }
 

@@ -1,49 +1,33 @@
-//! Policies as text. Holdfast decides by its own rules, which the text is translated into; the text comes back as it was.
+//! `sys/policies/acl` and `sys/policy`. A policy is stored with its text, and comes back as it was written.
 
 mod renewal;
+mod translation;
 
 pub(super) use renewal::{awaiting, outdated, put_again};
 
 use crate::vault::answer::{Answer, Refusal, done_or, found};
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::Mount;
-use crate::vault::shelf::{Entry, HOME, entry, mark, names_below};
+use crate::vault::shelf::{Entry, HOME, names_below};
 use crate::vault::{Vault, acl, client, database};
-use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use node_domain::ids::{PolicyName, Stamp};
-use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
+use node_domain::Command;
+use node_domain::areas::AreaCommand;
+use node_domain::areas::acl::AclCommand;
+use node_domain::ids::{EnvironmentName, PolicyName};
+use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::policy::acl::{AclPolicy, AclRule, DEFAULT_POLICY, default_text};
 use node_domain::policy::vault_settings::pass_on;
+use node_services::vault_policy;
 use proto::v1;
 use serde_json::json;
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::Arc;
 use tonic::Code;
-use uuid::Uuid;
 
 const SHELF: &str = "policies";
 
-/// How often a policy is put in force again because another node has it in hand, and the longest pause before that.
-const TRIES: usize = 8;
-const PAUSE_MS_MAX: u64 = 200;
-
-/// Says of a policy that it can be about a mount that was not there when it was written.
-const AWAITS_MOUNT: &str = "awaits_mount";
-/// The value of [`AWAITS_MOUNT`] for a policy that denies something.
-const DENIAL: &str = "denial";
-/// Where the text of a policy denies something: the first segment of each path, after a slash. A slash alone is nowhere. Earlier releases do not
-/// say it.
-const DENIES: &str = "denies";
-/// The stamp of the newest record that was known when the text of a policy was translated. What was mounted after it may be missing in the
-/// rules, also if these were put in force later. Earlier releases do not say it.
-const KNOWN: &str = "known";
 /// In which namespace it was written: its paths are those that the namespace has.
 const NAMESPACE: &str = "namespace";
-
-/// What every token may, in words of Vault.
-const DEFAULT: &str = "# Every token may look at, renew and revoke itself.\npath \"auth/token/lookup-self\" {\n  capabilities = [\"read\"]\n}\n\
-                       path \"auth/token/renew-self\" {\n  capabilities = [\"update\"]\n}\npath \"auth/token/revoke-self\" {\n  capabilities = [\"update\"]\n}\n";
 
 /// `is_new`: `sys/policies/acl`; otherwise `sys/policy`, which names things otherwise.
 pub(super) async fn answer(vault: &Vault, call: &Call, name: &str, is_new: bool) -> Result<Answer, Refusal> {
@@ -54,7 +38,6 @@ pub(super) async fn answer(vault: &Vault, call: &Call, name: &str, is_new: bool)
         (_, "") => Err(Refusal::unsupported_path()),
         (Verb::Read, _) => read(vault, call, &name, is_new).await,
         (Verb::Write, "root") => Err(Refusal::bad("cannot update \"root\" policy")),
-        (Verb::Write, "default") => Err(Refusal::bad("the default policy is built into Holdfast and cannot be changed")),
         (Verb::Write, _) => write(vault, call, &call.whole(&name)).await,
         (Verb::Delete, "root" | "default") => Err(Refusal::bad(format!("cannot delete {name:?} policy"))),
         (Verb::Delete, _) => delete(vault, call, &call.whole(&name)).await,
@@ -67,10 +50,13 @@ async fn list(vault: &Vault, call: &Call, is_new: bool) -> Result<Answer, Refusa
     let may_read = vault.check_may(call, "policies", "", "").await.is_ok();
     let mut names =
         if may_read { written_names(vault, call).await? } else { names_below(call, HOME, &format!("{SHELF}/")).await? };
-    let start = call.whole("");
-    for name in &mut names {
-        *name = name.strip_prefix(&start).unwrap_or(name.as_str()).to_owned();
+    if !may_read && vault.check_may(call, "list", HOME, &format!("{SHELF}/any")).await.is_ok() {
+        names.extend(vault.door.view().state.areas().acl.all().map(|policy| policy.name.to_string()));
     }
+    let start = call.whole("");
+    let is_confined = vault.acl_sudo(call).is_some();
+    let shown = |name: String| name.strip_prefix(&start).map(str::to_owned).or((!is_confined).then_some(name));
+    let mut names: Vec<String> = names.into_iter().filter_map(shown).collect();
     names.extend(["default".to_owned(), "root".to_owned()]);
     names.sort();
     names.dedup();
@@ -91,10 +77,13 @@ async fn read(vault: &Vault, call: &Call, name: &str, is_new: bool) -> Result<An
     let text = match name {
         "root" | "default" => {
             vault.recognize(call).await?;
-            if name == "root" { String::new() } else { DEFAULT.to_owned() }
+            let written = vault.door.view().state.areas().acl.get(&call.whole(name)).map(|policy| policy.text.clone());
+            written.unwrap_or_else(|| if name == DEFAULT_POLICY { default_text().to_owned() } else { String::new() })
         }
         _ => {
-            let asked = v1::GetPolicyRequest { name: meant(vault, call.whole(name), name) };
+            // A policy of a namespace does not let its holder read those of the cluster.
+            let whole = if vault.acl_sudo(call).is_some() { call.whole(name) } else { meant(vault, call.whole(name), name) };
+            let asked = v1::GetPolicyRequest { name: whole };
             let found = found(client!(call.asker(), policies_client::PoliciesClient).get(asked).await)?;
             if is_awaited(vault, &found.name, found.rules.len(), found.version) {
                 return Err(Refusal::missing());
@@ -110,7 +99,7 @@ async fn read(vault: &Vault, call: &Call, name: &str, is_new: bool) -> Result<An
 
 /// Whether a policy was only named until now, and stands there for that alone.
 fn is_awaited(vault: &Vault, name: &str, rules: usize, version: u64) -> bool {
-    rules == 0 && version == 1 && vault.shelved(SHELF, name).is_none()
+    rules == 0 && version == 1 && vault.shelved(SHELF, name).is_none() && vault.door.view().state.areas().acl.get(name).is_none()
 }
 
 /// Whether there is a policy of this name that was not only named until now.
@@ -151,6 +140,9 @@ fn is_in_force(vault: &Vault, name: &str, kept: &Entry) -> bool {
 /// written later, and then its name says where.
 pub(in crate::vault) fn is_inside(vault: &Vault, namespace: &str, name: &str) -> bool {
     let (view, kept) = (vault.door.view(), vault.shelved(SHELF, name).unwrap_or_default());
+    if let Some(policy) = view.state.areas().acl.get(name) {
+        return policy.namespace.as_ref().is_some_and(|own| own.as_str() == namespace) || name == DEFAULT_POLICY;
+    }
     let is_own = kept.get(NAMESPACE).is_some_and(|own| own == namespace) && is_in_force(vault, name, &kept);
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
     let gives_nothing = policy.is_none_or(|policy| policy.rules.iter().all(|rule| rule.deny));
@@ -159,6 +151,9 @@ pub(in crate::vault) fn is_inside(vault: &Vault, namespace: &str, name: &str) ->
 
 /// The text that the policy was written as; where it was changed since by other means, its rules as a comment.
 async fn text_of(vault: &Vault, call: &Call, policy: &v1::Policy) -> Result<String, Refusal> {
+    if !policy.vault_text.is_empty() {
+        return Ok(policy.vault_text.clone());
+    }
     if vault.shelved(SHELF, &policy.name).is_some_and(|kept| is_in_force(vault, &policy.name, &kept)) {
         return kept_text(vault, call, &policy.name).await;
     }
@@ -201,9 +196,16 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     // Older clients encode it.
     let decoded = STANDARD.decode(&sent).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = decoded.filter(|text| text.contains("path")).unwrap_or(sent);
-    // A translation is work, which is done for those alone who may change policies.
+    // Parsing is work, which is done for those alone who may change policies.
     vault.check_may(call, "policies", "", name).await?;
     let call = &in_its_namespace(vault, call, name)?;
+    vault.door.risen(ACL_LEVEL).await;
+    if vault.door.view().state.members().level() >= ACL_LEVEL {
+        return store(vault, call, name, text).await;
+    }
+    if name.rsplit('/').next() == Some(DEFAULT_POLICY) {
+        vault.check_level(ACL_LEVEL, "the policy default can be changed").await?;
+    }
     if call.namespace.is_some() {
         // A node of an earlier release would take its paths for those of the cluster.
         vault.check_entities("namespaces can have their own policies").await?;
@@ -212,7 +214,7 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     put_again(vault, call, outdated(vault)).await;
     let own = {
         let _alone = vault.policies.lock().await;
-        put(vault, call, name, &text).await?
+        translation::put(vault, call, name, &text).await?
     };
     // Others may have waited for this one.
     let mut warnings = put_again(vault, call, outdated(vault)).await;
@@ -220,13 +222,52 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     Ok(Answer::done(warnings))
 }
 
+/// Stores a policy that is evaluated by its text.
+async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Answer, Refusal> {
+    let refused = |why: String| Refusal::bad(format!("failed to parse policy: {why}")).recorded();
+    let rules = vault_policy::parse(&text).map_err(refused)?;
+    let (lines, mut warnings): (_, Vec<String>) = (acl::lines(&rules), rules.iter().filter_map(warning).collect());
+    let summary = acl::summary(&lines, &database::with_databases(vault, call, &lines), call.namespace.is_none());
+    let policy = AclPolicy {
+        name: PolicyName::parse(name).map_err(|bad| refused(bad.to_string()))?,
+        namespace: call.namespace.as_deref().map(EnvironmentName::parse).transpose().map_err(|bad| refused(bad.to_string()))?,
+        rules,
+        text,
+    };
+    let asked = vault.asked_by(call, &call.token, v1::GetPolicyRequest { name: name.to_owned() });
+    let (caller, asked) = vault.door.receive_change(asked, Operation::PolicyPut);
+    let put = AreaCommand::Acl(AclCommand::Put { policy: Arc::new(policy), summary });
+    vault.door.submit(&caller, &asked, Ok(Command::Area(Box::new(put)))).await?;
+    // Translated policies that wait for a change of mounts or environments get it from whoever writes a policy next.
+    warnings.extend(put_again(vault, call, outdated(vault)).await);
+    Ok(Answer::done(warnings))
+}
+
+/// What a rule does not do although its author may expect it.
+fn warning(rule: &AclRule) -> Option<String> {
+    let what = if rule.has_unknown_template() {
+        "grants nothing: Holdfast does not store this alias metadata"
+    } else if rule.constraints.has_unmatchable_value() {
+        "lists a number or an object as the value of a parameter, which matches no request"
+    } else if rule.pattern.strip_suffix('*').unwrap_or(&rule.pattern).contains('*') {
+        "has a * that is not at its end and so matches only itself: use + for one segment"
+    } else {
+        return None;
+    };
+    Some(format!("path {:?} {what}", rule.pattern))
+}
+
 /// The request in the namespace that a known policy was written in, because the paths of its text begin there. A policy of the whole cluster stays
 /// one, even if its name begins like that of a namespace.
 fn in_its_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refusal> {
     let view = vault.door.view();
     let known = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
-    let own = known.and_then(|_| vault.shelved(SHELF, name)?.remove(NAMESPACE));
-    let is_of_cluster = own.is_none() && known.is_some_and(|policy| !policy.rules.is_empty());
+    let written = view.state.areas().acl.get(name);
+    let own = match written {
+        Some(policy) => policy.namespace.as_ref().map(ToString::to_string),
+        None => known.and_then(|_| vault.shelved(SHELF, name)?.remove(NAMESPACE)),
+    };
+    let is_of_cluster = own.is_none() && (written.is_some() || known.is_some_and(|policy| !policy.rules.is_empty()));
     match &call.namespace {
         Some(namespace) if is_of_cluster || namespace == HOME => {
             let why = format!("policy {name:?} is cluster-wide: write it without a namespace, or choose another name");
@@ -234,112 +275,6 @@ fn in_its_namespace(vault: &Vault, call: &Call, name: &str) -> Result<Call, Refu
         }
         namespace => Ok(call.within(own.or(namespace.clone()))),
     }
-}
-
-/// Refuses a policy that gives something in a mount which holds the same as another: it would give that of both.
-fn check_mounts(vault: &Vault, call: &Call, lines: &acl::Lines, mounts: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
-    let everywhere = vault.mounts(&call.within(None));
-    for mount in acl::given(lines, mounts, call.namespace.is_none()) {
-        let same: Vec<&str> = everywhere.values().filter(|other| other.meets(mount)).map(|other| other.path.as_str()).collect();
-        if same.len() > 1 {
-            let why = format!("{} contain the same data: disable all but one of them", same.join(" and "));
-            return Err(Refusal::bad(why).recorded());
-        }
-    }
-    Ok(())
-}
-
-/// What the text of a policy means with the mounts of today.
-struct Translated {
-    /// Up to when the mounts are known.
-    known: Stamp,
-    lines: acl::Lines,
-    /// The mounts that the lines may be about.
-    mounts: BTreeMap<String, Mount>,
-    /// The rules that mean the same as the lines.
-    rules: Vec<v1::Rule>,
-}
-
-fn translated(vault: &Vault, call: &Call, text: &str) -> Result<Translated, Refusal> {
-    let refused = |why: String| Refusal::bad(format!("failed to parse policy: {why}")).recorded();
-    let lines = acl::parse(text).map_err(refused)?;
-    let known = vault.door.view().state.stamp();
-    let mounts = database::with_databases(vault, call, &lines);
-    let rules = acl::translate(&lines, &mounts, call.namespace.is_none()).map_err(refused)?;
-    Ok(Translated { known, lines, mounts, rules })
-}
-
-/// What is said of a text for the day on which mounts or environments change. `awaits`: it can be about others than were `known`.
-fn about(call: &Call, (known, awaits): (Stamp, bool), lines: &acl::Lines) -> Entry {
-    let mut places = acl::denied(lines);
-    let awaits = if awaits && !places.is_empty() { DENIAL.to_owned() } else { mark(awaits) };
-    if let Some(namespace) = call.namespace.as_ref().filter(|_| !places.is_empty()) {
-        // Its mounts are kept below its name.
-        places = [namespace.clone()].into();
-    }
-    let denies = format!("/{}", places.into_iter().collect::<Vec<_>>().join("/"));
-    let denies = if denies.len() > CUSTOM_VALUE_BYTES_MAX { format!("/{}", acl::ANYWHERE) } else { denies };
-    entry([(KNOWN, known.0.to_string()), (AWAITS_MOUNT, awaits), (DENIES, denies)])
-}
-
-/// Puts a policy in force, and returns warnings for its writer.
-async fn put(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
-    for _ in 0..TRIES {
-        match put_once(vault, call, name, text).await {
-            Err(refusal) if refusal.is_mismatch => pause().await,
-            done => return done,
-        }
-    }
-    let why = "too many concurrent changes to this policy: try again".to_owned();
-    Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why]).recorded())
-}
-
-/// Lets another node finish that has the same policy in hand.
-async fn pause() {
-    let (random, _) = Uuid::new_v4().as_u64_pair();
-    tokio::time::sleep(Duration::from_millis(random % PAUSE_MS_MAX)).await;
-}
-
-async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
-    let newest = vault.newest(SHELF, name);
-    let Translated { known, lines, mounts, rules } = translated(vault, call, text)?;
-    check_mounts(vault, call, &lines, &mounts)?;
-    let about = about(call, (known, acl::awaits_mount(&lines, &mounts)), &lines);
-    enforce(vault, call, (name, newest), rules, about, text).await?;
-    Ok(acl::warnings(&lines, &mounts, call.namespace.is_none()))
-}
-
-/// Puts rules in force, and keeps the text that they are from. `about` is said of that.
-///
-/// # Errors
-/// A mismatch if another node has the same policy in hand: what is kept is not `newest` any more, or changes meanwhile. Then this has to be done
-/// again, by the text that is kept by then. Otherwise rules and text may be of two writers.
-async fn enforce(
-    vault: &Vault,
-    call: &Call,
-    (name, newest): (&str, u64),
-    rules: Vec<v1::Rule>,
-    mut about: Entry,
-    text: &str,
-) -> Result<(), Refusal> {
-    let is_kept = vault.shelved(SHELF, name).is_some();
-    let begun = keep_again(vault, call, name, Some(newest)).await?;
-    let policy = v1::Policy { name: name.to_owned(), rules, ..Default::default() };
-    // A policy without rules is one that allows nothing.
-    let asked = v1::PutPolicyRequest { policy: Some(policy) };
-    let put = match client!(call.asker(), policies_client::PoliciesClient).put(asked).await {
-        Err(status) if !is_kept => {
-            vault.unshelve(call, SHELF, name).await?;
-            return Err(status.into());
-        }
-        put => put?.into_inner(),
-    };
-    about.extend(entry([
-        ("version", put.version.to_string()),
-        ("updated", put.updated_at_ms.to_string()),
-        (NAMESPACE, call.namespace.clone().unwrap_or_default()),
-    ]));
-    vault.shelve_after(call, (SHELF, name), about, text, Some(begun)).await.map(drop)
 }
 
 async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal> {
@@ -364,6 +299,7 @@ async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusa
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::vault::shelf::entry;
 
     #[test]
     fn a_text_belongs_to_one_version_made_at_one_time() {

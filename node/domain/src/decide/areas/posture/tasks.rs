@@ -124,7 +124,7 @@ impl State {
     #[must_use]
     pub fn is_administrative(&self, token: &Token) -> bool {
         let grants = self.grants_of(token);
-        let mut rules = grants.policies().flat_map(|policy| &policy.rules);
+        let mut rules = grants.estimate();
         let needed = [Capability::Policies, Capability::Tokens, Capability::Identities];
         rules.any(|rule| !rule.deny && needed.iter().any(|capability| rule.is_about(*capability, None, "")))
     }

@@ -200,7 +200,7 @@ fn a_weaker_token_of_the_same_name_could_not_let_others_in_with_more() {
     let own = world.credential("ana");
     let world = world.and(holds_token("ana", &["logins"], 0));
     let of_script = world.credential("ana");
-    let could = |token, name| world.state.could_let_in(world.state.token(token).unwrap(), &gives(&[name]));
+    let could = |token, name| world.state.could_let_in(world.state.token(token).unwrap(), None, &gives(&[name]));
     assert!(could(&own, "of-ana") && !could(&of_script, "of-ana") && could(&of_script, "logins"));
 }
 

@@ -26,7 +26,7 @@ impl Role<'_> {
         let view = self.vault.door.view();
         // Nobody needs a right to give nothing.
         let gives_nothing = given.policies.is_empty() && given.roles.is_empty();
-        (gives_nothing || view.state.could_let_in(&caller, &given))
+        (gives_nothing || view.state.could_let_in(&caller, self.call.acl().cloned(), &given))
             .then(|| self.proof_of(&caller.principal, said, self.version() + 1))
     }
 

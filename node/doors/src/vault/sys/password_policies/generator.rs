@@ -1,6 +1,6 @@
 //! Parses a password policy, and generates passwords that satisfy it.
 
-use crate::vault::acl::syntax::items;
+use node_services::vault_policy::syntax::items;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

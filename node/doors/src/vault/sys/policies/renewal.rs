@@ -1,9 +1,9 @@
 //! Policies that are translated again, because mounts or environments have changed since somebody wrote them.
 
-use super::{
-    AWAITS_MOUNT, DENIAL, DENIES, KNOWN, NAMESPACE, SHELF, TRIES, Translated, about, check_mounts, enforce, is_in_force,
-    passed_on, pause, translated,
+use super::translation::{
+    AWAITS_MOUNT, DENIAL, DENIES, KNOWN, TRIES, Translated, about, check_mounts, enforce, pause, translated,
 };
+use super::{NAMESPACE, SHELF, is_in_force, passed_on};
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::SHELF as MOUNTS;
@@ -100,7 +100,7 @@ fn could_change(vault: &Vault, call: &Call, name: &str) -> bool {
     let ((credential, address), view) = (call.introduction(), vault.door.view());
     let token = credential.and_then(|hash| view.state.token(&hash)).zip(PolicyName::parse(name).ok());
     token.is_some_and(|(token, name)| {
-        let asking = Asking { token, address, now: call.now };
+        let asking = Asking { token, address, now: call.now, vault: None };
         let may_write = view.state.authorize(&asking, Capability::Policies, None, name.as_str()).is_ok();
         may_write && view.state.could_change(token, &name)
     })

@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 16;
 ///
 /// # Errors
 /// What is wrong, and in which line.
-pub(in crate::vault) fn items(text: &str) -> Result<Vec<Value>, String> {
+pub fn items(text: &str) -> Result<Vec<Value>, String> {
     if text.contains('\0') {
         return Err("the text contains a null character".to_owned());
     }

@@ -1,0 +1,156 @@
+//! Vault policies that are evaluated as Vault does ([`crate::policy::acl`]).
+//!
+//! Each has a native policy of the same name, which gives it its version and lets tokens and roles name it. Writing or deleting that policy
+//! removes the row here.
+
+use super::{Area, Described, Recorded};
+use crate::ids::{EnvironmentName, PolicyName};
+use crate::operation::Operation;
+use crate::policy::Rule;
+use crate::policy::acl::AclPolicy;
+use crate::record::{At, Digest, What};
+use imbl::OrdMap;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The Vault policies, by name.
+#[derive(Clone, Debug, Default)]
+pub struct AclPolicies {
+    policies: OrdMap<PolicyName, Arc<AclPolicy>>,
+    /// Invariant: the sum over `policies`.
+    bytes: usize,
+}
+
+/// What callers ask.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AclCommand {
+    /// Writes a policy.
+    Put {
+        /// The policy.
+        policy: Arc<AclPolicy>,
+        /// Native rules that come close to it, for reports.
+        summary: Vec<Rule>,
+    },
+    /// Replaces the translation of a stored policy by its text.
+    Confirm {
+        /// The parsed text.
+        policy: Arc<AclPolicy>,
+        /// The version of the translation.
+        version: u64,
+    },
+    /// Asks the leader about a request to the Vault API that this node would refuse. The fields describe it in the record of the refusal.
+    Authorize {
+        /// What the request stands for.
+        operation: Operation,
+        /// Its environment, or empty.
+        environment: String,
+        /// What it is about.
+        subject: String,
+    },
+}
+
+/// The leader asks nothing by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AclUpkeep {}
+
+/// What happens to Vault policies. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AclEvent {
+    /// The policy that the previous record wrote is evaluated by this text.
+    Enforced(Arc<AclPolicy>),
+}
+
+impl AclPolicies {
+    /// The policy with this name.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&AclPolicy> {
+        self.policies.get(name).map(|policy| &**policy)
+    }
+
+    /// All policies, by name.
+    pub fn all(&self) -> impl Iterator<Item = &AclPolicy> {
+        self.policies.values().map(|policy| &**policy)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.policies.is_empty()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn remove(&mut self, name: &PolicyName, digest: &mut Digest) {
+        if let Some(old) = self.policies.remove(name) {
+            self.bytes -= old.bytes();
+            digest.subtract(Self::ROWS, &old);
+        }
+    }
+}
+
+impl Described for AclCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        match self {
+            AclCommand::Put { policy, .. } => (Operation::PolicyPut, String::new(), policy.name.to_string()),
+            AclCommand::Confirm { policy, .. } => (Operation::PolicyEnforce, String::new(), policy.name.to_string()),
+            AclCommand::Authorize { operation, environment, subject } => (*operation, environment.clone(), subject.clone()),
+        }
+    }
+}
+
+impl Described for AclUpkeep {
+    fn describe(&self) -> (Operation, String, String) {
+        match *self {}
+    }
+}
+
+impl Recorded for AclEvent {
+    fn operation(&self) -> Operation {
+        Operation::PolicyEnforce
+    }
+
+    fn about_what(&self) -> What<'_> {
+        let AclEvent::Enforced(policy) = self;
+        What::system(policy.name.as_str())
+    }
+
+    fn varying_bytes(&self) -> usize {
+        let AclEvent::Enforced(policy) = self;
+        policy.bytes()
+    }
+}
+
+impl Area for AclPolicies {
+    type Command = AclCommand;
+    type Upkeep = AclUpkeep;
+    type Event = AclEvent;
+    type Row = Arc<AclPolicy>;
+
+    const ROWS: u8 = 252;
+
+    fn fold(&mut self, event: &AclEvent, _at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        let AclEvent::Enforced(policy) = event;
+        self.remove(&policy.name, digest);
+        digest.add(Self::ROWS, policy);
+        self.take(policy.clone());
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = Arc<AclPolicy>> + '_ {
+        self.policies.values().cloned()
+    }
+
+    fn take(&mut self, row: Arc<AclPolicy>) {
+        self.bytes += row.bytes();
+        self.policies.insert(row.name.clone(), row);
+    }
+
+    fn new_names<'a>(&self, _event: &'a AclEvent) -> Vec<&'a str> {
+        // The record before it has the name, and `AclPolicy::check` refuses a token in the text.
+        Vec::new()
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}

@@ -1,0 +1,47 @@
+//! The policy `default` until somebody writes their own. It has the rules of OpenBao's.
+
+use super::rule::AclCapability::{self, Create, Delete, List, Read, Update};
+use super::rule::{AclPolicy, AclRule};
+use crate::ids::PolicyName;
+use std::sync::LazyLock;
+
+/// The policy that Vault attaches to every token unless it is told not to.
+pub const DEFAULT_POLICY: &str = "default";
+
+const RULES: [(&str, &[AclCapability]); 16] = [
+    ("auth/token/lookup-self", &[Read]),
+    ("auth/token/renew-self", &[Update]),
+    ("auth/token/revoke-self", &[Update]),
+    ("sys/capabilities-self", &[Update]),
+    ("identity/entity/id/{{identity.entity.id}}", &[Read]),
+    ("identity/entity/name/{{identity.entity.name}}", &[Read]),
+    ("sys/internal/ui/resultant-acl", &[Read]),
+    ("sys/leases/renew", &[Update]),
+    ("sys/leases/lookup", &[Update]),
+    ("cubbyhole/*", &[Create, Read, Update, Delete, List]),
+    ("sys/wrapping/wrap", &[Update]),
+    ("sys/wrapping/lookup", &[Update]),
+    ("sys/wrapping/unwrap", &[Update]),
+    ("sys/tools/hash", &[Update]),
+    ("sys/tools/hash/*", &[Update]),
+    ("identity/oidc/provider/+/authorize", &[Read, Update]),
+];
+
+pub(super) static BUILT_IN: LazyLock<AclPolicy> = LazyLock::new(|| {
+    let block = |(pattern, capabilities): (&str, &[AclCapability])| {
+        let words: Vec<String> = capabilities.iter().map(|capability| format!("{:?}", capability.word())).collect();
+        format!("path {pattern:?} {{\n  capabilities = [{}]\n}}\n", words.join(", "))
+    };
+    AclPolicy {
+        name: PolicyName::parse(DEFAULT_POLICY).expect("the name is valid"),
+        namespace: None,
+        rules: RULES.map(|(pattern, capabilities)| AclRule::new(pattern, capabilities)).into(),
+        text: RULES.map(block).concat(),
+    }
+});
+
+/// The built-in policy `default` as HCL.
+#[must_use]
+pub fn default_text() -> &'static str {
+    &BUILT_IN.text
+}

@@ -1,0 +1,216 @@
+//! The capabilities that a token has while it makes a request that its Vault policies allow.
+//!
+//! Vault lets an administrator of auth methods or policies grant any policy. Here that covers Vault policies only: native policies, and the
+//! logins and tokens that have them, stay with native administrators.
+
+use super::default::DEFAULT_POLICY;
+use super::evaluation::Standing;
+use super::request::{AclRequest, Scope};
+use super::rule::AclCapability;
+use crate::identity::LoginSource;
+use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName};
+use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, STATIC_ROLES};
+use crate::policy::{Asking, Capability, Grants, ROOT, Verdict};
+use crate::secret::VersionState;
+use crate::state::State;
+use crate::token::Token;
+
+/// Which paths a question about a subject covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// The subject itself.
+    One,
+    /// Anything that starts with it.
+    Any,
+    /// Everything that starts with it.
+    All,
+}
+
+/// A capability in an environment or in the system, on a subject.
+pub(super) type Target<'a> = (Capability, Option<&'a EnvironmentName>, &'a str);
+
+/// A request that Vault policies allow.
+#[derive(Clone, Copy, Debug)]
+pub struct Delegation<'a> {
+    /// The request.
+    pub request: &'a AclRequest,
+    /// Whether the rule that allows it has `sudo`.
+    pub has_sudo: bool,
+}
+
+impl State {
+    /// The caller's request, if it is one to the Vault API that their Vault policies allow.
+    #[must_use]
+    pub fn delegation<'a>(&self, asking: &Asking<'a>) -> Option<Delegation<'a>> {
+        let request = asking.vault?;
+        match self.acl(asking.token, request)?.standing(request) {
+            Standing::Delegated { has_sudo, .. } => Some(Delegation { request, has_sudo }),
+            _ => None,
+        }
+    }
+
+    /// The verdict for a token with Vault policies. `by_rules` is that of its native policies.
+    pub(crate) fn judge_with_acl(
+        &self,
+        (asking, grants): (&Asking<'_>, &Grants),
+        target: Target<'_>,
+        extent: Extent,
+        by_rules: Verdict,
+    ) -> Verdict {
+        let is_bound_elsewhere = asking.is_bound_elsewhere(target.1);
+        let standing = asking.vault.and_then(|request| Some((request, self.acl(asking.token, request)?.standing(request))));
+        let is_denied = matches!(by_rules, Verdict::Denied(_));
+        match standing {
+            Some((request, Standing::Delegated { ground, has_sudo })) if !is_denied => {
+                let is_inside = !is_bound_elsewhere || (target.1.is_none() && is_in_own_namespace(asking.token, request));
+                if is_inside && self.delegates(asking.token, Delegation { request, has_sudo }, target) {
+                    return Verdict::Allowed(ground);
+                }
+                if is_bound_elsewhere { Verdict::BoundElsewhere } else { by_rules }
+            }
+            _ if is_bound_elsewhere => Verdict::BoundElsewhere,
+            _ if is_denied => by_rules,
+            _ => match self.judge_natively((asking.token, grants), target, extent) {
+                denied @ Verdict::Denied(_) => denied,
+                allowed @ Verdict::Allowed(_) if matches!(standing, None | Some((_, Standing::Default))) => allowed,
+                _ => by_rules,
+            },
+        }
+    }
+
+    fn delegates(&self, token: &Token, delegation: Delegation<'_>, (capability, environment, subject): Target<'_>) -> bool {
+        let request = delegation.request;
+        let Some(environment) = environment else { return self.delegates_in_system(token, delegation, capability, subject) };
+        let is_inside = |namespace: &EnvironmentName| {
+            environment.as_str() == HOME
+                || self.namespace_prefix(environment.as_str()).starts_with(&self.namespace_prefix(namespace.as_str()))
+        };
+        let is_in_scope = match (&request.scope, capability) {
+            (Scope::OwnToken, _) | (Scope::Secrets, Capability::Governance) => false,
+            // In Vault, a policy for secrets never reaches what the database engine stores.
+            (Scope::Secrets, _) if self.is_of_database(environment, subject) => false,
+            // The node that took the request may not have known of the secret yet.
+            (Scope::Secrets, Capability::Update) if request.operation == AclCapability::Create => {
+                let update = || AclRequest { operation: AclCapability::Update, ..request.clone() };
+                let may_update = |request: AclRequest| {
+                    self.acl(token, &request).is_some_and(|acl| matches!(acl.standing(&request), Standing::Delegated { .. }))
+                };
+                !self.has_value(environment, subject) || may_update(update())
+            }
+            _ => true,
+        };
+        is_in_scope && request.namespace.as_ref().is_none_or(is_inside)
+    }
+
+    fn delegates_in_system(&self, token: &Token, delegation: Delegation<'_>, capability: Capability, subject: &str) -> bool {
+        let request = delegation.request;
+        match (&request.scope, capability) {
+            (Scope::OwnToken, _) => false,
+            // The first setting that anybody stores creates this environment.
+            (_, Capability::Environments) if subject == HOME => true,
+            (Scope::Secrets, _) => false,
+            (Scope::NewToken { alias, .. }, Capability::Tokens) => {
+                subject == token.principal.as_str()
+                    || alias.as_deref() == Some(subject)
+                    || (delegation.has_sudo && self.is_free_principal(token, request, subject))
+            }
+            (_, Capability::Identities) => self.manages_identity(token, request, subject),
+            (_, Capability::Policies) => self.manages_policy(request, subject),
+            (_, Capability::Tokens | Capability::Environments) => true,
+            _ => request.namespace.is_none(),
+        }
+    }
+
+    fn is_of_database(&self, environment: &EnvironmentName, path: &str) -> bool {
+        let has_connections = || !self.rotation.of(environment).connections.is_empty();
+        path.starts_with(ADMINISTRATORS) || path.starts_with(CONNECTIONS) || (path.starts_with(STATIC_ROLES) && has_connections())
+    }
+
+    fn has_value(&self, environment: &EnvironmentName, path: &str) -> bool {
+        let secret = self.environments.get(environment).and_then(|home| home.secrets.get(path));
+        secret.is_some_and(|secret| secret.versions.iter().any(|version| version.state != VersionState::Destroyed))
+    }
+
+    /// Whether the request may read or change the policy with this name. The empty name stands for the list of policies.
+    pub(crate) fn manages_policy(&self, request: &AclRequest, name: &str) -> bool {
+        let known = self.policies.get(name);
+        let is_inside = |namespace: &EnvironmentName| {
+            let is_of_cluster = self.areas.acl.get(name).is_some_and(|policy| policy.namespace.is_none());
+            (is_named_in(namespace, name) && !is_of_cluster) || name.is_empty() || (name == DEFAULT_POLICY && known.is_none())
+        };
+        let is_reading = matches!(request.operation, AclCapability::Read | AclCapability::List);
+        let is_native = known
+            .is_some_and(|policy| !policy.rules.is_empty() && self.areas.acl.get(name).is_none() && !self.is_translated(policy));
+        request.namespace.as_ref().is_none_or(is_inside) && (is_reading || !is_native)
+    }
+
+    /// Whether the request may grant a policy that the caller does not hold: a Vault policy, or one that allows nothing yet.
+    pub(crate) fn is_grantable(&self, request: &AclRequest, name: &PolicyName) -> bool {
+        let written = self.areas.acl.get(name.as_str());
+        let is_inside = |namespace: &EnvironmentName| match written {
+            _ if name.as_str() == DEFAULT_POLICY => true,
+            Some(policy) => policy.namespace.is_some() && is_named_in(namespace, name.as_str()),
+            None => is_named_in(namespace, name.as_str()),
+        };
+        let is_empty = self.policies.get(name).is_none_or(|policy| policy.rules.is_empty());
+        (written.is_some() || is_empty) && request.namespace.as_ref().is_none_or(is_inside)
+    }
+
+    /// Whether the request could grant all these policies and roles, and so may manage a login or token that has them.
+    pub(crate) fn manages(&self, token: &Token, request: &AclRequest, (policies, roles): (&[PolicyName], &[RoleName])) -> bool {
+        policies.iter().all(|name| self.is_grantable(request, name) || self.gives_policy(token, name))
+            && roles.iter().all(|role| token.roles.contains(role))
+    }
+
+    /// Whether the request may manage the user, machine, issuer or certificate role that lets this principal log in.
+    pub(crate) fn manages_login(&self, token: &Token, request: &AclRequest, principal: &PrincipalName) -> bool {
+        self.identity.login_source(principal).is_none_or(|source| {
+            let grants = match source {
+                LoginSource::User(user) => &user.grants,
+                LoginSource::Machine(machine) => &machine.grants,
+                LoginSource::CertRole(role) => &role.grants,
+                LoginSource::Issuer(issuer) => &issuer.grants,
+            };
+            self.manages(token, request, (&grants.policies, &grants.roles))
+        })
+    }
+
+    fn manages_identity(&self, token: &Token, request: &AclRequest, name: &str) -> bool {
+        let Ok(name) = IdentityName::parse(name) else { return true };
+        let identity = &self.identity;
+        let grants = [
+            identity.user(&name).map(|user| &user.grants),
+            identity.machine(&name).map(|machine| &machine.grants),
+            identity.cert_role(&name).map(|role| &role.grants),
+            identity.issuer(&name).map(|issuer| &issuer.grants),
+        ];
+        grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
+    }
+
+    /// Whether a new token may have this name: nobody who logs in has it, and no token that the request may not manage.
+    pub(crate) fn is_free_principal(&self, token: &Token, request: &AclRequest, name: &str) -> bool {
+        let is_managed = |other: &Token| self.manages(token, request, (&other.policies, &other.roles));
+        PrincipalName::parse(name).is_ok_and(|name| name.as_str() != ROOT && self.identity.login_source(&name).is_none())
+            && self.tokens().filter(|other| other.principal.as_str() == name).all(is_managed)
+    }
+
+    /// Whether the token belongs to this namespace: it is bound to it, or has one of its policies.
+    #[must_use]
+    pub fn is_token_of(&self, namespace: &EnvironmentName, token: &Token) -> bool {
+        token.terms.environments.contains(namespace) || token.policies.iter().any(|name| is_named_in(namespace, name.as_str()))
+    }
+}
+
+/// Whether a policy has the name of one in this namespace, or in a namespace below it.
+fn is_named_in(namespace: &EnvironmentName, policy: &str) -> bool {
+    let rest = policy.strip_prefix(namespace.as_str());
+    rest.is_some_and(|rest| rest.starts_with('/') || (rest.starts_with("--") && rest.contains('/')))
+}
+
+/// Whether a token that is bound to environments acts within one of them. The policies and auth methods of a namespace are system objects,
+/// and its settings are stored in [`HOME`].
+fn is_in_own_namespace(token: &Token, request: &AclRequest) -> bool {
+    let bound = &token.terms.environments;
+    request.namespace.as_ref().is_some_and(|namespace| bound.contains(namespace))
+        && bound.iter().any(|name| name.as_str() == HOME)
+}

@@ -1,0 +1,318 @@
+//! The merged Vault policies of a token, and which of their rules decides about a request.
+
+use super::constraints::Constraints;
+use super::default::{BUILT_IN, DEFAULT_POLICY};
+use super::pattern;
+use super::request::{AclRequest, Scope, Spelling, SpellingKind};
+use super::rule::{AclCapabilities, AclCapability, AclPolicy, AclRule};
+use super::template::{self, Unfilled};
+use crate::ids::{EnvironmentName, PolicyName};
+use crate::policy::vault_settings::HOME;
+use crate::policy::{Capabilities, Capability, Conditions, Grants, Ground, PathPattern, Policy, Rule};
+use crate::state::State;
+use crate::token::Token;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The rules of all Vault policies of one token, with templates filled in.
+#[derive(Debug)]
+pub struct Acl<'a> {
+    entries: Vec<Entry<'a>>,
+    /// A rule whose template would get a wildcard. As in OpenBao, the token is then denied everything: dropping the rule could allow more.
+    poisoned: Option<Matched>,
+    /// Whether the token also has native rules that allow something.
+    has_native_rules: bool,
+}
+
+#[derive(Debug)]
+struct Entry<'a> {
+    policy: &'a PolicyName,
+    /// With the namespace in front.
+    pattern: Cow<'a, str>,
+    rule: &'a AclRule,
+    /// Whether it is from the built-in policy `default`.
+    is_built_in: bool,
+}
+
+/// All rules with the pattern that decides about a path, merged.
+#[derive(Clone, Debug)]
+pub(super) struct Matched {
+    policy: PolicyName,
+    pub(super) pattern: String,
+    pub(super) capabilities: AclCapabilities,
+    pub(super) constraints: Constraints,
+    is_built_in: bool,
+}
+
+/// What the rules say about all paths of a request.
+pub(super) enum Outcome {
+    Allowed(Matched),
+    Denied(Matched),
+    /// No rule allows it and none says `deny`. This one decides about the request's own path.
+    NotAllowed(Option<Matched>),
+}
+
+/// What a token's Vault policies mean for a request to the Vault API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// They allow it, and the token has the capabilities that the request needs.
+    Delegated {
+        /// The rule that allows it.
+        ground: Ground,
+        /// Whether that rule has `sudo`.
+        has_sudo: bool,
+    },
+    /// Only the policy `default` allows it. The token has the capabilities that it has through gRPC.
+    Default,
+    /// They neither allow nor deny it. The token's native policies decide.
+    NativeRules,
+    /// It is refused, for this reason.
+    Refused(String),
+}
+
+impl State {
+    /// The token's Vault policies, if it has any, for this request.
+    #[must_use]
+    pub fn acl(&self, token: &Token, request: &AclRequest) -> Option<Acl<'_>> {
+        let is_relative = request.scope == Scope::OwnToken;
+        self.acl_with(token, &self.grants_of(token), request.namespace.as_ref(), is_relative)
+    }
+
+    /// Whether the token has a Vault policy that is evaluated as Vault does.
+    #[must_use]
+    pub fn has_acl(&self, token: &Token) -> bool {
+        !self.areas.acl.is_empty() && self.grants_of(token).has_acl()
+    }
+
+    /// The built-in `default` applies in `namespace`. With `is_relative`, patterns do not get the namespace of their policy.
+    pub(super) fn acl_with(
+        &self,
+        token: &Token,
+        grants: &Grants,
+        namespace: Option<&EnvironmentName>,
+        is_relative: bool,
+    ) -> Option<Acl<'_>> {
+        if !grants.has_acl() {
+            return None;
+        }
+        let entity = self.entity_of(token).map(|(entry, _)| entry.id);
+        let mut acl = Acl { entries: Vec::new(), poisoned: None, has_native_rules: grants.allows_something() };
+        for policy in self.acl_policies(token, grants) {
+            let is_built_in = std::ptr::eq(policy, &*BUILT_IN);
+            let namespace = if is_built_in { namespace } else { policy.namespace.as_ref() };
+            let prefix = namespace.filter(|_| !is_relative).map(|namespace| self.namespace_prefix(namespace.as_str()));
+            for rule in &policy.rules {
+                let mut entry = Entry { policy: &policy.name, pattern: Cow::Borrowed(&rule.pattern), rule, is_built_in };
+                if template::is_template(&rule.pattern) {
+                    match template::fill(&rule.pattern, &self.areas.entities, entity) {
+                        Ok(filled) => entry.pattern = filled.into(),
+                        Err(Unfilled::Wildcard) if !is_built_in => {
+                            acl.poisoned = Some(entry.matched());
+                            continue;
+                        }
+                        Err(_) => continue,
+                    }
+                }
+                if let Some(prefix) = &prefix {
+                    entry.pattern = format!("{prefix}{}", entry.pattern).into();
+                }
+                acl.entries.push(entry);
+            }
+        }
+        Some(acl)
+    }
+
+    /// The Vault policies that the token has, and the `default` of each of their namespaces.
+    fn acl_policies(&self, token: &Token, grants: &Grants) -> Vec<&AclPolicy> {
+        let named = grants.summaries().filter(|policy| policy.name.as_str() != DEFAULT_POLICY);
+        let mut policies: Vec<&AclPolicy> = named.filter_map(|policy| self.areas.acl.get(policy.name.as_str())).collect();
+        if self.identity.token_note(&token.accessor).is_some_and(|note| note.is_bare) {
+            return policies;
+        }
+        let mut namespaces: BTreeSet<_> = policies.iter().map(|policy| policy.namespace.as_ref()).collect();
+        if namespaces.is_empty() {
+            namespaces.insert(None);
+        }
+        for namespace in namespaces {
+            let name = namespace.map_or(Cow::Borrowed(DEFAULT_POLICY), |name| format!("{name}/{DEFAULT_POLICY}").into());
+            let written = self.areas.acl.get(&name).filter(|policy| policy.namespace.as_ref() == namespace);
+            policies.push(written.unwrap_or(&BUILT_IN));
+        }
+        policies
+    }
+
+    /// What the paths of a namespace begin with: `staging/`.
+    #[must_use]
+    pub fn namespace_prefix(&self, environment: &str) -> String {
+        format!("{}/", self.namespace_path(environment))
+    }
+}
+
+impl Acl<'_> {
+    /// What the policies mean for the request.
+    #[must_use]
+    pub fn standing(&self, request: &AclRequest) -> Standing {
+        if let Some(Matched { policy, pattern, .. }) = &self.poisoned {
+            return Standing::Refused(format!("an identity value for {pattern} in policy {policy} contains *, + or /"));
+        }
+        let has_capability = |rule: &Matched| rule.allows(request.operation, request.needs_sudo);
+        let passes =
+            |rule: &Matched| has_capability(rule) && (rule.constraints.is_empty() || rule.constraints == request.satisfied);
+        let why = match self.decide(&request.paths, request.operation.is_listing(), passes) {
+            Outcome::Denied(rule) => return Standing::Refused(format!("policy {} denies {}", rule.policy, rule.pattern)),
+            // As a namespace, it would show the settings and the contents of all mounts.
+            _ if request.namespace.as_ref().is_some_and(|name| name.as_str() == HOME) => {
+                format!("Vault policies do not apply in the namespace {HOME}")
+            }
+            // Ids of leases can be guessed, so `default` covers only the caller's own leases.
+            Outcome::Allowed(rule) if rule.is_built_in || (request.scope == Scope::Lease && rule.is_of_default()) => {
+                return Standing::Default;
+            }
+            Outcome::Allowed(rule) => {
+                let has_sudo = rule.capabilities.has(AclCapability::Sudo);
+                return Standing::Delegated { ground: rule.ground(Capability::Read), has_sudo };
+            }
+            Outcome::NotAllowed(None) => crate::rejection::NO_RULE.to_owned(),
+            Outcome::NotAllowed(Some(rule)) if has_capability(&rule) => {
+                format!("the parameters or the wrapping TTL are not allowed by {} in policy {}", rule.pattern, rule.policy)
+            }
+            Outcome::NotAllowed(Some(rule)) => {
+                let missing = if rule.capabilities.has(request.operation) { AclCapability::Sudo } else { request.operation };
+                format!("the most specific rule, {} in policy {}, lacks {}", rule.pattern, rule.policy, missing.word())
+            }
+        };
+        if self.has_native_rules { Standing::NativeRules } else { Standing::Refused(why) }
+    }
+
+    /// The constraints of the rule that would allow the request if its parameters satisfy them.
+    #[must_use]
+    pub fn constraints(&self, request: &AclRequest) -> Option<Constraints> {
+        let passes = |rule: &Matched| rule.allows(request.operation, request.needs_sudo);
+        match self.decide(&request.paths, request.operation.is_listing(), passes) {
+            Outcome::Allowed(rule) => Some(rule.constraints).filter(|constraints| !constraints.is_empty()),
+            _ => None,
+        }
+    }
+
+    /// The answer of `sys/capabilities` for these paths, which ignores constraints. It is `deny` only if a rule says so.
+    #[must_use]
+    pub fn capabilities(&self, paths: &[Spelling]) -> AclCapabilities {
+        let found = |(capability, _): (AclCapability, &str)| match self.decide(paths, true, |rule| rule.allows(capability, false))
+        {
+            Outcome::Allowed(_) => Some(capability),
+            _ => None,
+        };
+        let allowed: AclCapabilities = AclCapability::ALL.into_iter().filter_map(found).collect();
+        let is_denied = !allowed.allows_something() && matches!(self.decide(paths, true, |_| false), Outcome::Denied(_));
+        if is_denied { [AclCapability::Deny].into_iter().collect() } else { allowed }
+    }
+
+    /// Whether the token also has native rules that allow something.
+    #[must_use]
+    pub fn has_native_rules(&self) -> bool {
+        self.has_native_rules
+    }
+
+    /// Whether a rule allows anything on a path that starts with `prefix`.
+    #[must_use]
+    pub fn reaches(&self, prefix: &str) -> bool {
+        self.below(prefix, AclCapabilities::allows_something).is_some()
+    }
+
+    /// A rule with such capabilities that matches some path that starts with `prefix`.
+    pub(super) fn below(&self, prefix: &str, is_wanted: impl Fn(AclCapabilities) -> bool) -> Option<Matched> {
+        let fits = |entry: &&Entry<'_>| is_wanted(entry.rule.capabilities) && pattern::may_match_below(&entry.pattern, prefix);
+        self.entries.iter().find(fits).map(Entry::matched)
+    }
+
+    pub(super) fn decide(&self, paths: &[Spelling], is_listing: bool, passes: impl Fn(&Matched) -> bool) -> Outcome {
+        if let Some(rule) = &self.poisoned {
+            return Outcome::Denied(rule.clone());
+        }
+        let found: Vec<(&Spelling, Matched)> =
+            paths.iter().filter_map(|spelling| Some((spelling, self.lookup(&spelling.path, is_listing)?))).collect();
+        let allowed = found.iter().find(|(spelling, rule)| spelling.kind == SpellingKind::Granting && passes(rule));
+        let is_vetoing = |(spelling, rule): &&(&Spelling, Matched)| match allowed {
+            _ if spelling.kind == SpellingKind::Normalized => rule.capabilities.is_deny() || (allowed.is_some() && !passes(rule)),
+            // A wide deny that was outranked on the allowed path is outranked on the other paths too.
+            Some((own, _)) => rule.capabilities.is_deny() && rule.names_mount() && !pattern::matches(&rule.pattern, &own.path),
+            None => rule.capabilities.is_deny(),
+        };
+        match (found.iter().find(is_vetoing), allowed) {
+            (Some((_, rule)), _) if rule.capabilities.is_deny() => Outcome::Denied(rule.clone()),
+            (Some((_, rule)), _) => Outcome::NotAllowed(Some(rule.clone())),
+            (None, Some((_, rule))) => Outcome::Allowed(rule.clone()),
+            (None, None) => {
+                let own = found.iter().find(|(spelling, _)| spelling.kind == SpellingKind::Granting);
+                Outcome::NotAllowed(own.map(|(_, rule)| rule.clone()))
+            }
+        }
+    }
+
+    /// An exact pattern decides before one with wildcards. For a list, each kind is tried with the final slash and then without it.
+    fn lookup(&self, path: &str, is_listing: bool) -> Option<Matched> {
+        let spellings = [Some(path), path.strip_suffix('/').filter(|_| is_listing)];
+        let patterns = || self.entries.iter().map(|entry| &*entry.pattern);
+        let exact = |path: &str| patterns().find(|pattern| *pattern == path && pattern::is_exact(pattern));
+        let wild = |path: &str| {
+            let matching = patterns().filter(|pattern| !pattern::is_exact(pattern) && pattern::matches(pattern, path));
+            matching.max_by_key(|pattern| pattern::rank(pattern))
+        };
+        let deciding =
+            spellings.into_iter().flatten().find_map(exact).or_else(|| spellings.into_iter().flatten().find_map(wild))?;
+        let same = self.entries.iter().filter(|entry| entry.pattern == deciding);
+        same.map(Entry::matched).reduce(Matched::merged)
+    }
+}
+
+impl Entry<'_> {
+    fn matched(&self) -> Matched {
+        Matched {
+            policy: self.policy.clone(),
+            pattern: self.pattern.to_string(),
+            capabilities: self.rule.capabilities,
+            constraints: self.rule.constraints.clone(),
+            is_built_in: self.is_built_in,
+        }
+    }
+}
+
+impl Matched {
+    pub(super) fn allows(&self, operation: AclCapability, needs_sudo: bool) -> bool {
+        let has = |capability| self.capabilities.has(capability);
+        !self.capabilities.is_deny() && has(operation) && (!needs_sudo || has(AclCapability::Sudo))
+    }
+
+    /// The rule in the form in which verdicts name it.
+    pub(super) fn ground(&self, capability: Capability) -> Ground {
+        let rule = Rule {
+            environment: None,
+            path: PathPattern::verbatim(&self.pattern),
+            capabilities: Capabilities::from(capability),
+            deny: self.capabilities.is_deny(),
+            conditions: Conditions::default(),
+        };
+        let policy = Policy { name: self.policy.clone(), rules: vec![rule], version: 0, updated: crate::ids::Stamp(0) };
+        Ground { policy: Arc::new(policy), at: 0 }
+    }
+
+    fn merged(mut self, other: Matched) -> Matched {
+        if !self.capabilities.is_deny() && (other.capabilities.is_deny() || self.is_of_default()) {
+            self.policy = other.policy;
+        }
+        self.capabilities = self.capabilities.with(other.capabilities);
+        self.constraints.merge(&other.constraints);
+        self.is_built_in &= other.is_built_in;
+        self
+    }
+
+    fn is_of_default(&self) -> bool {
+        self.policy.as_str().rsplit('/').next() == Some(DEFAULT_POLICY)
+    }
+
+    /// Whether the pattern names a mount or a namespace, and so is meant for what is stored there.
+    fn names_mount(&self) -> bool {
+        self.pattern.split('/').take(2).any(|segment| segment != "+" && !segment.ends_with('*'))
+    }
+}

@@ -1,0 +1,116 @@
+//! What Vault policies mean for a request through gRPC or REST: never more than they allow through the Vault API.
+
+use super::delegation::{Extent, Target};
+use super::evaluation::{Acl, Matched, Outcome};
+use super::request::Spelling;
+use super::routes::{Mounted, Route};
+use super::rule::{AclCapabilities, AclCapability};
+use crate::ids::EnvironmentName;
+use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS};
+use crate::policy::{Asking, Capability, Grants, Verdict};
+use crate::state::State;
+use crate::token::Token;
+
+impl State {
+    /// The verdict of the token's Vault policies alone.
+    pub(super) fn judge_natively(&self, (token, grants): (&Token, &Grants), target: Target<'_>, extent: Extent) -> Verdict {
+        let (capability, Some(environment), subject) = target else { return Verdict::NoRule };
+        let of_tokens = match (environment.as_str(), capability, subject) {
+            (HOME, Capability::Tokens, OWN_TOKENS) => Some("auth/token/create"),
+            (HOME, Capability::Identities, ORPHANS | ORPHANS_APART) => Some("auth/token/create-orphan"),
+            _ => None,
+        };
+        let Some(acl) = self.acl_with(token, grants, None, false) else { return Verdict::NoRule };
+        if let Some(path) = of_tokens {
+            return acl.judge(capability, &[route(path, AclCapability::Update)]);
+        }
+        let routes = self.routes(capability, environment, subject);
+        let listed = || self.mounted_secret(environment, subject).filter(|_| capability == Capability::List && routes.is_empty());
+        match (extent, listed()) {
+            (Extent::One, Some(found)) => acl.judge_listed(&found),
+            (Extent::One, None) => acl.judge(capability, &routes),
+            (Extent::Any, None) if capability == Capability::List => acl.judge(capability, &routes),
+            (extent, found) => {
+                let routes = found.map_or(routes, |found| vec![found.secret("metadata", AclCapability::List)]);
+                acl.judge_below(capability, &routes, extent)
+            }
+        }
+    }
+
+    /// Whether the caller may also make the request to `part` of a secret, such as `undelete`. One capability covers several of these.
+    pub(crate) fn may_write_part(&self, asking: &Asking<'_>, (environment, path): (&EnvironmentName, &str), part: &str) -> bool {
+        let grants = self.grants_of(asking.token);
+        let (Some(acl), Some(found)) =
+            (self.acl_with(asking.token, &grants, None, false), self.mounted_secret(environment, path))
+        else {
+            return true;
+        };
+        match acl.judge(Capability::Delete, &[Route { grants: found.is_versioned, ..found.secret(part, AclCapability::Update) }])
+        {
+            Verdict::NoRule => grants.judge(Capability::Delete, Some(environment), path, &asking.circumstances()).is_allowed(),
+            verdict => verdict.is_allowed(),
+        }
+    }
+
+    /// Whether a Vault policy says `deny` on a path of the caller's own token, such as `auth/token/renew-self`.
+    pub(crate) fn denies_own_token(&self, token: &Token, path: &str) -> bool {
+        let acl = self.acl_with(token, &self.grants_of(token), None, true);
+        acl.is_some_and(|acl| matches!(acl.outcome(&route(path, AclCapability::Update)), Outcome::Denied(_)))
+    }
+}
+
+fn route(path: &str, operation: AclCapability) -> Route {
+    Route { paths: vec![Spelling::granting(path.to_owned())], operation, grants: true }
+}
+
+impl Acl<'_> {
+    /// Constraints cannot be checked for a request of another API, so a rule that has any allows nothing there.
+    fn outcome(&self, route: &Route) -> Outcome {
+        let passes = |rule: &Matched| rule.allows(route.operation, false) && rule.constraints.is_empty();
+        self.decide(&route.paths, route.operation.is_listing(), passes)
+    }
+
+    fn judge(&self, capability: Capability, routes: &[Route]) -> Verdict {
+        let (mut verdict, mut is_granted) = (Verdict::NoRule, true);
+        for route in routes {
+            match self.outcome(route) {
+                Outcome::Denied(rule) => return Verdict::Denied(rule.ground(capability)),
+                Outcome::Allowed(rule) if route.grants => verdict = Verdict::Allowed(rule.ground(capability)),
+                _ => is_granted = false,
+            }
+        }
+        if is_granted { verdict } else { Verdict::NoRule }
+    }
+
+    /// `list` shows a secret's name and its metadata, which Vault shows with its value too.
+    fn judge_listed(&self, found: &Mounted) -> Verdict {
+        let names = found.folder();
+        match self.judge(Capability::List, &[names.clone(), found.secret("metadata", AclCapability::Read)]) {
+            Verdict::NoRule => match self.judge(Capability::List, &[names, found.secret("data", AclCapability::Read)]) {
+                Verdict::Denied(_) => Verdict::NoRule,
+                verdict => verdict,
+            },
+            verdict => verdict,
+        }
+    }
+
+    /// For a prefix. Any rule below it can allow something or deny something, and none can promise everything.
+    fn judge_below(&self, capability: Capability, routes: &[Route], extent: Extent) -> Verdict {
+        let find = |route: &Route| {
+            let is_wanted = |has: AclCapabilities| {
+                if extent == Extent::All { has.is_deny() } else { route.grants && has.has(route.operation) }
+            };
+            let below = route.paths.iter().find_map(|spelling| self.below(&spelling.path, is_wanted));
+            // The exact pattern of a list may lack the final slash.
+            below.or_else(|| match self.outcome(route) {
+                Outcome::Allowed(rule) if is_wanted(rule.capabilities) => Some(rule),
+                _ => None,
+            })
+        };
+        match (routes.iter().find_map(find), extent) {
+            (Some(rule), Extent::All) => Verdict::Denied(rule.ground(capability)),
+            (Some(rule), _) => Verdict::Allowed(rule.ground(capability)),
+            (None, _) => Verdict::NoRule,
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Path patterns of Vault: `+` matches one segment, even an empty one, and a final `*` matches any rest. Elsewhere both are plain characters.
+
+use std::cmp::Reverse;
+
+fn split(pattern: &str) -> (&str, bool) {
+    pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true))
+}
+
+fn has_plus(pattern: &str) -> bool {
+    pattern == "+" || pattern.starts_with("+/") || pattern.contains("/+")
+}
+
+pub(super) fn is_exact(pattern: &str) -> bool {
+    !pattern.ends_with('*') && !has_plus(pattern)
+}
+
+pub(super) fn matches(pattern: &str, path: &str) -> bool {
+    let (stem, is_open) = split(pattern);
+    if !has_plus(stem) {
+        return if is_open { path.starts_with(stem) } else { path == stem };
+    }
+    let (mut wanted, mut found) = (stem.split('/').peekable(), path.split('/'));
+    while let Some(segment) = wanted.next() {
+        let is_last_open = is_open && wanted.peek().is_none();
+        let fits = |name: &str| segment == "+" || segment == name || (is_last_open && name.starts_with(segment));
+        if !found.next().is_some_and(fits) {
+            return false;
+        }
+    }
+    is_open || found.next().is_none()
+}
+
+/// Whether some path that starts with `prefix` matches.
+pub(super) fn may_match_below(pattern: &str, prefix: &str) -> bool {
+    let (stem, is_open) = split(pattern);
+    let (mut wanted, mut found) = (stem.split('/').peekable(), prefix.split('/').peekable());
+    while let Some(name) = found.next() {
+        let Some(segment) = wanted.next() else { return false };
+        let (is_partial, is_last_open) = (found.peek().is_none(), is_open && wanted.peek().is_none());
+        let fits = segment == "+"
+            || segment == name
+            || (is_partial && segment.starts_with(name))
+            || (is_last_open && name.starts_with(segment));
+        if !fits || is_last_open {
+            return fits;
+        }
+    }
+    true
+}
+
+/// Of two patterns with wildcards that match a path, the one with the greater rank decides: a later first wildcard, then no final `*`, then
+/// fewer `+`, then the longer one, then the one that sorts last.
+pub(super) fn rank(pattern: &str) -> impl Ord + '_ {
+    let (stem, is_open) = split(pattern);
+    let first_wildcard = stem.find('+').filter(|_| has_plus(stem)).unwrap_or(stem.len());
+    let pluses = stem.split('/').filter(|segment| *segment == "+").count();
+    (first_wildcard, !is_open, Reverse(pluses), stem.len(), stem)
+}
+
+/// A path that the pattern matches and that a more specific pattern is unlikely to match.
+pub(super) fn sample(pattern: &str) -> String {
+    const ANY: &str = "any-name";
+    let (stem, is_open) = split(pattern);
+    let segments: Vec<&str> = stem.split('/').map(|segment| if segment == "+" { ANY } else { segment }).collect();
+    segments.join("/") + if is_open { ANY } else { "" }
+}

@@ -1,0 +1,303 @@
+//! Policies that earlier releases translated into native rules, and what changes when their text is evaluated instead.
+//!
+//! The comparison asks both states about one sample path for each rule, as each set of policies that somebody holds.
+
+use super::evaluation::Standing;
+use super::pattern;
+use super::request::{AclRequest, Scope};
+use super::routes::Route;
+use super::rule::{AclCapability, AclPolicy};
+use crate::decide::holder;
+use crate::ids::{EnvironmentName, PolicyName};
+use crate::limits;
+use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, STATIC_ROLES, TEXTS};
+use crate::policy::{Asking, Capability, Policy};
+use crate::state::State;
+use crate::token::Token;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Paths that stand for the system where a pattern such as `*` or `sys/*` reaches it.
+const SYSTEM_PATHS: [&str; 7] = [
+    "auth/+/role/+",
+    "auth/token/create",
+    "auth/token/revoke",
+    "identity/entity/name/+",
+    "sys/auth/+",
+    "sys/mounts/+",
+    "sys/policies/acl/+",
+];
+
+/// System paths that earlier releases allowed to every token.
+const OPEN_TO_ALL: [&str; 12] = [
+    "auth/token/lookup-self",
+    "auth/token/renew-self",
+    "auth/token/revoke-self",
+    "sys/auth",
+    "sys/capabilities-self",
+    "sys/health",
+    "sys/internal/*",
+    "sys/mounts",
+    "sys/namespaces",
+    "sys/seal-status",
+    "sys/tools/*",
+    "sys/wrapping/*",
+];
+
+/// A policy that was written through the Vault API and is still enforced as its translation.
+#[derive(Clone, Debug)]
+pub struct StoredPolicy<'a> {
+    /// The translation.
+    pub policy: &'a Policy,
+    /// The namespace in which it was written.
+    pub namespace: Option<EnvironmentName>,
+    /// The secret in the environment `vault` that contains its text.
+    pub text_path: String,
+}
+
+/// A permission that holders of some policies gain or lose.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Difference {
+    /// One policy, or several if only their combination changes.
+    pub policies: Vec<PolicyName>,
+    /// Whether it is gained.
+    pub is_gain: bool,
+    /// Whether it concerns only gRPC and REST. Then the path and the capabilities are native ones.
+    pub is_native: bool,
+    /// A pattern.
+    pub path: String,
+    /// The words of the capabilities.
+    pub capabilities: BTreeSet<&'static str>,
+}
+
+/// Gain or loss, native or not, the pattern, and one capability.
+type Change = (bool, bool, String, &'static str);
+
+impl State {
+    /// The policies that wait for a confirmation or for being written again, by name.
+    pub fn stored_policies(&self) -> impl Iterator<Item = StoredPolicy<'_>> {
+        self.policies().filter(|policy| self.is_translated(policy)).map(|policy| {
+            let text_path = format!("{TEXTS}{}", policy.name);
+            let entry = self.environments.get(HOME).and_then(|home| home.secrets.get(text_path.as_str()));
+            let namespace = entry.and_then(|entry| EnvironmentName::parse(entry.about.custom.get("namespace")?).ok());
+            StoredPolicy { policy, namespace, text_path }
+        })
+    }
+
+    /// Whether the policy is the translation of a stored text, and was not changed by other means since.
+    pub(crate) fn is_translated(&self, policy: &Policy) -> bool {
+        let entry = self.environments.get(HOME).and_then(|home| home.secrets.get(format!("{TEXTS}{}", policy.name).as_str()));
+        entry.is_some_and(|entry| {
+            let noted = |name: &str| entry.about.custom.get(name);
+            entry.live().is_some_and(|text| text.created > policy.updated)
+                && noted("version") == Some(&policy.version.to_string())
+                && noted("updated").is_none_or(|time| *time == policy.updated.as_ms().to_string())
+        })
+    }
+
+    /// What changes if these policies are evaluated as Vault does, and whether that is all of it.
+    #[must_use]
+    pub fn upgrade_differences(&self, upgraded: &[AclPolicy]) -> (Vec<Difference>, bool) {
+        let after = self.supposing_acl(upgraded);
+        let alone: BTreeMap<&PolicyName, BTreeSet<Change>> =
+            upgraded.iter().map(|policy| (&policy.name, self.changes(&after, std::slice::from_ref(&policy.name)))).collect();
+        let mut differences: Vec<Difference> =
+            alone.iter().flat_map(|(name, changes)| grouped(std::slice::from_ref(*name), changes)).collect();
+        let sets = self.held_sets(|name| alone.contains_key(name));
+        for set in sets.iter().take(limits::UPGRADE_SETS_MAX) {
+            let mut changes = self.changes(&after, set);
+            changes.retain(|change| set.iter().filter_map(|name| alone.get(name)).all(|known| !known.contains(change)));
+            differences.extend(grouped(set, &changes));
+        }
+        let is_complete = sets.len() <= limits::UPGRADE_SETS_MAX && differences.len() <= limits::UPGRADE_DIFFERENCES_MAX;
+        differences.truncate(limits::UPGRADE_DIFFERENCES_MAX);
+        (differences, is_complete)
+    }
+
+    /// The sets of several policies that tokens and logins have, of those with an upgraded one.
+    fn held_sets(&self, is_upgraded: impl Fn(&PolicyName) -> bool) -> BTreeSet<Vec<PolicyName>> {
+        let identity = &self.identity;
+        let logins = identity.users().map(|user| &user.grants).chain(identity.machines().map(|machine| &machine.grants));
+        let logins =
+            logins.chain(identity.issuers().map(|issuer| &issuer.grants)).chain(identity.cert_roles().map(|role| &role.grants));
+        let of_logins = logins.map(|grants| (grants.policies.clone(), &grants.roles));
+        let of_tokens =
+            self.tokens().map(|token| ([token.policies.clone(), self.policies_by_entity(token)].concat(), &token.roles));
+        let sets = of_logins.chain(of_tokens).map(|(policies, roles)| {
+            let names: BTreeSet<_> = self.policies_of(&policies, roles).map(|policy| policy.name.clone()).collect();
+            Vec::from_iter(names)
+        });
+        sets.filter(|set| set.len() > 1 && set.iter().any(&is_upgraded)).collect()
+    }
+
+    fn changes(&self, after: &State, policies: &[PolicyName]) -> BTreeSet<Change> {
+        let Ok(token) = holder(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
+        let (mut changes, mut compared) = (BTreeSet::new(), Vec::new());
+        let asking = Asking { token: &token, address: None, now: self.stamp, vault: None };
+        for rule in self.policies_of(policies, &[]).flat_map(|policy| &policy.rules) {
+            let (shown, subject) = (rule.path.to_string(), pattern::sample(&rule.path.to_string()));
+            let environment = rule.environment.as_ref();
+            if environment.is_some_and(|home| is_internal(home, &subject)) {
+                continue;
+            }
+            for (capability, word) in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
+                let [was, is] = [self, after].map(|state| state.judge(&asking, capability, environment, &subject).is_allowed());
+                let routes = environment.map(|home| self.former_routes(capability, home, &subject)).unwrap_or_default();
+                let mut is_told = false;
+                for route in routes {
+                    let request = AclRequest { paths: route.paths, ..AclRequest::new(route.operation, "", Scope::Other) };
+                    let at_v1 = after.allows_at_v1(&token, &request).unwrap_or(is);
+                    if at_v1 != was {
+                        changes.insert((at_v1, false, unsampled(request.path(), &shown), route.operation.word()));
+                        is_told |= at_v1 == is;
+                    }
+                    compared.push(request);
+                }
+                if was != is && !is_told {
+                    let place = environment.map_or("*", EnvironmentName::as_str);
+                    changes.insert((is, true, format!("{place}:{shown}"), word));
+                }
+            }
+        }
+        changes.extend(self.changes_of_patterns(after, &asking, &compared));
+        changes
+    }
+
+    /// Changes on system paths, and on paths for which the translation has no rule. `compared` are the requests that its rules stand for.
+    fn changes_of_patterns(&self, after: &State, asking: &Asking<'_>, compared: &[AclRequest]) -> Vec<Change> {
+        let mut changes = Vec::new();
+        let policies = asking.token.policies.iter().filter_map(|name| after.areas.acl.get(name.as_str()));
+        for (policy, rule) in policies.flat_map(|policy| policy.rules.iter().map(move |rule| (policy, rule))) {
+            let prefix = policy.namespace.as_ref().map(|name| self.namespace_prefix(name.as_str())).unwrap_or_default();
+            let is_system = ["auth/", "identity/", "sys/"].iter().any(|start| rule.pattern.starts_with(start));
+            let reached =
+                SYSTEM_PATHS.into_iter().filter(|path| !is_system && pattern::matches(&rule.pattern, &pattern::sample(path)));
+            for relative in reached.chain(is_system.then_some(rule.pattern.as_str())) {
+                let (shown, sample) = (format!("{prefix}{relative}"), pattern::sample(relative));
+                let was = self.gave_system_path(asking, &sample);
+                for operation in [
+                    AclCapability::Create,
+                    AclCapability::Delete,
+                    AclCapability::List,
+                    AclCapability::Read,
+                    AclCapability::Update,
+                ] {
+                    let request = AclRequest::new(operation, &format!("{prefix}{sample}"), Scope::Other);
+                    let is = after.allows_at_v1(asking.token, &request).unwrap_or(was);
+                    // Where one path was allowed, it had only the operation that the rule names.
+                    let is_lost = was && !is && (rule.capabilities.is_deny() || self.gave_system_area(asking, &sample));
+                    if is_lost || (is && !was && rule.capabilities.has(operation)) {
+                        changes.push((is, false, shown.clone(), operation.word()));
+                    }
+                }
+            }
+            let whole = format!("{prefix}{}", rule.pattern);
+            for operation in rule.capabilities.each().filter(|_| !is_system && rule.capabilities.allows_something()) {
+                if !was_granted(&whole, operation, compared) {
+                    changes.push((true, false, whole.clone(), operation.word()));
+                }
+            }
+        }
+        changes
+    }
+
+    /// The requests to the Vault API that a capability of the translation allowed.
+    fn former_routes(&self, capability: Capability, environment: &EnvironmentName, subject: &str) -> Vec<Route> {
+        use AclCapability::{Create, Delete, Read, Update};
+        let mut routes = self.routes(capability, environment, subject);
+        let Some(found) = self.mounted_secret(environment, subject) else { return routes };
+        let more: &[(&str, AclCapability)] = match capability {
+            Capability::List => &[("metadata", Read)],
+            Capability::Metadata => &[("metadata", Create)],
+            Capability::Delete => &[("delete", Update), ("undelete", Update)],
+            Capability::Destroy => &[("metadata", Delete)],
+            _ => &[],
+        };
+        if capability == Capability::List {
+            routes.push(found.folder());
+        }
+        routes.extend(more.iter().filter(|_| found.is_versioned).map(|(part, operation)| found.secret(part, *operation)));
+        routes
+    }
+
+    /// `None` if the token's native policies decide.
+    fn allows_at_v1(&self, token: &Token, request: &AclRequest) -> Option<bool> {
+        match self.acl(token, request)?.standing(request) {
+            Standing::NativeRules => None,
+            standing => Some(!matches!(standing, Standing::Refused(_))),
+        }
+    }
+
+    /// Whether the translated rules allowed requests to a system path.
+    fn gave_system_path(&self, asking: &Asking<'_>, path: &str) -> bool {
+        let in_home = |capability: Capability, subject: &str| {
+            EnvironmentName::parse(HOME).is_ok_and(|home| self.judge(asking, capability, Some(&home), subject).is_allowed())
+        };
+        let is_granted = match path.trim_end_matches('/') {
+            "auth/token/create" => in_home(Capability::Tokens, OWN_TOKENS),
+            "auth/token/create-orphan" => [ORPHANS, ORPHANS_APART].iter().any(|path| in_home(Capability::Identities, path)),
+            "sys/policies/acl" => in_home(Capability::List, &format!("{TEXTS}any")),
+            path => match path.strip_prefix("identity/oidc/token/") {
+                Some(role) => in_home(Capability::Read, &format!("oidc/roles/{role}")),
+                None => OPEN_TO_ALL.iter().any(|open| pattern::matches(open, path)),
+            },
+        };
+        is_granted || self.gave_system_area(asking, path)
+    }
+
+    /// Whether they allowed the whole area that a system path is in.
+    fn gave_system_area(&self, asking: &Asking<'_>, path: &str) -> bool {
+        let (capability, subject) = match path.split('/').next() {
+            Some("auth") => (Capability::Identities, "any"),
+            Some("identity") => (Capability::Identities, "entity/any"),
+            _ if path.starts_with("sys/polic") => (Capability::Policies, "any"),
+            _ => (Capability::Cluster, "any"),
+        };
+        self.judge(asking, capability, None, subject).is_allowed()
+    }
+}
+
+/// Whether a rule of the translation stood for this operation on a path that the pattern matches.
+fn was_granted(pattern: &str, operation: AclCapability, compared: &[AclRequest]) -> bool {
+    let counterpart = match operation {
+        AclCapability::Patch => AclCapability::Update,
+        AclCapability::Scan => AclCapability::List,
+        operation => operation,
+    };
+    let is_matched = |request: &AclRequest| {
+        request.paths.iter().any(|spelling| {
+            pattern::matches(pattern, &spelling.path) || pattern::matches(pattern, spelling.path.trim_end_matches('/'))
+        })
+    };
+    // `sudo` means nothing in a mount, and neither does `list` on values.
+    let is_meaningless = operation == AclCapability::Sudo || (operation.is_listing() && pattern.contains("/data/"));
+    is_meaningless || compared.iter().any(|request| request.operation == counterpart && is_matched(request))
+}
+
+/// Whether a path is one at which the Vault API stores its own settings. No client asks for these.
+fn is_internal(environment: &EnvironmentName, subject: &str) -> bool {
+    let of_mounts = ["kv/", "transit/", "ssh/", "pki/", "creds/", STATIC_ROLES, ADMINISTRATORS, CONNECTIONS];
+    environment.as_str() == HOME && !of_mounts.iter().any(|folder| subject.starts_with(folder))
+}
+
+/// A sample path with the wildcards of the pattern that it was made from.
+fn unsampled(path: &str, pattern: &str) -> String {
+    let any = pattern::sample("*");
+    let path =
+        path.strip_suffix(&any).filter(|_| pattern.ends_with('*')).map_or_else(|| path.to_owned(), |stem| format!("{stem}*"));
+    path.replace(&any, "+")
+}
+
+fn grouped(policies: &[PolicyName], changes: &BTreeSet<Change>) -> Vec<Difference> {
+    let mut groups: BTreeMap<(bool, bool, &str), BTreeSet<&'static str>> = BTreeMap::new();
+    for (is_gain, is_native, path, word) in changes {
+        groups.entry((*is_gain, *is_native, path)).or_default().insert(word);
+    }
+    let difference = |((is_gain, is_native, path), capabilities): ((bool, bool, &str), _)| Difference {
+        policies: policies.to_vec(),
+        is_gain,
+        is_native,
+        path: path.to_owned(),
+        capabilities,
+    };
+    groups.into_iter().map(difference).collect()
+}

@@ -1,0 +1,74 @@
+//! The part of Vault's language that can be translated.
+
+use node_domain::policy::acl::{AclRule, is_template};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What each pattern allows; `deny` is alone.
+pub(in crate::vault) type Lines = BTreeMap<String, BTreeSet<String>>;
+
+pub(in crate::vault) fn parse(text: &str) -> Result<Lines, String> {
+    let rules = node_services::vault_policy::parse(text)?;
+    for rule in &rules {
+        check(rule).map_err(|why| format!("path {:?}: {why}", rule.pattern))?;
+    }
+    Ok(lines(&rules))
+}
+
+/// The rules without their constraints, and with a wildcard for each segment that has a template.
+pub(in crate::vault) fn lines(rules: &[AclRule]) -> Lines {
+    let mut lines = Lines::new();
+    for rule in rules {
+        let wild = |segment| match segment {
+            segment if !is_template(segment) => segment,
+            segment if segment.ends_with('*') => "*",
+            _ => "+",
+        };
+        let known = lines.entry(rule.pattern.split('/').map(wild).collect::<Vec<&str>>().join("/")).or_default();
+        known.extend(rule.capabilities.each().map(|capability| capability.word().to_owned()));
+        if known.contains("deny") {
+            known.retain(|word| word == "deny");
+        }
+    }
+    lines
+}
+
+fn check(rule: &AclRule) -> Result<(), &'static str> {
+    let pattern = &rule.pattern;
+    if is_template(pattern) || !rule.constraints.is_empty() {
+        return Err("templates and constraints are supported once every node of the cluster runs this release");
+    }
+    if pattern.trim_end_matches('*').contains('*') || pattern.ends_with("**") {
+        return Err("* is allowed only at the end");
+    }
+    if !says_how_names_begin(pattern) {
+        return Err("Holdfast cannot match this partial name: write a longer prefix, or the whole folder");
+    }
+    Ok(())
+}
+
+/// Whether a pattern for the beginning of names also fits them as Holdfast writes them. Some signs are encoded only if nothing or
+/// something certain follows: `.` becomes `~2E` and `.env` stays, `a~20` becomes `a~7E20` and `a~2` stays.
+fn says_how_names_begin(pattern: &str) -> bool {
+    let Some(begun) = pattern.strip_suffix('*').map(|stem| stem.rsplit('/').next().unwrap_or_default()) else { return true };
+    let is_half_a_code = begun.strip_suffix(|last: char| last.is_ascii_digit() || ('A'..='F').contains(&last));
+    !matches!(begun, "." | ".." | "~") && !is_half_a_code.is_some_and(|rest| rest.ends_with('~'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_cannot_be_translated_is_named() {
+        for (text, named) in [
+            (r#"path "a" { capabilities = ["read"] max_wrapping_ttl = "1h" }"#, "constraints"),
+            (r#"path "a/{{identity.entity.id}}" { capabilities = ["read"] }"#, "templates"),
+            (r#"path "a*b" { capabilities = ["read"] }"#, "only at the end"),
+            (r#"path "secret/data/.*" { capabilities = ["deny"] }"#, "cannot match this partial name"),
+            (r#"path "secret/data/a~2*" { capabilities = ["deny"] }"#, "cannot match this partial name"),
+        ] {
+            let refused = parse(text).unwrap_err();
+            assert!(refused.contains(named), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Policies as native rules, in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL) and until an operator confirms their upgrade.
+
+use super::{NAMESPACE, SHELF, keep_again};
+use crate::vault::answer::Refusal;
+use crate::vault::call::Call;
+use crate::vault::mounts::Mount;
+use crate::vault::shelf::{Entry, entry, mark};
+use crate::vault::{Vault, acl, client, database};
+use axum::http::StatusCode;
+use node_domain::ids::Stamp;
+use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
+use proto::v1;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use uuid::Uuid;
+
+/// How often a policy is put in force again because another node has it in hand, and the longest pause before that.
+pub(super) const TRIES: usize = 8;
+const PAUSE_MS_MAX: u64 = 200;
+
+/// Says of a policy that it can be about a mount that was not there when it was written.
+pub(super) const AWAITS_MOUNT: &str = "awaits_mount";
+/// The value of [`AWAITS_MOUNT`] for a policy that denies something.
+pub(super) const DENIAL: &str = "denial";
+/// Where the text of a policy denies something: the first segment of each path, after a slash. A slash alone is nowhere. Earlier releases do not
+/// say it.
+pub(super) const DENIES: &str = "denies";
+/// The stamp of the newest record that was known when the text of a policy was translated. What was mounted after it may be missing in the
+/// rules, also if these were put in force later. Earlier releases do not say it.
+pub(super) const KNOWN: &str = "known";
+
+/// Refuses a policy that gives something in a mount which holds the same as another: it would give that of both.
+pub(super) fn check_mounts(
+    vault: &Vault,
+    call: &Call,
+    lines: &acl::Lines,
+    mounts: &BTreeMap<String, Mount>,
+) -> Result<(), Refusal> {
+    let everywhere = vault.mounts(&call.within(None));
+    for mount in acl::given(lines, mounts, call.namespace.is_none()) {
+        let same: Vec<&str> = everywhere.values().filter(|other| other.meets(mount)).map(|other| other.path.as_str()).collect();
+        if same.len() > 1 {
+            let why = format!("{} contain the same data: disable all but one of them", same.join(" and "));
+            return Err(Refusal::bad(why).recorded());
+        }
+    }
+    Ok(())
+}
+
+/// What the text of a policy means with the mounts of today.
+pub(super) struct Translated {
+    /// Up to when the mounts are known.
+    pub(super) known: Stamp,
+    pub(super) lines: acl::Lines,
+    /// The mounts that the lines may be about.
+    pub(super) mounts: BTreeMap<String, Mount>,
+    /// The rules that mean the same as the lines.
+    pub(super) rules: Vec<v1::Rule>,
+}
+
+pub(super) fn translated(vault: &Vault, call: &Call, text: &str) -> Result<Translated, Refusal> {
+    let refused = |why: String| Refusal::bad(format!("failed to parse policy: {why}")).recorded();
+    let lines = acl::parse(text).map_err(refused)?;
+    let known = vault.door.view().state.stamp();
+    let mounts = database::with_databases(vault, call, &lines);
+    let rules = acl::translate(&lines, &mounts, call.namespace.is_none()).map_err(refused)?;
+    Ok(Translated { known, lines, mounts, rules })
+}
+
+/// What is said of a text for the day on which mounts or environments change. `awaits`: it can be about others than were `known`.
+pub(super) fn about(call: &Call, (known, awaits): (Stamp, bool), lines: &acl::Lines) -> Entry {
+    let mut places = acl::denied(lines);
+    let awaits = if awaits && !places.is_empty() { DENIAL.to_owned() } else { mark(awaits) };
+    if let Some(namespace) = call.namespace.as_ref().filter(|_| !places.is_empty()) {
+        // Its mounts are kept below its name.
+        places = [namespace.clone()].into();
+    }
+    let denies = format!("/{}", places.into_iter().collect::<Vec<_>>().join("/"));
+    let denies = if denies.len() > CUSTOM_VALUE_BYTES_MAX { format!("/{}", acl::ANYWHERE) } else { denies };
+    entry([(KNOWN, known.0.to_string()), (AWAITS_MOUNT, awaits), (DENIES, denies)])
+}
+
+/// Puts a policy in force, and returns warnings for its writer.
+pub(super) async fn put(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
+    for _ in 0..TRIES {
+        match put_once(vault, call, name, text).await {
+            Err(refusal) if refusal.is_mismatch => pause().await,
+            done => return done,
+        }
+    }
+    let why = "too many concurrent changes to this policy: try again".to_owned();
+    Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, vec![why]).recorded())
+}
+
+/// Lets another node finish that has the same policy in hand.
+pub(super) async fn pause() {
+    let (random, _) = Uuid::new_v4().as_u64_pair();
+    tokio::time::sleep(Duration::from_millis(random % PAUSE_MS_MAX)).await;
+}
+
+async fn put_once(vault: &Vault, call: &Call, name: &str, text: &str) -> Result<Vec<String>, Refusal> {
+    let newest = vault.newest(SHELF, name);
+    let Translated { known, lines, mounts, rules } = translated(vault, call, text)?;
+    check_mounts(vault, call, &lines, &mounts)?;
+    let about = about(call, (known, acl::awaits_mount(&lines, &mounts)), &lines);
+    enforce(vault, call, (name, newest), rules, about, text).await?;
+    Ok(acl::warnings(&lines, &mounts, call.namespace.is_none()))
+}
+
+/// Puts rules in force, and keeps the text that they are from. `about` is said of that.
+///
+/// # Errors
+/// A mismatch if another node has the same policy in hand: what is kept is not `newest` any more, or changes meanwhile. Then this has to be done
+/// again, by the text that is kept by then. Otherwise rules and text may be of two writers.
+pub(super) async fn enforce(
+    vault: &Vault,
+    call: &Call,
+    (name, newest): (&str, u64),
+    rules: Vec<v1::Rule>,
+    mut about: Entry,
+    text: &str,
+) -> Result<(), Refusal> {
+    let is_kept = vault.shelved(SHELF, name).is_some();
+    let begun = keep_again(vault, call, name, Some(newest)).await?;
+    let policy = v1::Policy { name: name.to_owned(), rules, ..Default::default() };
+    // A policy without rules is one that allows nothing.
+    let asked = v1::PutPolicyRequest { policy: Some(policy) };
+    let put = match client!(call.asker(), policies_client::PoliciesClient).put(asked).await {
+        Err(status) if !is_kept => {
+            vault.unshelve(call, SHELF, name).await?;
+            return Err(status.into());
+        }
+        put => put?.into_inner(),
+    };
+    about.extend(entry([
+        ("version", put.version.to_string()),
+        ("updated", put.updated_at_ms.to_string()),
+        (NAMESPACE, call.namespace.clone().unwrap_or_default()),
+    ]));
+    vault.shelve_after(call, (SHELF, name), about, text, Some(begun)).await.map(drop)
+}

@@ -1,0 +1,9 @@
+//! Policies in Vault's language: their parser, and the upgrade of those that earlier releases translated.
+
+pub mod duration;
+mod plain_hcl;
+pub mod syntax;
+mod text;
+mod upgrade;
+
+pub use text::{parameter_value, parse};

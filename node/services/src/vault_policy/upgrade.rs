@@ -1,0 +1,108 @@
+//! `Policies.CheckUpgrade` and `Policies.ConfirmUpgrade`.
+
+use super::parse;
+use crate::api::policies::PoliciesService;
+use crate::request::{Call, Caller, Reply};
+use node_core::status::{Code, Refused};
+use node_domain::areas::AreaCommand;
+use node_domain::areas::acl::AclCommand;
+use node_domain::ids::PolicyName;
+use node_domain::operation::Operation;
+use node_domain::policy::Capability;
+use node_domain::policy::acl::{AclPolicy, Difference, StoredPolicy};
+use node_domain::policy::vault_settings::HOME;
+use node_domain::{Command, Rejection};
+use proto::v1;
+use std::sync::Arc;
+
+/// What changes for every token that has no native policy besides its Vault policies.
+const NOTES: [&str; 3] = [
+    "Listing mounts, auth methods and namespaces needs a rule for sys/mounts, sys/auth or sys/namespaces.",
+    "A rule allows only the mount that it names: secret/data/* no longer allows production/data/*, or the reverse.",
+    "A token without the policy default needs its own rules for cubbyhole/, sys/wrapping/ and sys/capabilities-self.",
+];
+
+impl PoliciesService {
+    pub(crate) async fn check_upgrade(&self, call: Call<v1::CheckPolicyUpgradeRequest>) -> Reply<v1::CheckPolicyUpgradeResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyList);
+        let view = self.0.submit(&caller, &message, Ok(Command::ListPolicies)).await?.view;
+        let (mut answer, mut upgraded) = (v1::CheckPolicyUpgradeResponse::default(), Vec::new());
+        for stored in view.state.stored_policies() {
+            match self.parsed(&caller, &stored).await? {
+                Ok(policy) => upgraded.push(policy),
+                Err(why) => answer.problems.push(format!("{}: {why}", stored.policy.name)),
+            }
+        }
+        answer.policies = upgraded.iter().map(|policy| policy.name.to_string()).collect();
+        answer.notes = NOTES.iter().filter(|_| !upgraded.is_empty()).map(ToString::to_string).collect();
+        // The comparison looks at all tokens.
+        let compared = tokio::task::spawn_blocking(move || view.state.upgrade_differences(&upgraded)).await;
+        let (differences, is_complete) = compared.map_err(|error| Refused::fault("compare the policies", &error))?;
+        Ok(v1::CheckPolicyUpgradeResponse {
+            differences: differences.into_iter().map(show).collect(),
+            truncated: !is_complete,
+            ..answer
+        })
+    }
+
+    pub(crate) async fn confirm_upgrade(
+        &self,
+        call: Call<v1::ConfirmPolicyUpgradeRequest>,
+    ) -> Reply<v1::ConfirmPolicyUpgradeResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PolicyEnforce);
+        let names = async {
+            self.0.check_may(&caller, Capability::Policies, (None, "")).await?;
+            if message.policies.is_empty() {
+                return Err(Rejection::invalid("name at least one policy to confirm"));
+            }
+            message.policies.iter().map(|name| Ok(PolicyName::parse(name)?)).collect::<Result<Vec<_>, Rejection>>()
+        };
+        let names = names.await;
+        let view = self.0.submit(&caller, &message, names.clone().map(|_| Command::ListPolicies)).await?.view;
+        let names = names?;
+        if let Some(unknown) = names.iter().find(|name| view.state.policy(name).is_none()) {
+            return Err(Rejection::not_found("policy", unknown).into());
+        }
+        let mut confirmed = Vec::new();
+        for stored in view.state.stored_policies().filter(|stored| names.contains(&stored.policy.name)) {
+            let (name, version) = (&stored.policy.name, stored.policy.version);
+            let command = match self.parsed(&caller, &stored).await? {
+                Ok(policy) => {
+                    Ok(Command::Area(Box::new(AreaCommand::Acl(AclCommand::Confirm { policy: Arc::new(policy), version }))))
+                }
+                Err(why) => Err(Rejection::invalid(format!("policy {name} must be written again: {why}"))),
+            };
+            self.0.submit(&caller.again(), &v1::GetPolicyRequest { name: name.to_string() }, command).await?;
+            confirmed.push(name.to_string());
+        }
+        Ok(v1::ConfirmPolicyUpgradeResponse { confirmed })
+    }
+
+    /// The stored text as a policy, or why it is none. It is read with the caller's permissions.
+    async fn parsed(&self, caller: &Caller, stored: &StoredPolicy<'_>) -> Result<Result<AclPolicy, String>, Refused> {
+        let asked = v1::GetRequest { environment: HOME.to_owned(), path: stored.text_path.clone(), version: 0 };
+        let read = match self.0.get(&caller.again().doing(Operation::SecretRead), &asked).await {
+            Err(refused) if matches!(refused.code(), Code::NotFound | Code::FailedPrecondition) => None,
+            read => read?.value.and_then(|value| value.kind),
+        };
+        let text = match read {
+            Some(v1::value::Kind::Fields(fields)) => {
+                fields.json.get("text").and_then(|json| serde_json::from_str::<String>(json).ok())
+            }
+            _ => None,
+        };
+        let Some(text) = text else { return Ok(Err("its text cannot be read".to_owned())) };
+        let (name, namespace) = (stored.policy.name.clone(), stored.namespace.clone());
+        Ok(parse(&text).map(|rules| AclPolicy { name, namespace, rules, text }))
+    }
+}
+
+fn show(difference: Difference) -> v1::PolicyDifference {
+    v1::PolicyDifference {
+        policies: difference.policies.iter().map(ToString::to_string).collect(),
+        gained: difference.is_gain,
+        native: difference.is_native,
+        path: difference.path,
+        capabilities: difference.capabilities.into_iter().map(str::to_owned).collect(),
+    }
+}
