@@ -202,6 +202,7 @@ enum KitSeal {
 }
 
 fn main() -> ExitCode {
+    node::memory::disable_huge_pages();
     node::memory::harden();
     node::files::raise_limit();
     storage_backup::keep_scratch_on_disk();

@@ -17,6 +17,25 @@ pub const IDLE_THREAD: Duration = Duration::from_secs(1);
 /// The allocator itself, to be named as `#[global_allocator]`.
 pub const ALLOCATOR: Allocator = ZeroAlloc(mimalloc::MiMalloc);
 
+/// Turns transparent huge pages off for this process, unless `MIMALLOC_ALLOW_THP` is set: mimalloc then acts on that variable itself.
+///
+/// mimalloc gives each thread and size class its own pages, and uses few bytes of most. With huge pages, one used byte keeps 2 MiB resident,
+/// which doubles the memory of a small node. A kernel that refuses the call only leaves the node larger.
+#[allow(unsafe_code)]
+pub fn disable_huge_pages() {
+    use std::ffi::{c_int, c_ulong};
+    /// From `linux/prctl.h`.
+    const PR_SET_THP_DISABLE: c_int = 41;
+    unsafe extern "C" {
+        fn prctl(option: c_int, ...) -> c_int;
+    }
+    if std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
+        let [disabled, unused]: [c_ulong; 2] = [1, 0];
+        // SAFETY: this option takes four integers and accesses no memory.
+        unsafe { prctl(PR_SET_THP_DISABLE, disabled, unused, unused, unused) };
+    }
+}
+
 /// No core file, and no debugger of another process of the same user.
 ///
 /// A system that refuses either keeps running: the refusal is in the log.
@@ -27,5 +46,15 @@ pub fn harden() {
     }
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) }) {
         tracing::warn!(%error, "this process may leave core files");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_kernel_reports_that_huge_pages_are_off() {
+        super::disable_huge_pages();
+        let status = std::fs::read_to_string("/proc/self/status").unwrap();
+        assert!(status.contains("THP_enabled:\t0"), "{status}");
     }
 }
