@@ -1,5 +1,7 @@
 //! The contract as it describes itself: its services, their messages, and what is said of them.
 
+use prost::Message;
+use prost_reflect::prost_types::FileDescriptorSet;
 use prost_reflect::{DescriptorPool, MessageDescriptor, MethodDescriptor};
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -7,13 +9,17 @@ use std::sync::LazyLock;
 /// The package that clients see.
 pub(crate) const PACKAGE: &str = "holdfast.v1";
 
-static POOL: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(proto::DESCRIPTORS).expect("the contract was compiled"));
+/// Without source locations: a pool keeps two copies of them, which would double its size.
+static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+    let mut descriptors = descriptors();
+    descriptors.file.iter_mut().for_each(|file| file.source_code_info = None);
+    DescriptorPool::from_file_descriptor_set(descriptors).expect("the contract was compiled")
+});
 
 /// What stands before each part, by its file and its place there.
 static COMMENTS: LazyLock<HashMap<(String, Vec<i32>), String>> = LazyLock::new(|| {
-    let files = POOL.file_descriptor_protos();
-    let places = files.flat_map(|file| {
+    let files = descriptors().file;
+    let places = files.iter().flat_map(|file| {
         let locations = file.source_code_info.iter().flat_map(|info| &info.location);
         locations.map(move |place| (file.name().to_owned(), place.path.clone(), place.leading_comments()))
     });
@@ -38,4 +44,8 @@ pub(crate) fn method(call: &str) -> Option<MethodDescriptor> {
 /// What the contract says of the part at this place of a file.
 pub(crate) fn comment(file: &str, path: &[i32]) -> Option<&'static str> {
     COMMENTS.get(&(file.to_owned(), path.to_vec())).map(String::as_str)
+}
+
+fn descriptors() -> FileDescriptorSet {
+    FileDescriptorSet::decode(proto::DESCRIPTORS).expect("the contract was compiled")
 }
