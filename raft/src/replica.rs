@@ -39,6 +39,7 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::{StateMachine, encode_position},
     status::{self, ReplicaStatus},
+    ticks,
     transport::{Inbox, LostLog, grpc::GrpcTransport},
     types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote},
 };
@@ -150,6 +151,7 @@ impl Replica {
         let compaction = Compaction::new(raft.clone(), wal.clone(), &config, snapshot_index, held.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(role::follow(raft.clone(), role_sender));
+        tasks.spawn(ticks::pause_while_following(id, raft.clone(), config.clone(), role.clone()));
         tasks.spawn(compaction.run(requests, role.clone(), applied.clone()));
         let (stalls, stalled) = watch::channel(false);
         let disk_watch = DiskWatch { raft: raft.clone(), wal: wal.clone(), limit: config.disk_stall, stalled: stalls };
