@@ -13,7 +13,7 @@ use tokio::{sync::watch, time};
 use crate::{handle::Raft, role::Role, status};
 use openraft::async_runtime::watch::WatchReceiver;
 
-/// Looks at the log's writer in a small part of the time that it may take.
+/// A stalled writer is checked this many times per limit, to notice soon when it recovers.
 const LOOKS: u32 = 20;
 
 pub(crate) struct DiskWatch {
@@ -26,11 +26,10 @@ pub(crate) struct DiskWatch {
 impl DiskWatch {
     /// Watches until raft stops.
     pub(crate) async fn run(self, mut role: watch::Receiver<Role>) {
-        let mut look = time::interval(self.limit / LOOKS);
-        look.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
         loop {
+            let pause = next_check(self.limit, self.wal.stalled_for(), *self.stalled.borrow());
             tokio::select! {
-                _ = look.tick() => self.look().await,
+                () = time::sleep(pause) => self.look().await,
                 changed = role.changed() => if changed.is_err() || matches!(*role.borrow(), Role::Stopped { .. }) { return },
             }
         }
@@ -71,5 +70,24 @@ impl DiskWatch {
             Ok(()) => tracing::warn!(to = next, "asked another node to take over"),
             Err(error) => tracing::warn!(%error, "could not ask another node to take over"),
         }
+    }
+}
+
+/// The time until a write can first exceed `limit`: the one that is `under_way`, or one that begins now.
+fn next_check(limit: Duration, under_way: Option<Duration>, is_stalled: bool) -> Duration {
+    if is_stalled { limit / LOOKS } else { limit.saturating_sub(under_way.unwrap_or_default()) + Duration::from_millis(1) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_writer_is_checked_as_soon_as_it_can_have_stalled() {
+        let ms = Duration::from_millis;
+        assert_eq!(next_check(ms(1_000), None, false), ms(1_001));
+        assert_eq!(next_check(ms(1_000), Some(ms(900)), false), ms(101));
+        assert_eq!(next_check(ms(1_000), Some(ms(1_500)), false), ms(1));
+        assert_eq!(next_check(ms(1_000), Some(ms(1_500)), true), ms(50));
     }
 }
