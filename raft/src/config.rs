@@ -33,8 +33,12 @@ pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// connection would never end and replication would wait for it.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_millis(500);
 
-/// The same on a connection that carries much: the question stands behind everything that is on its way, a second of it on a link of
-/// 2 Mbit/s. Votes and heartbeats have a connection of their own, so nobody waits for this to elect a leader.
+/// How often the accepting side pings a silent connection. It only frees what a dead connection holds: the caller's own pings decide when it
+/// reconnects.
+pub(crate) const ACCEPTED_KEEP_ALIVE: Duration = Duration::from_secs(2);
+
+/// How long the answer to a ping may take on a connection that carries much: it waits behind everything that is on its way, a second of
+/// it on a link of 2 Mbit/s. Votes and heartbeats have a connection of their own, so nobody waits for this to elect a leader.
 pub(crate) const BULK_ANSWER: Duration = Duration::from_secs(5);
 
 /// How long the first answer on a new append stream may take, a connection and a TLS handshake included.

@@ -20,7 +20,8 @@ use tower::ServiceExt;
 
 use super::{PeerIdentity, PeerListener, PeerStream, PeerTrust, arrivals::Arrival, trust::PeerConnection};
 use crate::config::{
-    BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE, PEER_CONNECTIONS_MAX, STREAM_WINDOW_BYTES,
+    ACCEPTED_KEEP_ALIVE, BULK_ANSWER, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, PEER_CONNECTIONS_MAX,
+    STREAM_WINDOW_BYTES,
 };
 
 /// When the system has no more files to give, accepting again at once would only spin.
@@ -111,7 +112,7 @@ impl Port {
         server
             .http2()
             .timer(TokioTimer::new())
-            .keep_alive_interval(KEEP_ALIVE)
+            .keep_alive_interval(ACCEPTED_KEEP_ALIVE)
             .keep_alive_timeout(BULK_ANSWER)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
