@@ -5,6 +5,7 @@
 
 use crate::outgoing::Outgoing;
 use crate::rotation::outside::reach;
+use crate::tasks::changes::Changes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;
@@ -73,7 +74,13 @@ impl Ender {
     async fn lead(&self, role: &mut watch::Receiver<Role>) {
         let (mut busy, mut under_way) = (HashSet::new(), FuturesUnordered::new());
         let mut next_round = Instant::now();
+        let mut changes = Changes::new(&self.engine, &self.replica);
         while role.borrow().leads() {
+            if under_way.is_empty() && self.engine.view().state.areas().leases.count() == 0 {
+                tokio::time::sleep(LOOK).await;
+                changes.next().await;
+                continue;
+            }
             if Instant::now() >= next_round {
                 self.end_what_is_over().await;
                 next_round = Instant::now() + ROUND;

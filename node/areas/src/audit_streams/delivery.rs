@@ -12,6 +12,7 @@ use node_domain::command::Upkeep;
 use node_domain::ids::Revision;
 use node_services::api::audit::Feed;
 use node_services::request::ServiceContext;
+use node_services::tasks::changes::Changes;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -36,6 +37,7 @@ const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs one task for each version of a stream, while this node leads.
 pub(super) async fn supervise(FeatureContext { services, replica, .. }: FeatureContext) {
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<Revision, AbortHandle>::new());
+    let mut changes = Changes::new(&services, &replica);
     loop {
         sleep(SUPERVISE_PERIOD).await;
         let (view, leads) = (services.view(), replica.leads());
@@ -50,6 +52,10 @@ pub(super) async fn supervise(FeatureContext { services, replica, .. }: FeatureC
         while tasks.try_join_next().is_some() {}
         for stream in wanted {
             running.entry(stream.version).or_insert_with(|| tasks.spawn(Delivery::new(services.clone(), stream.clone()).run()));
+        }
+        drop(view);
+        if running.is_empty() {
+            changes.next().await;
         }
     }
 }

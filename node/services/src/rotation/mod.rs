@@ -119,17 +119,20 @@ impl Rotator {
             tokio::time::sleep(LOOK).await;
         }
         let (mut queue, mut busy, mut under_way) = (Queue::default(), HashSet::new(), FuturesUnordered::new());
-        let (mut waiting, mut next_count) = (0, Instant::now());
+        let (mut waiting, mut next_count, mut followed_to) = (0, Instant::now(), None);
         let mut comparing = pin!(self.compare());
         while role.borrow().leads() {
-            let state = self.engine.view().state.clone();
-            // The first look of a term is at every secret that has a schedule.
-            let following = raft::offload(move || {
-                queue.follow(&state);
-                queue
-            });
-            let Ok(followed) = following.await else { return };
-            queue = followed;
+            let revision = Some(self.engine.view().state.revision());
+            if std::mem::replace(&mut followed_to, revision) != revision {
+                let view = self.engine.view();
+                // The first look of a term is at every secret that has a schedule.
+                let following = raft::offload(move || {
+                    queue.follow(&view.state);
+                    queue
+                });
+                let Ok(followed) = following.await else { return };
+                queue = followed;
+            }
             let now = self.clock.now();
             while under_way.len() < AT_ONCE
                 && let Some(item) = queue.pop(now, &busy)

@@ -3,6 +3,7 @@
 //! Where it stands follows from the state alone: a new leader goes on where the last one was.
 
 use super::Managed;
+use super::changes::Changes;
 use node_core::engine::View;
 use node_core::fault;
 use node_core::seal::rotation::submit;
@@ -34,16 +35,20 @@ struct Progress {
 }
 
 pub(super) async fn run(managed: Managed) {
-    let mut progress = Progress::default();
+    let (mut progress, mut changes) = (Progress::default(), Changes::new(&managed.engine, &managed.replica));
     loop {
         tokio::time::sleep(PERIOD).await;
         if !managed.replica.leads() {
             progress = Progress::default();
+            changes.next().await;
             continue;
         }
         let view = managed.engine.view();
         let names: Vec<EnvironmentName> = waiting(&view).map(|environment| environment.about.name.clone()).collect();
         drop(view);
+        if names.is_empty() {
+            changes.next().await;
+        }
         for name in names {
             if let Err(why) = bring_along(&managed, &mut progress, &name).await {
                 tracing::warn!(environment = %name, why, "values could not be re-encrypted with the newer key; it will be retried");
