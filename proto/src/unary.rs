@@ -8,11 +8,20 @@
 use bytes::{Buf, Bytes};
 use prost::Message;
 use tonic::body::Body;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::codegen::{Body as HttpBody, BoxFuture, StdError, http};
 use tonic::server::UnaryService;
 use tonic::{Request, Response, Status, client, server};
+
+/// What each direction of a call allocates before it knows its message. tonic's default is 8 KiB, which the server has to zero when it frees
+/// it. A larger message gets a buffer of its own size.
+const BUFFER_BYTES: usize = 256;
+
+fn buffer_settings() -> BufferSettings {
+    // The second number is tonic's default, and matters only to streams.
+    BufferSettings::new(BUFFER_BYTES, 32 << 10)
+}
 
 /// A message of any type that is to be sent.
 pub(crate) trait Outgoing: Send + Sync {
@@ -21,6 +30,7 @@ pub(crate) trait Outgoing: Send + Sync {
 
 impl<T: Message> Outgoing for T {
     fn write_to(&self, buffer: &mut EncodeBuf<'_>) {
+        buffer.reserve(self.encoded_len());
         self.encode_raw(buffer);
     }
 }
@@ -63,6 +73,10 @@ impl Encoder for Untyped {
         Outgoing::write_to(&*message, buffer);
         Ok(())
     }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        buffer_settings()
+    }
 }
 
 impl Decoder for Untyped {
@@ -71,6 +85,10 @@ impl Decoder for Untyped {
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        buffer_settings()
     }
 }
 
