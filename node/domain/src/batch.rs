@@ -67,8 +67,7 @@ impl Decision {
             Event::Refused { rejection, .. } => (Outcome::Refused, rejection.to_string()),
             _ => (Outcome::Done, String::new()),
         };
-        let detail = codec::encode(Kind::Event, &*event.without_payload());
-        Leaf {
+        let leaf = Leaf {
             cluster: *cluster,
             epoch,
             seq: seq.0,
@@ -85,8 +84,8 @@ impl Decision {
             environment: what.environment,
             subject: what.subject,
             reason: &reason,
-            detail: &detail,
-        }
-        .encode()
+            detail: &[],
+        };
+        codec::with_encoded(Kind::Event, &*event.without_payload(), |detail| Leaf { detail, ..leaf }.encode())
     }
 }

@@ -6,6 +6,7 @@
 
 use bincode::{BorrowDecode, de::BorrowDecoder, error::DecodeError, serde::BorrowCompat};
 use serde::{Serialize, de::DeserializeOwned};
+use std::cell::Cell;
 
 /// What an envelope holds; a record of one kind never opens as another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,18 +71,50 @@ impl From<CodecError> for std::io::Error {
 
 const CONFIG: bincode::config::Configuration = bincode::config::standard();
 
+/// The largest buffer that a thread keeps for its next record.
+const SCRATCH_BYTES_MAX: usize = 256 << 10;
+
+thread_local! {
+    /// Records are encoded here, because a new buffer would grow several times, and each time be copied and zeroed.
+    static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
 /// Encodes `value` in an envelope of `kind`.
 #[must_use]
 pub fn encode<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(64);
-    encode_into(kind, value, &mut bytes);
+    let scratch = encode_in_scratch(kind, value);
+    if scratch.capacity() > SCRATCH_BYTES_MAX {
+        return scratch;
+    }
+    let bytes = scratch.clone();
+    keep_scratch(scratch);
     bytes
 }
 
-/// Encodes `value` in an envelope of `kind` at the end of `bytes`.
-pub fn encode_into<T: Serialize>(kind: Kind, value: &T, bytes: &mut Vec<u8>) {
+/// Shows `read` what [`encode`] would return, usually without allocating.
+pub fn with_encoded<T: Serialize, R>(kind: Kind, value: &T, read: impl FnOnce(&[u8]) -> R) -> R {
+    let scratch = encode_in_scratch(kind, value);
+    let result = read(&scratch);
+    keep_scratch(scratch);
+    result
+}
+
+fn encode_in_scratch<T: Serialize>(kind: Kind, value: &T) -> Vec<u8> {
+    let mut bytes = SCRATCH.try_with(Cell::take).unwrap_or_default();
     bytes.extend_from_slice(&[kind as u8, VERSION]);
-    bincode::serde::encode_into_std_write(value, bytes, CONFIG).expect("our own types encode, and a vector takes every byte");
+    bincode::serde::encode_into_std_write(value, &mut bytes, CONFIG)
+        .expect("our own types encode, and a vector takes every byte");
+    bytes
+}
+
+/// A record may contain a key, and this buffer is not freed, so the allocator does not zero it.
+fn keep_scratch(mut scratch: Vec<u8>) {
+    if scratch.capacity() <= SCRATCH_BYTES_MAX {
+        scratch.fill(0);
+        std::hint::black_box(&mut scratch).clear();
+        // A thread that is ending keeps nothing.
+        let _ = SCRATCH.try_with(|kept| kept.set(scratch));
+    }
 }
 
 /// How many bytes `value` takes where it is encoded.

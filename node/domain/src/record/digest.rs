@@ -9,8 +9,6 @@ use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
 
 const CONTEXT: &str = "holdfast/v1/state-row";
-/// Most rows fit: a buffer that has to grow copies what is in it.
-const ROW_BYTES: usize = 2048;
 
 type Lanes = [u64; 4];
 
@@ -86,11 +84,7 @@ fn lanes(kind: u8, row: &impl Serialize) -> Lanes {
     // The derived context is the same for every row.
     static BASE: OnceLock<blake3::Hasher> = OnceLock::new();
     let mut hasher = BASE.get_or_init(|| blake3::Hasher::new_derive_key(CONTEXT)).clone();
-    let mut bytes = Vec::with_capacity(ROW_BYTES);
-    bytes.push(kind);
-    codec::encode_into(Kind::Row, row, &mut bytes);
-    hasher.update(&bytes);
-    let hash = hasher.finalize();
+    let hash = codec::with_encoded(Kind::Row, row, |bytes| hasher.update(&[kind]).update(bytes).finalize());
     let mut lanes = [0; 4];
     for (lane, chunk) in lanes.iter_mut().zip(hash.as_bytes().chunks_exact(8)) {
         *lane = chunk.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));

@@ -45,3 +45,19 @@ proptest::proptest! {
         let _ = decode::<Vec<(String, Vec<u8>, Option<u64>)>>(Kind::Row, &bytes);
     }
 }
+
+#[test]
+fn a_record_is_the_same_whatever_was_encoded_before_or_around_it() {
+    use proto_record::codec::{Kind, decode, encode, with_encoded};
+    let short = encode(Kind::Row, &"short");
+    for length in [10, 5_000, 1 << 20, 10] {
+        let text = "x".repeat(length);
+        let record = encode(Kind::Event, &text);
+        assert_eq!(decode::<String>(Kind::Event, &record).unwrap(), text);
+        assert!(length > 5_000 || record.capacity() == record.len(), "caches count a record by its length");
+        with_encoded(Kind::Event, &text, |outer| {
+            assert_eq!(encode(Kind::Row, &"short"), short);
+            assert_eq!(outer, record);
+        });
+    }
+}
