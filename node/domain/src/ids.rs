@@ -60,6 +60,21 @@ fn bad(kind: &'static str, text: &str, why: &str) -> BadName {
     BadName { kind: kind.into(), quoted: format!("{:?}", &text[..end]), why: why.into() }
 }
 
+/// Parses a name from the decoder's own bytes, without a copy in between.
+struct NameVisitor<T>(fn(&str) -> Result<T, BadName>);
+
+impl<T> serde::de::Visitor<'_> for NameVisitor<T> {
+    type Value = T;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a string")
+    }
+
+    fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<T, E> {
+        (self.0)(text).map_err(E::custom)
+    }
+}
+
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $check:path) => {
         $(#[$doc])*
@@ -85,8 +100,7 @@ macro_rules! name {
 
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<$name, D::Error> {
-                let text = <std::borrow::Cow<'de, str>>::deserialize(deserializer)?;
-                $name::parse(&text).map_err(serde::de::Error::custom)
+                deserializer.deserialize_str(NameVisitor($name::parse))
             }
         }
 
