@@ -2,6 +2,7 @@
 
 use crate::limits;
 use serde::{Deserialize, Deserializer, Serialize};
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -75,8 +76,26 @@ impl<T> serde::de::Visitor<'_> for NameVisitor<T> {
     }
 }
 
+/// Shares the text with an equal name that this thread parsed recently. Every version and receipt names its principal, and most name the same few.
+fn interned(text: &str) -> Arc<str> {
+    const SLOTS: usize = 64;
+    thread_local! {
+        static RECENT: [Cell<Option<Arc<str>>>; SLOTS] = const { [const { Cell::new(None) }; SLOTS] };
+    }
+    let slot = text.bytes().fold(0_usize, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into())) % SLOTS;
+    let shared = RECENT.try_with(|recent| {
+        let shared = recent[slot].take().filter(|known| **known == *text).unwrap_or_else(|| Arc::from(text));
+        recent[slot].set(Some(shared.clone()));
+        shared
+    });
+    shared.unwrap_or_else(|_| Arc::from(text))
+}
+
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $check:path) => {
+        name!($(#[$doc])* $name, $check, Arc::from);
+    };
+    ($(#[$doc:meta])* $name:ident, $check:path, $store:path) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
         pub struct $name(Arc<str>);
@@ -88,7 +107,7 @@ macro_rules! name {
             /// When the text breaks a rule; the error names it.
             pub fn parse(text: &str) -> Result<$name, BadName> {
                 $check(text)?;
-                Ok($name(Arc::from(text)))
+                Ok($name($store(text)))
             }
 
             /// The text.
@@ -127,7 +146,8 @@ macro_rules! name {
 name!(
     /// A name of an environment: `production`.
     EnvironmentName,
-    check_environment
+    check_environment,
+    interned
 );
 name!(
     /// Where a secret stands in its environment: `db/primary/password`.
@@ -162,7 +182,8 @@ name!(
 name!(
     /// Who asks: a person, a service, a pipeline.
     PrincipalName,
-    check_principal
+    check_principal,
+    interned
 );
 
 name!(
