@@ -80,7 +80,10 @@ impl State {
         if logged_in || !decision.events.iter().any(answerable) {
             return;
         }
-        let versions = decision.events.iter().flat_map(|event| self.answered_versions(event)).collect();
+        // Exactly sized: a `Vec` that grows by itself has room for four, and most receipts have one.
+        let mut versions = Vec::with_capacity(decision.events.len());
+        decision.events.iter().for_each(|event| versions.extend(self.answered_versions(event)));
+        versions.shrink_to_fit();
         self.receipts.remember(Receipt {
             request: decision.request,
             actor: actor.clone(),
@@ -286,6 +289,8 @@ impl State {
             secret.newest = *version;
             secret.updated = stamp;
             secret.about.change(about);
+            // Doubling would leave half of the largest part of a secret unused.
+            secret.versions.reserve_exact(1);
             secret.versions.push(added);
             secret.prune(*oldest_kept, &writer, stamp);
             Ok(())
