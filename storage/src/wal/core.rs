@@ -127,7 +127,8 @@ impl WalCore {
     fn write_records(&mut self, batch: &[Request]) -> io::Result<Written> {
         let mut written = Written::default();
         let mut frame = Vec::new();
-        let mut body = Vec::new();
+        let bytes: usize = batch.iter().flat_map(|request| &request.records).map(Record::encoded_len).sum();
+        let mut body = Vec::with_capacity(bytes.min(FRAME_BODY_BYTES));
         let mut durable = false;
         for record in batch.iter().flat_map(|request| &request.records) {
             durable |= !matches!(record, Record::Committed(_));
