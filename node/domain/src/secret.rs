@@ -1,6 +1,9 @@
 //! A secret and its versions, as the state keeps them.
 
 pub mod sealed;
+mod stored_about;
+
+pub use stored_about::StoredAbout;
 
 use crate::ids::{PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use crate::limits;
@@ -18,7 +21,7 @@ pub struct Secret {
     /// Where it stands.
     pub path: SecretPath,
     /// What people wrote about it.
-    pub about: About,
+    pub about: StoredAbout,
     /// When it was created.
     pub created: Stamp,
     /// When a version or the metadata last changed.

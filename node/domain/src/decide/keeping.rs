@@ -20,7 +20,7 @@ impl Desk<'_> {
         about: AboutChange,
         after: &About,
     ) -> Result<AboutChange, Rejection> {
-        if *after == secret.about {
+        if *after == *secret.about {
             return Ok(AboutChange::default());
         }
         let told = |rejection: Rejection| rejection.because("; you can still write the value alone");

@@ -77,7 +77,7 @@ impl Desk<'_> {
         self.permit_giving(&environment, &path, existing.map(|secret| &**secret))?;
         check_sealed(&sealed, &home.about.keys)?;
         let version = existing.map_or_else(|| home.first_version(&path), |secret| secret.newest + 1);
-        let mut after = existing.map_or_else(About::default, |secret| secret.about.clone());
+        let mut after = existing.map_or_else(About::default, |secret| About::clone(&secret.about));
         after.change(&about);
         self.check_mount(&environment, &path, existing, &after)?;
         self.check_login_mount((&environment, &path), existing.map(|secret| &**secret), &after)?;
@@ -203,7 +203,7 @@ impl Desk<'_> {
             return Err(Rejection::invalid("name at least one thing to change"));
         }
         let about = about.normalized()?;
-        let mut after = secret.about.clone();
+        let mut after = About::clone(&secret.about);
         after.change(&about);
         self.check_mount(&environment, &path, Some(secret), &after)?;
         self.check_login_mount((&environment, &path), Some(secret), &after)?;

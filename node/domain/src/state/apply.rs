@@ -13,7 +13,7 @@ use crate::operation::Operation;
 use crate::policy::{Memo, Policy, ROOT, Role};
 use crate::record::{At, Digest, Summand};
 use crate::rotation::RotationEvent;
-use crate::secret::{About, Secret, Version, VersionState};
+use crate::secret::{Secret, StoredAbout, Version, VersionState};
 use crate::token::Token;
 use std::sync::Arc;
 
@@ -267,7 +267,7 @@ impl State {
             let mut secret = Secret {
                 id: *id,
                 path: path.clone(),
-                about: About::default(),
+                about: StoredAbout::default(),
                 created: stamp,
                 updated: stamp,
                 newest: *version,

@@ -388,3 +388,24 @@ fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
         )
         .then_refuses("the value is encrypted with a key that the environment does not have");
 }
+
+#[test]
+fn metadata_is_encoded_alike_however_it_is_kept_in_memory() {
+    use node_domain::secret::{About, StoredAbout};
+    use proto_record::codec::{Kind, decode, encode};
+    assert_eq!(StoredAbout::from(About::default()), StoredAbout::default());
+    for about in [About::default(), About { owner: "team-db".into(), ttl_ms: Some(0), ..About::default() }] {
+        let (bytes, stored) = (encode(Kind::Row, &about), StoredAbout::from(about.clone()));
+        assert_eq!(*stored, about);
+        assert_eq!(encode(Kind::Row, &stored), bytes);
+        assert_eq!(decode::<StoredAbout>(Kind::Row, &bytes).unwrap(), stored);
+    }
+}
+
+#[test]
+fn a_secret_and_a_version_stay_small_in_memory() {
+    use node_domain::secret::{Secret, Version};
+    // Every node keeps each of them. With the 16 bytes of its `Arc`, a secret fits the allocator's class of 160 bytes.
+    assert!(size_of::<Secret>() <= 144, "{}", size_of::<Secret>());
+    assert!(size_of::<Version>() <= 160, "{}", size_of::<Version>());
+}

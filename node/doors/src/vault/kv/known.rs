@@ -184,7 +184,7 @@ mod tests {
         let secret = Secret {
             id: SecretId(17),
             path: SecretPath::parse("db").unwrap(),
-            about: marked("after=99@17 kept"),
+            about: marked("after=99@17 kept").into(),
             created: Stamp(1),
             updated: Stamp(1),
             newest: 1,

@@ -144,7 +144,7 @@ fn change(old: &Secret, version: &Version, now: Option<&Secret>, may_read: bool)
         path: old.path.clone(),
         kind,
         now: now.map_or(0, |now| now.newest),
-        then: Some(((old.id, version.number), version.clone(), old.about.clone())),
+        then: Some(((old.id, version.number), version.clone(), About::clone(&old.about))),
         now_bytes: live.map_or(0, |live| live.seal.size_bytes),
     })
 }

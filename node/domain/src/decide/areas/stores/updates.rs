@@ -137,7 +137,7 @@ impl Batch<'_> {
             return Err(Rejection::invalid("the name contains what looks like a token"));
         }
         let (about, principal) =
-            (secret.map_or_else(About::default, |secret| secret.about.clone()), store_principal(&self.store.name));
+            (secret.map_or_else(About::default, |secret| About::clone(&secret.about)), store_principal(&self.store.name));
         // Our own value wins again: rules have seen it before, and it lasts no longer for it.
         let restored = secret.and_then(Secret::live).filter(|live| live.seal.value_id == winner.seal.value_id);
         let expires = restored.map_or_else(|| about.expiry(self.now), |live| live.expires);
