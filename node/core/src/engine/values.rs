@@ -10,6 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use storage::materialized::MaterializedError;
 
+/// Memory of a cached value besides its bytes: its `Payload`, the counters of its two buffers, and the cache's entry and queue node.
+const ENTRY_BYTES: usize = 448;
+
 /// Which value.
 pub type ValueKey = (SecretId, u64);
 
@@ -34,7 +37,7 @@ pub struct Values {
 impl Values {
     pub fn new(stores: Arc<Stores>, cache_bytes: u64) -> Values {
         let weigh = |_: &ValueKey, payload: &Arc<Payload>| {
-            u32::try_from(payload.ciphertext.len() + payload.wrapped_key.len() + 128).unwrap_or(u32::MAX)
+            u32::try_from(payload.ciphertext.len() + payload.wrapped_key.len() + ENTRY_BYTES).unwrap_or(u32::MAX)
         };
         let cache = Cache::builder().weigher(weigh).max_capacity(cache_bytes).build();
         Values { pending: RwLock::default(), cache, rewraps: AtomicU64::new(0), stores }
