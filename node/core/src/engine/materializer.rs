@@ -202,7 +202,7 @@ impl Writer {
         while let Ok(first) = work.recv() {
             let mut gathered = Gathered::default();
             let flush = gather(first, work, &mut gathered);
-            if let Err(error) = self.write(&gathered) {
+            if let Err(error) = self.write_on_new_thread(&gathered) {
                 return self.give_up(&error, flush, work);
             }
             if let Some(Flush { reach, done }) = flush {
@@ -211,6 +211,21 @@ impl Writer {
         }
         if let Err(error) = self.flush(None) {
             tracing::warn!(%error, "the state database could not be synced to disk; it will be rebuilt from the log");
+        }
+    }
+
+    /// The allocator keeps freed memory for the thread that allocated it, until that thread allocates again or ends. sled allocates tens of MiB
+    /// in a large write, and frees them later on other threads.
+    fn write_on_new_thread(&mut self, gathered: &Gathered) -> Result<(), MaterializedError> {
+        let joined = std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().name("materializer".into()).spawn_scoped(scope, || self.write(gathered));
+            thread.map(std::thread::ScopedJoinHandle::join)
+        });
+        match joined {
+            Ok(Ok(written)) => written,
+            Ok(Err(panic)) => std::panic::resume_unwind(panic),
+            // No thread could be started.
+            Err(_) => self.write(gathered),
         }
     }
 
