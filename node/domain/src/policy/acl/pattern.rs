@@ -57,6 +57,25 @@ pub(super) fn rank(pattern: &str) -> impl Ord + '_ {
     (first_wildcard, !is_open, Reverse(pluses), stem.len(), stem)
 }
 
+/// A pattern for paths that both patterns match, if there are any.
+pub(super) fn overlap(one: &str, two: &str) -> Option<String> {
+    let segments = [one, two].map(|pattern| pattern.split('/').collect::<Vec<_>>());
+    let count = segments[0].len().max(segments[1].len());
+    let narrowness = |segment: &&str| match *segment {
+        "*" => 0,
+        "+" => 1,
+        open if open.ends_with('*') => open.len(),
+        _ => usize::MAX,
+    };
+    let narrower = |at: usize| {
+        let segment = segments.iter().filter_map(|all| all.get(at).copied()).max_by_key(narrowness).unwrap_or_default();
+        if at + 1 < count { segment.trim_end_matches('*') } else { segment }
+    };
+    let both = (0..count).map(narrower).collect::<Vec<_>>().join("/");
+    let path = sample(&both);
+    (matches(one, &path) && matches(two, &path)).then_some(both)
+}
+
 /// A path that the pattern matches and that a more specific pattern is unlikely to match.
 pub(super) fn sample(pattern: &str) -> String {
     const ANY: &str = "any-name";

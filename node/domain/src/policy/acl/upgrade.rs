@@ -1,17 +1,17 @@
 //! Policies that earlier releases translated into native rules, and what changes when their text is evaluated instead.
 //!
-//! The comparison asks both states about one sample path for each rule, as each set of policies that somebody holds.
+//! The comparison asks both states about a sample path for each rule and for each overlap of two rules, as each set of policies that somebody holds.
 
 use super::evaluation::Standing;
 use super::pattern;
 use super::request::{AclRequest, Scope};
 use super::routes::Route;
-use super::rule::{AclCapability, AclPolicy};
+use super::rule::{AclCapability, AclPolicy, AclRule};
 use crate::decide::holder;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
 use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, STATIC_ROLES, TEXTS};
-use crate::policy::{Asking, Capability, Policy};
+use crate::policy::{Asking, Capability, PathPattern, Policy};
 use crate::state::State;
 use crate::token::Token;
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,6 +97,9 @@ impl State {
     /// What changes if these policies are evaluated as Vault does, and whether that is all of it.
     #[must_use]
     pub fn upgrade_differences(&self, upgraded: &[AclPolicy]) -> (Vec<Difference>, bool) {
+        if upgraded.is_empty() {
+            return (Vec::new(), true);
+        }
         let after = self.supposing_acl(upgraded);
         let alone: BTreeMap<&PolicyName, BTreeSet<Change>> =
             upgraded.iter().map(|policy| (&policy.name, self.changes(&after, std::slice::from_ref(&policy.name)))).collect();
@@ -133,41 +136,64 @@ impl State {
         let Ok(token) = holder(policies.to_vec(), Vec::new(), self.stamp) else { return BTreeSet::new() };
         let (mut changes, mut compared) = (BTreeSet::new(), Vec::new());
         let asking = Asking { token: &token, address: None, now: self.stamp, vault: None };
+        let patterns: Vec<String> = after.rules_with_prefix(policies).map(|(prefix, rule)| prefix + &rule.pattern).collect();
         for rule in self.policies_of(policies, &[]).flat_map(|policy| &policy.rules) {
-            let (shown, subject) = (rule.path.to_string(), pattern::sample(&rule.path.to_string()));
-            let environment = rule.environment.as_ref();
+            let (shown, environment) = (rule.path.to_string(), rule.environment.as_ref());
+            let subject = pattern::sample(&shown);
             if environment.is_some_and(|home| is_internal(home, &subject)) {
                 continue;
             }
-            for (capability, word) in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
-                let [was, is] = [self, after].map(|state| state.judge(&asking, capability, environment, &subject).is_allowed());
-                let routes = environment.map(|home| self.former_routes(capability, home, &subject)).unwrap_or_default();
-                let mut is_told = false;
-                for route in routes {
-                    let request = AclRequest { paths: route.paths, ..AclRequest::new(route.operation, "", Scope::Other) };
-                    let at_v1 = after.allows_at_v1(&token, &request).unwrap_or(is);
-                    if at_v1 != was {
-                        changes.insert((at_v1, false, unsampled(request.path(), &shown), route.operation.word()));
-                        is_told |= at_v1 == is;
-                    }
-                    compared.push(request);
+            for capability in Capability::ALL.into_iter().filter(|(capability, _)| rule.capabilities.has(*capability)) {
+                let requests = self.former_requests(capability.0, environment, &subject);
+                let whole = self.changes_at(after, &asking, capability, (environment, &shown));
+                let is_new = |part: &Change| !whole.iter().any(|known| (known.0, known.1, known.3) == (part.0, part.1, part.3));
+                for part in parts(&shown, &requests, &patterns) {
+                    changes.extend(self.changes_at(after, &asking, capability, (environment, &part)).into_iter().filter(is_new));
                 }
-                if was != is && !is_told {
-                    let place = environment.map_or("*", EnvironmentName::as_str);
-                    changes.insert((is, true, format!("{place}:{shown}"), word));
-                }
+                changes.extend(whole);
+                compared.extend(requests);
             }
         }
         changes.extend(self.changes_of_patterns(after, &asking, &compared));
         changes
     }
 
+    /// What changes for one capability on a native pattern.
+    fn changes_at(
+        &self,
+        after: &State,
+        asking: &Asking<'_>,
+        (capability, word): (Capability, &'static str),
+        (environment, shown): (Option<&EnvironmentName>, &str),
+    ) -> Vec<Change> {
+        let subject = pattern::sample(shown);
+        let [was, is] = [self, after].map(|state| state.judge(asking, capability, environment, &subject).is_allowed());
+        let (mut changes, mut is_told) = (Vec::new(), false);
+        for request in self.former_requests(capability, environment, &subject) {
+            let at_v1 = after.allows_at_v1(asking.token, &request).unwrap_or(is);
+            if at_v1 != was {
+                changes.push((at_v1, false, unsampled(request.path(), shown), request.operation.word()));
+                is_told |= at_v1 == is;
+            }
+        }
+        if was != is && !is_told {
+            changes.push((is, true, format!("{}:{shown}", environment.map_or("*", EnvironmentName::as_str)), word));
+        }
+        changes
+    }
+
+    /// The rules of the Vault policies with these names, each with the prefix of its namespace.
+    fn rules_with_prefix<'a>(&'a self, names: &'a [PolicyName]) -> impl Iterator<Item = (String, &'a AclRule)> {
+        names.iter().filter_map(|name| self.areas.acl.get(name.as_str())).flat_map(|policy| {
+            let prefix = policy.namespace.as_ref().map(|name| self.namespace_prefix(name.as_str())).unwrap_or_default();
+            policy.rules.iter().map(move |rule| (prefix.clone(), rule))
+        })
+    }
+
     /// Changes on system paths, and on paths for which the translation has no rule. `compared` are the requests that its rules stand for.
     fn changes_of_patterns(&self, after: &State, asking: &Asking<'_>, compared: &[AclRequest]) -> Vec<Change> {
         let mut changes = Vec::new();
-        let policies = asking.token.policies.iter().filter_map(|name| after.areas.acl.get(name.as_str()));
-        for (policy, rule) in policies.flat_map(|policy| policy.rules.iter().map(move |rule| (policy, rule))) {
-            let prefix = policy.namespace.as_ref().map(|name| self.namespace_prefix(name.as_str())).unwrap_or_default();
+        for (prefix, rule) in after.rules_with_prefix(&asking.token.policies) {
             let is_system = ["auth/", "identity/", "sys/"].iter().any(|start| rule.pattern.starts_with(start));
             let reached =
                 SYSTEM_PATHS.into_iter().filter(|path| !is_system && pattern::matches(&rule.pattern, &pattern::sample(path)));
@@ -201,6 +227,12 @@ impl State {
     }
 
     /// The requests to the Vault API that a capability of the translation allowed.
+    fn former_requests(&self, capability: Capability, environment: Option<&EnvironmentName>, subject: &str) -> Vec<AclRequest> {
+        let routes = environment.map(|home| self.former_routes(capability, home, subject)).unwrap_or_default();
+        let request = |route: Route| AclRequest { paths: route.paths, ..AclRequest::new(route.operation, "", Scope::Other) };
+        routes.into_iter().map(request).collect()
+    }
+
     fn former_routes(&self, capability: Capability, environment: &EnvironmentName, subject: &str) -> Vec<Route> {
         use AclCapability::{Create, Delete, Read, Update};
         let mut routes = self.routes(capability, environment, subject);
@@ -254,6 +286,21 @@ impl State {
         };
         self.judge(asking, capability, None, subject).is_allowed()
     }
+}
+
+/// The parts of a native pattern about which one of these Vault patterns may decide. `requests` are for its sample path.
+fn parts(shown: &str, requests: &[AclRequest], patterns: &[String]) -> BTreeSet<String> {
+    let mut parts = BTreeSet::new();
+    for spelling in requests.iter().flat_map(|request| &request.paths) {
+        // Both spellings end with the name in the mount. Native patterns are ASCII, so the cut is between characters.
+        let whole = unsampled(&spelling.path, shown);
+        let name = shown.bytes().rev().zip(whole.bytes().rev()).take_while(|(one, two)| one == two).count();
+        let Some((folder, mount)) = shown.get(..shown.len() - name).zip(whole.get(..whole.len() - name)) else { continue };
+        let overlaps = patterns.iter().filter_map(|other| pattern::overlap(&whole, other));
+        parts.extend(overlaps.filter_map(|both| Some(format!("{folder}{}", both.strip_prefix(mount)?))));
+    }
+    parts.retain(|part| part != shown && PathPattern::parse(part).is_ok());
+    parts
 }
 
 /// Whether a rule of the translation stood for this operation on a path that the pattern matches.
