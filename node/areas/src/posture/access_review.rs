@@ -77,7 +77,7 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
             current_rules: policy.rules.iter().map(show_rule).collect(),
             proposed_rules: rules.iter().map(show_rule).collect(),
             holders,
-            warnings: warnings(policy, holders, (since, counted_from), review.unattributed()),
+            warnings: warnings(state, policy, holders, (since, counted_from), review.unattributed()),
         })
     };
     let mut proposals: Vec<_> = policies.filter_map(proposal).collect();
@@ -105,8 +105,17 @@ fn count(services: &ServiceContext, since: Stamp, review: &mut AccessReview<'_>)
     Ok(oldest.first().and_then(|record| Leaf::decode(&record.leaf).ok()).map_or(since, |leaf| Stamp(leaf.stamp_us)))
 }
 
-fn warnings(policy: &Policy, holders: u64, (since, counted_from): (Stamp, Stamp), unattributed: u64) -> Vec<String> {
+fn warnings(
+    state: &State,
+    policy: &Policy,
+    holders: u64,
+    (since, counted_from): (Stamp, Stamp),
+    unattributed: u64,
+) -> Vec<String> {
     let warnings = [
+        state.areas().acl.get(policy.name.as_str()).map(|_| {
+            "this is a Vault policy: the proposal would replace its text by native rules, so change the text instead".to_owned()
+        }),
         (holders == 0).then(|| "no token, user or machine has this policy".to_owned()),
         (policy.updated > since)
             .then(|| "the policy was written during the period, so its holders may not have needed all of it yet".to_owned()),

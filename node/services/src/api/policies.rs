@@ -2,6 +2,7 @@
 
 use crate::api::{convert, policy_rules, simulation};
 use crate::request::{Call, Reply, ServiceContext, served};
+use crate::vault_policy;
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
 use node_domain::operation::Operation;
@@ -35,14 +36,16 @@ impl PoliciesService {
     async fn put(&self, call: Call<v1::PutPolicyRequest>) -> Reply<v1::Policy> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyPut);
         let policy = message.policy.clone().unwrap_or_default();
-        let parse = || {
-            if !policy.vault_text.is_empty() {
-                return Err(Rejection::invalid("vault_text cannot be written here: write Vault policies through the Vault API"));
+        let parse = async {
+            let (rules, name) = (policy_rules::parse(&policy.rules)?, PolicyName::parse(&policy.name)?);
+            if policy.vault_text.is_empty() {
+                return Ok(Command::PutPolicy { name, rules });
             }
-            let rules = policy_rules::parse(&policy.rules)?;
-            Ok::<_, Rejection>(Command::PutPolicy { name: PolicyName::parse(&policy.name)?, rules })
+            self.0.check_may(&caller, Capability::Policies, (None, name.as_str())).await?;
+            vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
         };
-        let done = self.0.submit(&caller, &message, parse()).await?;
+        let command = parse.await;
+        let done = self.0.submit(&caller, &message, command).await?;
         show_policy(&done.view.state, &policy.name)
     }
 

@@ -5,5 +5,7 @@ mod plain_hcl;
 pub mod syntax;
 mod text;
 mod upgrade;
+mod write_back;
 
 pub use text::{parameter_value, parse};
+pub(crate) use write_back::write_back;

@@ -100,10 +100,14 @@ pub(crate) enum Command {
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Command::Put { name, file: Some(file), .. } => put(session, name, rules_of(&file)?).await,
+            Command::Put { name, file: Some(file), .. } => {
+                let Document { rules, vault_text, .. } = document_of(&file)?;
+                put(session, v1::Policy { vault_text, ..proposed(name, rules)? }).await
+            }
             Command::Put { name, file: None, allow, deny, when } => {
                 let when = When::parse(&when)?;
-                put(session, name, allow.into_iter().chain(deny).map(|rule| rule.under(when.clone())).collect()).await
+                let rules = allow.into_iter().chain(deny).map(|rule| rule.under(when.clone())).collect();
+                put(session, proposed(name, rules)?).await
             }
             Command::Get { name } => show(session, name).await,
             Command::CheckUpgrade => upgrade::check(session).await,
@@ -118,9 +122,10 @@ impl Command {
     }
 }
 
-fn rules_of(file: &str) -> Result<Vec<Rule>, Failure> {
+fn document_of(file: &str) -> Result<Document, Failure> {
     let text = input::text(file)?;
-    if text.lines().any(|line| line.trim_start().starts_with("path \"")) {
+    let read = typed::read(&text);
+    if read.is_err() && text.lines().any(|line| line.trim_start().starts_with("path \"")) {
         let next = "write it unchanged with `bao policy write NAME FILE` or `vault policy write`";
         return Err(Failure::usage(
             format!("cannot use the policy in {file}"),
@@ -128,12 +133,11 @@ fn rules_of(file: &str) -> Result<Vec<Rule>, Failure> {
             next,
         ));
     }
-    let document: Document = typed::read(&text).map_err(|flaw| {
+    read.map_err(|flaw| {
         let next =
             "a rule has the keys environment, path, capabilities, deny and when; `holdfast policy put --help` shows the format";
         Failure::usage(format!("cannot use the policy in {file}"), flaw.to_string(), next)
-    })?;
-    Ok(document.rules)
+    })
 }
 
 fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
@@ -141,8 +145,8 @@ fn proposed(name: String, rules: Vec<Rule>) -> Result<v1::Policy, Failure> {
     Ok(v1::Policy { name, rules, ..Default::default() })
 }
 
-async fn put(session: &Session, name: String, rules: Vec<Rule>) -> Result<(), Failure> {
-    let policy = proposed(name.clone(), rules)?;
+async fn put(session: &Session, policy: v1::Policy) -> Result<(), Failure> {
+    let name = policy.name.clone();
     let client = session.client().await?;
     let answer = client.policies().put(v1::PutPolicyRequest { policy: Some(policy) }).await;
     let answer = answer.doing(|| format!("write the policy {name}"))?;
@@ -213,7 +217,7 @@ mod tests {
         let file = folder.path().join("policy");
         let read = |bytes: &[u8]| {
             std::fs::write(&file, bytes).unwrap();
-            let rules = rules_of(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}"));
+            let rules = document_of(file.to_str().unwrap()).unwrap_or_else(|failure| panic!("{failure}")).rules;
             proposed("a".into(), rules).unwrap().rules
         };
         let expected = read(yaml.as_bytes());

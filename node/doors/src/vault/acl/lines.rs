@@ -14,12 +14,14 @@ pub(in crate::vault) fn parse(text: &str) -> Result<Lines, String> {
     Ok(lines(&rules))
 }
 
-/// The rules without their constraints, and with a wildcard for each segment that has a template.
+/// The rules without their constraints. A segment with a template becomes a wildcard in a deny rule and a placeholder in any other, so that
+/// a summary that is written back as native rules does not open everybody's folder.
 pub(in crate::vault) fn lines(rules: &[AclRule]) -> Lines {
     let mut lines = Lines::new();
     for rule in rules {
         let wild = |segment| match segment {
             segment if !is_template(segment) => segment,
+            _ if !rule.capabilities.is_deny() => "~template",
             segment if segment.ends_with('*') => "*",
             _ => "+",
         };

@@ -59,6 +59,8 @@ fn said_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Er
 #[serde(deny_unknown_fields)]
 pub(super) struct Document {
     pub(super) rules: Vec<Rule>,
+    #[serde(default)]
+    pub(super) vault_text: String,
     #[serde(default, rename = "schema")]
     _schema: IgnoredAny,
     #[serde(default, rename = "name")]

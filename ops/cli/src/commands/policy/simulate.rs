@@ -4,7 +4,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::{proposed, rules_of};
+use super::{document_of, proposed};
 use crate::{
     exit::{Doing, Failure},
     output::table,
@@ -33,7 +33,7 @@ pub(crate) struct Simulate {
 
 impl Simulate {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let policy = proposed(self.name.clone(), rules_of(&self.file)?)?;
+        let policy = proposed(self.name.clone(), document_of(&self.file)?.rules)?;
         let request = v1::SimulatePolicyRequest { policy: Some(policy), last: self.last };
         let answer = session.client().await?.policies().simulate(request).await;
         let answer = answer.doing(|| format!("simulate the policy {}", self.name))?;
