@@ -62,6 +62,9 @@ class Subject:
         results: list[Result] = []
         for case in trial.cases:
             response = server.send(case.request, token)
+            if wrapped := response.body.get("wrap_info"):
+                # The answer is what the wrapping token contains. OpenBao wraps some 404s, too.
+                response = server.send(post("sys/wrapping/unwrap"), wrapped["token"])
             results.append(Result(response, capabilities[case.request.path]))
             for request in case.undo if response.succeeded else ():
                 server.as_root(request)

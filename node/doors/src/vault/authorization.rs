@@ -61,7 +61,7 @@ const OF_OWN_TOKEN: [&str; 7] = [
 const WITHOUT_POLICY: [&str; 4] = ["sys/generate-root/*", "sys/internal/ui/mounts", "sys/internal/ui/mounts/*", "sys/rekey/*"];
 
 /// Paths of the system that stay in the namespace of their request.
-const OF_NAMESPACE: [&str; 16] = [
+const OF_NAMESPACE: [&str; 21] = [
     "auth/token/roles*",
     "identity/entity*",
     "identity/group*",
@@ -74,9 +74,14 @@ const OF_NAMESPACE: [&str; 16] = [
     "sys/capabilities*",
     "sys/mounts",
     "sys/mounts/*",
-    "sys/policies/acl*",
+    "sys/namespaces",
+    "sys/namespaces/*",
+    "sys/plugins/reload/backend",
+    "sys/policies/*",
     "sys/policy",
     "sys/policy/*",
+    "sys/remount",
+    "sys/remount/*",
     "sys/internal/*",
 ];
 

@@ -7,7 +7,7 @@ use super::default::DEFAULT_POLICY;
 use super::evaluation::Standing;
 use super::request::{AclRequest, Scope};
 use super::rule::AclCapability;
-use crate::identity::LoginSource;
+use crate::identity::{LoginSource, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName};
 use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, STATIC_ROLES};
 use crate::policy::{Asking, Capability, Grants, ROOT, Verdict};
@@ -81,10 +81,8 @@ impl State {
     fn delegates(&self, token: &Token, delegation: Delegation<'_>, (capability, environment, subject): Target<'_>) -> bool {
         let request = delegation.request;
         let Some(environment) = environment else { return self.delegates_in_system(token, delegation, capability, subject) };
-        let is_inside = |namespace: &EnvironmentName| {
-            environment.as_str() == HOME
-                || self.namespace_prefix(environment.as_str()).starts_with(&self.namespace_prefix(namespace.as_str()))
-        };
+        let is_inside =
+            |namespace: &EnvironmentName| environment.as_str() == HOME || self.is_within(namespace, environment.as_str());
         let is_in_scope = match (&request.scope, capability) {
             (Scope::OwnToken, _) | (Scope::Secrets, Capability::Governance) => false,
             // In Vault, a policy for secrets never reaches what the database engine stores.
@@ -136,7 +134,9 @@ impl State {
         let known = self.policies.get(name);
         let is_inside = |namespace: &EnvironmentName| {
             let is_of_cluster = self.areas.acl.get(name).is_some_and(|policy| policy.namespace.is_none());
-            (is_named_in(namespace, name) && !is_of_cluster) || name.is_empty() || (name == DEFAULT_POLICY && known.is_none())
+            (self.is_named_in(namespace, name) && !is_of_cluster)
+                || name.is_empty()
+                || (name == DEFAULT_POLICY && known.is_none())
         };
         let is_reading = matches!(request.operation, AclCapability::Read | AclCapability::List);
         let is_native = known
@@ -149,8 +149,8 @@ impl State {
         let written = self.areas.acl.get(name.as_str());
         let is_inside = |namespace: &EnvironmentName| match written {
             _ if name.as_str() == DEFAULT_POLICY => true,
-            Some(policy) => policy.namespace.is_some() && is_named_in(namespace, name.as_str()),
-            None => is_named_in(namespace, name.as_str()),
+            Some(policy) => policy.namespace.is_some() && self.is_named_in(namespace, name.as_str()),
+            None => self.is_named_in(namespace, name.as_str()),
         };
         let is_empty = self.policies.get(name).is_none_or(|policy| policy.rules.is_empty());
         (written.is_some() || is_empty) && request.namespace.as_ref().is_none_or(is_inside)
@@ -184,7 +184,10 @@ impl State {
             identity.cert_role(&name).map(|role| &role.grants),
             identity.issuer(&name).map(|issuer| &issuer.grants),
         ];
-        grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
+        let logins = [user_principal(&name), machine_principal(&name)];
+        let by_entity: Vec<PolicyName> = logins.iter().flat_map(|who| self.areas.entities.given_by_logins_of(who)).collect();
+        self.manages(token, request, (&by_entity, &[]))
+            && grants.into_iter().flatten().all(|grants| self.manages(token, request, (&grants.policies, &grants.roles)))
     }
 
     /// Whether a new token may have this name: nobody who logs in has it, and no token that the request may not manage.
@@ -197,14 +200,19 @@ impl State {
     /// Whether the token belongs to this namespace: it is bound to it, or has one of its policies.
     #[must_use]
     pub fn is_token_of(&self, namespace: &EnvironmentName, token: &Token) -> bool {
-        token.terms.environments.contains(namespace) || token.policies.iter().any(|name| is_named_in(namespace, name.as_str()))
+        token.terms.environments.iter().any(|bound| self.is_within(namespace, bound.as_str()))
+            || token.policies.iter().any(|name| self.is_named_in(namespace, name.as_str()))
     }
-}
 
-/// Whether a policy has the name of one in this namespace, or in a namespace below it.
-fn is_named_in(namespace: &EnvironmentName, policy: &str) -> bool {
-    let rest = policy.strip_prefix(namespace.as_str());
-    rest.is_some_and(|rest| rest.starts_with('/') || (rest.starts_with("--") && rest.contains('/')))
+    /// Whether a policy has the name of one in this namespace, or in a namespace below it.
+    fn is_named_in(&self, namespace: &EnvironmentName, policy: &str) -> bool {
+        policy.split_once('/').is_some_and(|(environment, _)| self.is_within(namespace, environment))
+    }
+
+    /// Whether the environment is this namespace or one below it.
+    fn is_within(&self, namespace: &EnvironmentName, environment: &str) -> bool {
+        self.namespace_prefix(environment).starts_with(&self.namespace_prefix(namespace.as_str()))
+    }
 }
 
 /// Whether a token that is bound to environments acts within one of them. The policies and auth methods of a namespace are system objects,

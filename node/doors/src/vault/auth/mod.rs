@@ -212,12 +212,12 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
     let Some((folder, name)) = rest.trim_end_matches('/').split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return false;
     };
-    let identity = || IdentityName::parse(&mount.identity(name)).ok();
+    let identity = || IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok();
     match (mount.kind, folder) {
         ("token", "roles") => token_roles::Role::own(vault, call, name).is_none(),
         ("approle", "role") => identity().is_none_or(|name| view.state.identity().machine(&name).is_none()),
         ("userpass", "users") => identity().is_none_or(|name| view.state.identity().user(&name).is_none()),
-        ("jwt" | "kubernetes" | OIDC, "role") => vault.shelved("roles-elsewhere", &format!("{}/{name}", mount.path)).is_none(),
+        ("jwt" | "kubernetes" | OIDC, "role") => !elsewhere::has_role(vault, &mount, name),
         _ => false,
     }
 }

@@ -52,7 +52,12 @@ fn of_path(vault: &Vault, call: &Call, token: &Token, path: &str) -> Vec<&'stati
     }
     let view = vault.door.view();
     let asking = Asking { token, address: None, now: view.state.stamp(), vault: None };
-    let (request, led) = vault.locate(&call.at(Verb::Read, path.trim_start_matches('/')));
+    // Unlike a request, this path is looked up as it is: a final slash is neither added nor removed.
+    let verb = if path.ends_with('/') { Verb::List } else { Verb::Read };
+    let (mut request, led) = vault.locate(&call.at(verb, path.trim_start_matches('/')));
+    for spelling in request.paths.iter_mut().filter(|_| verb == Verb::Read) {
+        spelling.path.truncate(spelling.path.trim_end_matches('/').len());
+    }
     let mut words = Vec::new();
     let acl = view.state.acl(token, &request);
     let granted = acl.as_ref().map(|acl| acl.capabilities(&request.paths)).unwrap_or_default();

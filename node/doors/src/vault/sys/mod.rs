@@ -93,6 +93,10 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
             // The state does not say when the root key was made. Clients need a valid time, and this is Go's zero time.
             Ok(Answer::open(serde_json::json!({ "term": term, "install_time": "0001-01-01T00:00:00Z", "encryptions": 0 })))
         }
+        // No node ever allows a request from another origin.
+        ("config", "cors", Verb::Read) => {
+            vault.recognize(call).await.map(|_| Answer::open(serde_json::json!({ "enabled": false })))
+        }
         ("generate-root", operation, _) => shares::answer(vault, call, false, operation).await,
         ("rekey", operation, _) => shares::answer(vault, call, true, operation).await,
         // As OpenBao names them, for those who show a token.

@@ -58,8 +58,12 @@ pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Ans
 /// The paths of the namespaces that the caller may see.
 async fn visible(vault: &Vault, call: &Call) -> Result<Vec<String>, Refusal> {
     let listed = client!(call.asker(), environments_client::EnvironmentsClient).list(v1::ListEnvironmentsRequest {}).await?;
-    let names = listed.into_inner().environments.into_iter().map(|environment| environment.name);
-    Ok(names.filter(|name| vault.has_namespace(name)).map(|name| vault.namespace_path(&name)).collect())
+    let mut names: Vec<String> = listed.into_inner().environments.into_iter().map(|environment| environment.name).collect();
+    if call.namespace.is_some() && vault.acl_sudo(call).is_some() {
+        // A token that is bound to a namespace sees its children if a policy says so. Callers show nothing but these.
+        names = vault.door.view().state.environments().map(|environment| environment.about.name.to_string()).collect();
+    }
+    Ok(names.into_iter().filter(|name| vault.has_namespace(name)).map(|name| vault.namespace_path(&name)).collect())
 }
 
 async fn list(vault: &Vault, call: &Call, parent: &str) -> Result<Answer, Refusal> {

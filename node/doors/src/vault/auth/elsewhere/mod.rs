@@ -209,6 +209,11 @@ fn names(vault: &Vault, mount: &Mount<'_>) -> Vec<String> {
     kept.into_iter().map(|(name, _)| name).filter(|name| !name.contains('/')).collect()
 }
 
+/// Whether the mount has a role that clients call `name`.
+pub(super) fn has_role(vault: &Vault, mount: &Mount<'_>, name: &str) -> bool {
+    role_names::has_role(vault, mount.path, &role_names::stored(vault, mount, name))
+}
+
 async fn one(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Result<Answer, Refusal> {
     let role = &Role { vault, call, mount, name: role_names::stored(vault, mount, name) };
     mount.check_own(vault, &role.identity())?;
