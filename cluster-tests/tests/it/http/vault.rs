@@ -9,10 +9,13 @@ mod identities;
 mod kubernetes;
 mod login_limits;
 mod namespaces;
+mod policies;
 mod read_back;
 mod refusals;
 mod rights;
 mod roles;
+#[cfg(debug_assertions)]
+mod translated_policies;
 
 use super::curl::{Answer, curl};
 use super::world;

@@ -3,6 +3,7 @@
 //! Behind every `when` stand the invariants, and the rule that a refusal leaves exactly one record.
 
 mod access;
+mod acl;
 mod archive;
 mod audit_streams;
 mod break_glass;
@@ -53,6 +54,7 @@ use world::{World, given, newborn};
 
 /// Areas that say beside their specification how each of their operations is asked for.
 const AREAS: &[matrix::OfArea] = &[
+    acl::of_operation,
     pki::of_operation,
     scan::of_operation,
     break_glass::of_operation,

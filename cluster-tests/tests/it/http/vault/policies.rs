@@ -1,0 +1,139 @@
+//! Vault policies of administrators, in namespaces, and through the native API. The domain's tests cover their evaluation.
+
+use super::*;
+use crate::command_line::Desk;
+
+const ALL: &str = "create read update delete list sudo";
+const PASSWORD: &str = "correct horse battery staple";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vault_policies_decide_on_the_path_of_a_request() {
+    let desk = Desk::start(1).await;
+    let root = Client::new(&desk.cluster, desk.cluster.root_token().expose());
+    native_administrators_are_out_of_reach(&desk, &root).await;
+    a_role_has_one_path(&root).await;
+    a_periodic_token_needs_sudo(&root).await;
+    a_namespace_has_its_own_administrator(&root).await;
+    a_policy_can_be_read_and_written_back(&desk, &root).await;
+}
+
+/// Writes a policy in a namespace (`team/`, or empty), and returns a client that holds it.
+async fn holder<'a>(root: &Client<'a>, namespace: &str, name: &str, lines: &[(&str, &str)]) -> Client<'a> {
+    let line =
+        |(path, words): &(&str, &str)| format!("path {path:?} {{ capabilities = {:?} }}\n", Vec::from_iter(words.split(' ')));
+    let text: String = lines.iter().map(line).collect();
+    root.post(&format!("{namespace}sys/policies/acl/{name}"), json!({ "policy": text })).await;
+    let made = root.post(&format!("{namespace}auth/token/create"), json!({ "policies": [name] })).await;
+    Client::new(root.cluster, made["auth"]["client_token"].as_str().unwrap())
+}
+
+async fn native_administrators_are_out_of_reach(desk: &Desk, root: &Client<'_>) {
+    desk.says(&["policy", "put", "native", "--allow", "*:*:identities,policies"]);
+    root.post("auth/userpass/users/operator", json!({ "password": PASSWORD, "policies": "native" })).await;
+    root.post("auth/approle/role/operator-job", json!({ "policies": "native" })).await;
+    let admin = holder(root, "", "admin", &[("*", ALL)]).await;
+    admin.post("auth/userpass/users/ana", json!({ "password": PASSWORD, "policies": "admin" })).await;
+    for (method, path, body) in [
+        ("POST", "auth/userpass/users/operator/password", json!({ "password": PASSWORD })),
+        ("DELETE", "auth/userpass/users/operator", Value::Null),
+        ("POST", "auth/approle/role/operator-job/secret-id", Value::Null),
+        ("POST", "auth/userpass/users/ana", json!({ "policies": "native" })),
+        ("POST", "auth/token/create", json!({ "policies": ["native"] })),
+        ("POST", "auth/token/create", json!({ "policies": ["root"] })),
+        ("POST", "auth/token/revoke", json!({ "token": root.token })),
+        ("POST", "identity/entity", json!({ "name": "ana", "policies": ["native"] })),
+        ("DELETE", "sys/policies/acl/native", Value::Null),
+        ("POST", "vault/secret/data/users/operator", json!({ "data": { "a": 1 } })),
+    ] {
+        assert_eq!(admin.is_refused(method, path, body).await, 403, "{method} {path}");
+    }
+    let bearer = format!("authorization: Bearer {}", admin.token);
+    assert_eq!(curl(&desk.cluster, 0, "/api/v1/users", &["--header", &bearer], b"").await.code, 403);
+}
+
+async fn a_role_has_one_path(root: &Client<'_>) {
+    root.post("sys/auth/ci", json!({ "type": "approle" })).await;
+    root.post("auth/ci/role/web", json!({})).await;
+    let lines = [("auth/approle/*", ALL), ("auth/jwt/role/*", "create"), ("auth/ci/role/long*", "create")];
+    let creator = holder(root, "", "creator", &lines).await;
+    assert_eq!(creator.is_refused("POST", "auth/approle/role/ci.web/secret-id", Value::Null).await, 400);
+    let service_account = json!({ "bound_service_account_names": "web", "bound_service_account_namespaces": "shop" });
+    root.post("auth/kubernetes/role/web", service_account).await;
+    // Both are stored under hashed names.
+    let jwt = json!({ "role_type": "jwt", "user_claim": "sub", "bound_audiences": "holdfast" });
+    for (path, body) in [("auth/jwt/role/web".to_owned(), jwt), (format!("auth/ci/role/{}", "long".repeat(15)), json!({}))] {
+        creator.post(&path, body.clone()).await;
+        assert_eq!(creator.is_refused("POST", &path, body).await, 403, "{path} exists, so it needs update");
+    }
+}
+
+async fn a_periodic_token_needs_sudo(root: &Client<'_>) {
+    for (words, code) in [("update", 400), ("update sudo", 200)] {
+        let scheduler = holder(root, "", "scheduler", &[("auth/token/create", words)]).await;
+        assert_eq!(scheduler.ask("POST", "auth/token/create", json!({ "period": "1h" }), &[]).await.code, code, "{words}");
+    }
+}
+
+async fn a_namespace_has_its_own_administrator(root: &Client<'_>) {
+    let (secret, policy) = (json!({ "data": { "a": 1 } }), json!({ "policy": r#"path "*" { capabilities = ["read"] }"# }));
+    root.post("sys/namespaces/team", Value::Null).await;
+    let bound = holder(root, "team/", "admin", &[("*", ALL)]).await;
+    // Unlike a token that is created in the namespace, a login is not bound to its environment.
+    bound.post("team/sys/auth/people", json!({ "type": "userpass" })).await;
+    bound.post("team/auth/people/users/ana", json!({ "password": PASSWORD, "policies": "admin" })).await;
+    let login = bound.post("team/auth/people/login/ana", json!({ "password": PASSWORD })).await;
+    let admin = Client::new(root.cluster, login["auth"]["client_token"].as_str().unwrap());
+    for client in [&bound, &admin] {
+        for (path, body) in [
+            ("secret/data/db", secret.clone()),
+            ("sys/namespaces/other", Value::Null),
+            ("sys/policies/acl/other", policy.clone()),
+            ("team/sys/rotate", Value::Null),
+            ("team/auth/approle/role/of-cluster", json!({})),
+        ] {
+            assert_eq!(client.is_refused("POST", path, body).await, 403, "{path}");
+        }
+    }
+    admin.post("team/sys/namespaces/EU_west", Value::Null).await;
+    assert_eq!(bound.gets("LIST", "team/sys/namespaces", Value::Null, &[]).await["data"]["keys"], json!(["EU_west/"]));
+    let fill = async |client: &Client<'_>, namespace: &str| {
+        for (path, body) in [
+            ("secret/data/db", secret.clone()),
+            ("sys/mounts/notes", json!({ "type": "kv" })),
+            ("notes/db", secret.clone()),
+            ("transit/keys/orders", json!({})),
+            ("sys/policies/acl/app", policy.clone()),
+            ("sys/auth/ci", json!({ "type": "approle" })),
+            ("auth/ci/role/web", json!({ "policies": "app" })),
+            ("auth/token/roles/jobs", json!({ "allowed_policies": "app" })),
+            ("auth/token/create/jobs", json!({})),
+            ("identity/entity", json!({ "name": "ben", "policies": ["app"] })),
+        ] {
+            client.post(&format!("{namespace}/{path}"), body).await;
+        }
+    };
+    fill(&admin, "team/EU_west").await;
+    admin.gets("DELETE", "team/sys/namespaces/EU_west", Value::Null, &[]).await;
+
+    root.post("sys/namespaces/other", Value::Null).await;
+    fill(root, "other").await;
+    let remover = holder(root, "", "remover", &[("sys/namespaces/other", "delete")]).await;
+    remover.gets("DELETE", "sys/namespaces/other", Value::Null, &[]).await;
+    for path in ["team/sys/namespaces/EU_west", "sys/namespaces/other", "sys/policies/acl/other/app"] {
+        assert_eq!(root.is_refused("GET", path, Value::Null).await, 404, "{path}");
+    }
+}
+
+async fn a_policy_can_be_read_and_written_back(desk: &Desk, root: &Client<'_>) {
+    let file = desk.file("policy.yaml");
+    let copy = |from: &str, to: &str| {
+        std::fs::write(&file, desk.says(&["policy", "get", from, "-o", "yaml"])).unwrap();
+        desk.exits(&["policy", "put", to, file.to_str().unwrap(), "-o", "json"])
+    };
+    holder(root, "", "app", &[("secret/data/app/*", "read"), ("sys/mounts", "read")]).await;
+    let ((same, kept), (other, native)) = (copy("app", "app"), copy("app", "copy"));
+    assert!(same == Some(0) && kept.contains("sys/mounts"), "{kept}");
+    assert!(other == Some(0) && native.contains("app/*") && !native.contains("vault_text"), "{native}");
+    holder(root, "", "own", &[("secret/data/{{identity.entity.name}}/*", "read")]).await;
+    assert!(copy("own", "copy").1.contains("cannot express the templates"));
+}

@@ -1,0 +1,122 @@
+//! Vault policies. `ops/drills/vault-policies.sh` compares their evaluation with a real OpenBao.
+
+mod delegation;
+mod evaluation;
+mod native;
+mod upgrade;
+
+use super::matrix::samples::Sample;
+use super::matrix::ways::Way;
+use super::*;
+use crate::golden::assert_golden;
+use node_domain::areas::acl::{AclCommand, AclEvent};
+use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
+use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::policy::Rule;
+use node_domain::policy::acl::{AclCapability, AclPolicy, AclRequest, AclRule, Constraints, ParameterValue, Scope, Standing};
+use node_domain::state::Piece;
+use node_domain::{Command, Event};
+use proto_record::codec::{self, Kind};
+use std::sync::Arc;
+
+/// Patterns, each with its capabilities.
+type Lines<'a> = &'a [(&'a str, &'a str)];
+
+fn acl_rule(pattern: &str, words: &str) -> AclRule {
+    AclRule::new(pattern, &words.split_whitespace().map(|word| AclCapability::parse(word).unwrap()).collect::<Vec<_>>())
+}
+
+fn acl_policy(name: &str, lines: Lines<'_>) -> AclPolicy {
+    let rules = lines.iter().map(|(pattern, words)| acl_rule(pattern, words)).collect();
+    AclPolicy { name: policy(name), namespace: None, rules, text: format!("{lines:?}") }
+}
+
+fn at_level(command: AclCommand) -> Request {
+    Box::new(move |world| {
+        members::all_understand(ACL_LEVEL)(world);
+        Command::Area(Box::new(AreaCommand::Acl(command)))
+    })
+}
+
+fn put_acl(policy: AclPolicy) -> Request {
+    at_level(AclCommand::Put { policy: Arc::new(policy), summary: Vec::new() })
+}
+
+fn written(name: &str, lines: Lines<'_>) -> Fact {
+    done(put_acl(acl_policy(name, lines)))
+}
+
+fn request_for(operation: &str, path: &str) -> AclRequest {
+    let scope = if path.starts_with("secret/") { Scope::Secrets } else { Scope::Other };
+    AclRequest::new(AclCapability::parse(operation).unwrap(), path, scope)
+}
+
+/// The command as a part of this request to the Vault API.
+fn at_v1(request: AclRequest, command: Request) -> Request {
+    Box::new(move |world| Command::Vault { request: Arc::new(request), command: Box::new(command(world)) })
+}
+
+fn allows(world: &World, who: &str, request: &AclRequest) -> bool {
+    let token = world.state.token(&world.credential(who)).unwrap();
+    matches!(world.state.acl(token, request).unwrap().standing(request), Standing::Delegated { .. } | Standing::Default)
+}
+
+/// Whether the permission check lets the command pass.
+fn may(world: &World, who: &str, command: Request) -> bool {
+    !world.clone().when(who, command).answer.is_err_and(|rejection| rejection.is_denial())
+}
+
+pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+    let confirm = at_level(AclCommand::Confirm { policy: Arc::new(acl_policy("team", &[("secret/*", "read")])), version: 1 });
+    (operation == Operation::PolicyEnforce).then(|| (Sample::Asked(confirm), Vec::new()))
+}
+
+#[test]
+fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
+    let asked = given([]).when("root", put_acl(acl_policy("app", &[("secret/*", "read")])));
+    let world = asked.recording(["policy.put - app v1 done", "policy.enforce - app done"]).then_is_done();
+    assert!(world.state.areas().acl.get("app").is_some());
+    for change in [put_policy("app", Vec::new()), delete_policy("app")] {
+        assert!(world.clone().when("root", change).then_is_done().state.areas().acl.get("app").is_none());
+    }
+}
+
+#[test]
+fn a_vault_policy_waits_for_its_feature_level() {
+    let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: Vec::new() };
+    let world = given([members::all_understand(ACL_LEVEL - 1)]);
+    world.when("root", Box::new(|_| Command::Area(Box::new(AreaCommand::Acl(put))))).then_fails_with("feature level 7, not 8");
+}
+
+#[test]
+fn invalid_patterns_are_refused() {
+    for (pattern, why) in [
+        ("secret/+*", "'+*' is forbidden"),
+        ("secret/{{identity.entity.name", "unbalanced"),
+        ("secret/{{identity.nothing}}", "unknown template parameter"),
+        ("secret/hf_0123456789abcdef", "looks like a token"),
+    ] {
+        given([]).when("root", put_acl(acl_policy("app", &[(pattern, "read")]))).then_fails_with(why);
+    }
+}
+
+#[test]
+fn the_bytes_of_vault_policies_never_change() {
+    use ParameterValue::{Flag, List, Other, Text};
+    let constraints = Constraints {
+        allowed: [("a".into(), vec![Text("b*".into()), Flag(true), List(vec![Other])])].into(),
+        denied: [("c".into(), Vec::new())].into(),
+        required: ["d".into()].into(),
+        wrapping_min_ms: 1,
+        wrapping_max_ms: 2,
+    };
+    let mut rules: Vec<AclRule> = AclCapability::ALL.iter().map(|(_, word)| acl_rule(word, word)).collect();
+    rules[0].constraints = constraints;
+    let stored = Arc::new(AclPolicy { name: policy("team/app"), namespace: Some(environment("team")), rules, text: "#".into() });
+    let all = [
+        ("Enforced", codec::encode(Kind::Event, &Event::Area(AreaEvent::Acl(AclEvent::Enforced(stored.clone()))))),
+        ("Row", codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::Acl(stored))))),
+    ];
+    let hex = |bytes: Vec<u8>| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    assert_golden("acl", &all.map(|(name, bytes)| (name.to_owned(), hex(bytes))));
+}

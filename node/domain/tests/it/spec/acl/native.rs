@@ -1,0 +1,85 @@
+//! Vault policies through gRPC and REST, and beside native rules.
+
+use super::*;
+use node_domain::command::TokenWish;
+use node_domain::policy::{Asking, Capability};
+
+#[test]
+fn grpc_and_rest_never_allow_more_than_the_vault_api() {
+    let patterns = ["*", "secret/*", "secret/data/app/*", "secret/data/+/db", "secret/data/app/db", "+/data/app*"];
+    let words = ["deny", "", "read", "create update", "delete"];
+    let world = given([written("one", &[]), holds_token("ana", &["one"], 0)]).uncompared();
+    let lines: Vec<_> = patterns.into_iter().flat_map(|pattern| words.map(|words| (pattern, words))).collect();
+    let mut allowed = 0;
+    for (one, two) in lines.iter().enumerate().flat_map(|(at, one)| lines[at..].iter().map(move |two| (one, two))) {
+        let world = world.clone().when_unchecked("root", put_acl(acl_policy("one", &[*one, *two])));
+        let token = world.state.token(&world.credential("ana")).unwrap();
+        let asking = Asking { token, address: None, now: world.now, vault: None };
+        for (word, name) in ["read", "create", "update", "delete"].into_iter().flat_map(|word| [(word, "app/db"), (word, "x/db")])
+        {
+            let verdict = world.state.judge(&asking, Capability::parse(word).unwrap(), Some(&environment("production")), name);
+            let mounts = ["secret", "production", "production/secret"];
+            let by_path = mounts.map(|mount| allows(&world, "ana", &request_for(word, &format!("{mount}/data/{name}"))));
+            // A deny at one mount of an environment also applies at its other mounts.
+            let is_right = if [one.1, two.1].contains(&"deny") { bool::le } else { bool::eq };
+            assert!(is_right(&verdict.is_allowed(), &by_path.contains(&true)), "{word} {name}: {one:?} {two:?}");
+            allowed += usize::from(verdict.is_allowed());
+        }
+    }
+    assert!(allowed > 500, "{allowed}");
+}
+
+#[test]
+fn a_vault_policy_gives_no_system_capability_outside_the_vault_api() {
+    let world = given([written("all", &[("*", "create read update delete list sudo")]), holds_token("ana", &["all"], 0)]);
+    for command in [put_policy("new", Vec::new()), list_policies(), list_tokens(), create_environment("new"), query_audit("")] {
+        assert!(!may(&world, "ana", command));
+    }
+    assert!(may(&world, "ana", put("db")) && !may(&world, "ana", put_in("vault", "approles/ci")));
+}
+
+#[test]
+fn a_rule_with_constraints_allows_nothing_outside_the_vault_api() {
+    let constraints = Constraints { wrapping_max_ms: 1000, ..Constraints::default() };
+    let rules = vec![AclRule { constraints, ..acl_rule("secret/data/*", "read") }];
+    let world = given([done(put_acl(AclPolicy { rules, ..acl_policy("app", &[]) })), holds_token("ana", &["app"], 0)]);
+    assert!(!may(&world, "ana", read("db")));
+}
+
+#[test]
+fn the_summary_of_a_vault_policy_decides_nothing() {
+    let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: vec![rule("read", "*")] };
+    assert!(!may(&given([done(at_level(put)), holds_token("ana", &["app"], 0)]), "ana", read("db")));
+}
+
+#[test]
+fn deleting_a_secret_does_not_allow_undeleting_it() {
+    let world = given([added("db", 1), written("app", &[("secret/data/*", "delete")]), holds_token("ana", &["app"], 0)]);
+    assert!(may(&world, "ana", delete("db")) && !may(&world, "ana", undelete("db")));
+}
+
+#[test]
+fn a_deny_of_either_kind_overrides_a_policy_of_the_other() {
+    let world = given([
+        written("vault", &[("secret/data/app/*", "read"), ("secret/data/native/hidden", "deny")]),
+        done(put_policy("native", vec![rule("read", "native/*"), Rule { deny: true, ..rule("read", "app/hidden") }])),
+        holds_token("ana", &["vault", "native"], 0),
+    ]);
+    for name in ["app/db", "app/hidden", "native/db", "native/hidden"] {
+        let by_path = at_v1(request_for("read", &format!("secret/data/{name}")), read(name));
+        assert_eq!([read(name), by_path].map(|command| may(&world, "ana", command)), [name.ends_with("db"); 2], "{name}");
+    }
+}
+
+#[test]
+fn an_environment_binding_still_applies() {
+    let mut world = given([written("all", &[("*", "read")])]);
+    let hash = world.draw_hash();
+    let wish = TokenWish::plain(hash, principal("ana"), vec![policy("all")], 0);
+    world.establish(Command::CreateToken(Box::new(TokenWish { environments: vec![environment("staging")], ..wish })));
+    world.hold("ana", hash);
+    for (place, is_allowed) in [("staging", true), ("production", false)] {
+        let by_path = at_v1(request_for("read", &format!("{place}/data/db")), read_in(place, "db"));
+        assert_eq!([read_in(place, "db"), by_path].map(|command| may(&world, "ana", command)), [is_allowed; 2], "{place}");
+    }
+}

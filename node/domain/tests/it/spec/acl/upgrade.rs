@@ -1,0 +1,88 @@
+//! Policies that an earlier release translated into native rules.
+
+use super::*;
+use node_domain::secret::AboutChange;
+
+/// A policy as an earlier release left it: its rules, and then its text.
+fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
+    let in_production = |(pattern, words): &(&str, &str)| match *words {
+        "deny" => Rule { environment: Some(environment("production")), deny: true, ..rule("read create update delete", pattern) },
+        words => Rule { environment: Some(environment("production")), ..rule(words, pattern) },
+    };
+    let rules = rules.iter().map(in_production).collect();
+    Box::new(move |world| {
+        world.establish(Command::PutPolicy { name: policy(name), rules });
+        let about = AboutChange { custom: Some([("version".to_owned(), "1".to_owned())].into()), ..AboutChange::default() };
+        let (environment, path, sealed) = (environment("vault"), path(&format!("policies/{name}")), world.seal("text"));
+        world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
+    })
+}
+
+fn earlier<const N: usize>(facts: [Fact; N]) -> World {
+    facts.into_iter().fold(given([done(create_environment("vault")), members::all_understand(ACL_LEVEL)]), World::and)
+}
+
+fn confirm(policy: AclPolicy, version: u64) -> Request {
+    at_level(AclCommand::Confirm { policy: Arc::new(policy), version })
+}
+
+fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
+    let (differences, is_complete) = world.state.upgrade_differences(upgraded);
+    assert!(is_complete);
+    let lines = differences.into_iter().map(|one| {
+        let policies: Vec<_> = one.policies.iter().map(ToString::to_string).collect();
+        let (change, words) = (if one.is_gain { "gains" } else { "loses" }, Vec::from_iter(one.capabilities).join(","));
+        format!("{} {change} {words} {}", policies.join("+"), one.path)
+    });
+    lines.collect()
+}
+
+#[test]
+fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
+    let text = || acl_policy("app", &[("secret/data/app/*", "read"), ("sys/policies/acl/*", "list")]);
+    let world = earlier([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
+    let list = || at_v1(request_for("list", "sys/policies/acl/"), list_policies());
+    assert!(may(&world, "ana", read("app/db")) && !may(&world, "ana", list()));
+    assert_eq!(world.state.stored_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
+    assert_eq!(differences(&world, &[text()]), ["app gains list sys/policies/acl/*"]);
+    assert!(!may(&world, "ana", confirm(text(), 1)));
+    for change in [confirm(text(), 1), put_acl(text())] {
+        let world = world.clone().when("root", change).then_is_done();
+        assert!(may(&world, "ana", read("app/db")) && may(&world, "ana", list()));
+        assert_eq!(world.state.stored_policies().count(), 0);
+    }
+}
+
+#[test]
+fn a_policy_that_was_changed_natively_is_not_upgraded() {
+    let world = earlier([translated("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
+    assert_eq!(world.state.stored_policies().count(), 0);
+    world.when("root", confirm(acl_policy("app", &[("*", "read")]), 1)).then_fails_with("v2");
+}
+
+#[test]
+fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
+    for (pattern, words, expected) in [
+        ("prod/*", "read", "narrow+wide loses update secret/data/app/prod/*"),
+        ("prod/*", "", "narrow+wide loses read,update secret/data/app/prod/*"),
+    ] {
+        let (native, whole) = (format!("app/{pattern}"), format!("secret/data/app/{pattern}"));
+        let rules = [(native.as_str(), words)];
+        let narrow = translated("narrow", if words.is_empty() { &[] } else { &rules });
+        let world = earlier([translated("wide", &[("app/*", "read update")]), narrow]);
+        let texts = [acl_policy("wide", &[("secret/data/app/*", "read update")]), acl_policy("narrow", &[(&whole, words)])];
+        assert!(differences(&world, &texts).is_empty(), "nobody holds both");
+        assert_eq!(differences(&world.and(holds_token("ana", &["wide", "narrow"], 0)), &texts), [expected]);
+    }
+}
+
+#[test]
+fn the_check_finds_a_gain_where_two_patterns_overlap() {
+    let world = earlier([
+        translated("app", &[("app/*", "read")]),
+        translated("guard", &[("+/db", "deny")]),
+        holds_token("ana", &["app", "guard"], 0),
+    ]);
+    let texts = [acl_policy("app", &[("secret/data/app/*", "read")]), acl_policy("guard", &[("secret/data/+/db", "deny")])];
+    assert_eq!(differences(&world, &texts), ["app+guard gains read secret/data/app/db"]);
+}
