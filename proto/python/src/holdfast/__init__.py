@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     )
     from ._identity_models import Entity, EntityAlias, Group, GroupAlias
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
+    from ._policy_models import PolicyDifference, PolicyUpgrade
     from ._posture_models import (
         AccessReview,
         ExpiryStatus,
@@ -81,6 +82,7 @@ else:
         "_break_glass_models",
         "_identity_models",
         "_pipeline_models",
+        "_policy_models",
         "_posture_models",
         "_protection_models",
         "_store_models",
@@ -146,7 +148,9 @@ __all__ = [
     "PipelineRun",
     "PlannedCopy",
     "PlannedMaintenance",
+    "PolicyDifference",
     "PolicyProposal",
+    "PolicyUpgrade",
     "PostureReport",
     "Restored",
     "RotationFailedError",

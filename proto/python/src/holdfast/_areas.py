@@ -13,6 +13,7 @@ from ._api.break_glass import AsyncBreakGlass
 from ._api.identity import AsyncEntities, AsyncGroups
 from ._api.pdca import AsyncPdca
 from ._api.pipelines import AsyncPipelines
+from ._api.policies import AsyncPolicies
 from ._api.posture import AsyncPosture
 from ._api.protection import AsyncProtection
 from ._api.rotation import AsyncRotation
@@ -75,6 +76,13 @@ class Groups(Wrapper[AsyncGroups]):
     get = blocking(AsyncGroups.get)
     list = blocking(AsyncGroups.list)
     delete = blocking(AsyncGroups.delete)
+
+
+class Policies(Wrapper[AsyncPolicies]):
+    """`Client.policies`."""
+
+    check_upgrade = blocking(AsyncPolicies.check_upgrade)
+    confirm_upgrade = blocking(AsyncPolicies.confirm_upgrade)
 
 
 class Stores(Wrapper[AsyncStores]):

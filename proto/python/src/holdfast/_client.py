@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from ._api.identity import AsyncEntities, AsyncGroups
     from ._api.pdca import AsyncPdca
     from ._api.pipelines import AsyncPipelines
+    from ._api.policies import AsyncPolicies
     from ._api.posture import AsyncPosture
     from ._api.protection import AsyncProtection
     from ._api.rotation import AsyncRotation
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
         Groups,
         Pdca,
         Pipelines,
+        Policies,
         Posture,
         Protection,
         Rotation,
@@ -219,6 +221,13 @@ class Client(_BaseClient):
         return Groups(AsyncGroups(self._api.transport))
 
     @property
+    def policies(self) -> "Policies":
+        from ._api.policies import AsyncPolicies
+        from ._areas import Policies
+
+        return Policies(AsyncPolicies(self._api.transport))
+
+    @property
     def stores(self) -> "Stores":
         from ._api.stores import AsyncStores
         from ._areas import Stores
@@ -341,6 +350,12 @@ class AsyncClient(_BaseClient):
         from ._api.identity import AsyncGroups
 
         return AsyncGroups(self._api.transport)
+
+    @property
+    def policies(self) -> "AsyncPolicies":
+        from ._api.policies import AsyncPolicies
+
+        return AsyncPolicies(self._api.transport)
 
     @property
     def stores(self) -> "AsyncStores":

@@ -1,0 +1,12 @@
+import pytest
+
+from holdfast import NotFoundError, PolicyUpgrade
+
+
+def test_a_new_cluster_has_no_policy_to_upgrade(root):
+    name = root.environment
+    root.request("PUT", f"/policies/{name}", json={"rules": [{"environment": name, "path": "*", "capabilities": ["read"]}]})
+    assert root.policies.check_upgrade() == PolicyUpgrade([], [], [], [], truncated=False)
+    assert root.policies.confirm_upgrade([name]) == []
+    with pytest.raises(NotFoundError):
+        root.policies.confirm_upgrade([f"{name}-unknown"])
