@@ -66,8 +66,10 @@ step "4 of 4: who did that? The journal knows, and every node has the same"
 printf '\nDone: %s entries imported, read back from every node, and every journal verifies. It took %s.\n' "$entries" "$(took)"
 cat << END
 
-To go on, with a cluster that stays:
+To see the web UI, start a cluster with example data, and open the link that it prints:
 
   export PATH=$(cd "$bin" && pwd):\$PATH
-  holdfastd dev --data ./dev
+  holdfastd dev --data ./dev --sample
+
+ops/docs/use/tour.md shows the rest in ten minutes: Python, rotation, scanning, break-glass and audit reports.
 END

@@ -16,7 +16,7 @@ cd "$(dirname "$0")/.."
 exclusive=(build rust timing)
 # Then two lanes run side by side. The second has a lower priority, so it holds the phases without deadlines.
 first_lane=(doctests aws rotation chaos sdk delivery web sync)
-second_lane=(verify scripts packages alerts scan released newcomer compat)
+second_lane=(verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
 # The first three do not fit the time budget. The others need micromamba, and download several hundred MB.
 optional=(stress stores policies terraform pipelines mysql kubernetes)
@@ -68,6 +68,7 @@ phase_aws() { start_moto "$target"; nextest "$with_moto" --test-threads 2; }
 phase_doctests() { cargo test --workspace --doc --quiet; }
 phase_released() { ops/released/check.sh; }
 phase_newcomer() { ops/newcomer.sh; }
+phase_tour() { ops/drills/tour.sh; }
 phase_compat() { ops/compat.sh 1 500; }
 phase_rotation() { ops/drill-rotation.sh short | tee "$target/rotation.log"; not_checked_in "$target/rotation.log"; }
 phase_chaos() { ops/chaos-smoke.sh 10s; }
