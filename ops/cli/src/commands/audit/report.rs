@@ -161,3 +161,23 @@ async fn seal(session: &Session, client: &Client, digest: &str) -> Result<String
     let mut answer = checkpoint::once_signed(session, || proofs.prove(request.clone())).await.doing(doing)?;
     Ok(answer.proofs.pop().unwrap_or_default().text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The known operations come from a golden file, so a new one is known only once that file is blessed.
+    #[test]
+    fn the_built_in_controls_of_every_framework_name_only_known_operations() {
+        let templates = Templates::load(None).unwrap();
+        for framework in Framework::value_variants() {
+            assert!(!Catalog::parse(&templates.controls, framework.word()).unwrap().questions.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_control_with_an_unknown_operation_is_refused() {
+        let controls = Templates::load(None).unwrap().controls.replace("\"group.sync\"", "\"group.snyc\"");
+        assert!(Catalog::parse(&controls, "soc2").is_err());
+    }
+}
