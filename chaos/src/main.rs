@@ -7,6 +7,7 @@
 //! # This crate never
 //! ends a process that it did not start, sets the machine's clock, or changes a network that is not its own.
 
+mod areas;
 mod ending;
 mod floors;
 mod judgement;

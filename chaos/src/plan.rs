@@ -61,6 +61,9 @@ pub(crate) struct WorkloadPlan {
     pub(crate) timeout: Span,
     /// The largest value, in bytes.
     pub(crate) value_bytes_max: usize,
+    /// Also use break-glass, pipelines, a sync to a store and checkpoints.
+    #[serde(default)]
+    pub(crate) areas: bool,
 }
 
 /// One kind of fault of a plan.

@@ -27,6 +27,7 @@ pub(crate) struct Recorder {
 #[derive(Debug, Default)]
 struct Shared {
     power_is_failing: AtomicBool,
+    power_cuts: AtomicU64,
     answered: AtomicU64,
     /// Answers that count as unknown, because the power was failing.
     doubted: AtomicU64,
@@ -117,7 +118,14 @@ impl Recorder {
     /// unknown.
     pub(crate) fn power_fails(&self) -> PowerFails {
         self.shared.power_is_failing.store(true, Ordering::SeqCst);
+        self.shared.power_cuts.fetch_add(1, Ordering::SeqCst);
         PowerFails(self.shared.clone())
+    }
+
+    /// Changes with each power cut of all nodes, and is `None` during one.
+    pub(crate) fn power_epoch(&self) -> Option<u64> {
+        let cuts = self.shared.power_cuts.load(Ordering::SeqCst);
+        (!self.shared.power_is_failing.load(Ordering::SeqCst)).then_some(cuts)
     }
 }
 
@@ -140,10 +148,12 @@ mod tests {
         let (recorder, kept) = start(&directory.path().join("history.jsonl")).unwrap();
         let broken_off = || -> Result<(), Trouble> {
             let _dark = recorder.power_fails();
+            assert_eq!(recorder.power_epoch(), None);
             recorder.record(found());
             Err(Trouble::unusable("a disk", "it does not unmount"))
         };
         broken_off().unwrap_err();
+        assert_eq!(recorder.power_epoch(), Some(1));
         recorder.record(found());
         assert_eq!((recorder.answered(), recorder.doubted()), (1, 1));
         drop(recorder);

@@ -10,6 +10,7 @@ use chaos_rig::evidence;
 use proto_client::Client;
 
 use crate::{
+    areas::Areas,
     ending::{self, Journal},
     judgement::{self, Seen},
     kind::Skipped,
@@ -171,6 +172,7 @@ async fn play(
         Some(_) => client.audit().head(Default::default()).await.map_err(Trouble::call("ask for the journal's head"))?.seq,
         None => 1,
     };
+    let areas = start_areas(order, stage.as_deref(), &client, &recorder).await?;
     let window = match &stage {
         Some(stage) => Some(Window::open(stage.cpu().await)),
         None => None,
@@ -196,7 +198,10 @@ async fn play(
         (Some(stage), Some(window)) => Some(window.close(stage.cpu().await)),
         _ => None,
     };
-    let trials = scene.trials();
+    let mut trials = scene.trials();
+    if let Some(areas) = areas {
+        trials.extend(areas.finish().await);
+    }
     drop(scene);
     say("reading everything back");
     let end = match healed {
@@ -219,6 +224,22 @@ async fn play(
         alive_after_ms: alive.ok().map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
         end: end.map_err(|trouble| trouble.to_string()),
     })
+}
+
+async fn start_areas(
+    order: &Order,
+    stage: Option<&Stage>,
+    client: &Client,
+    recorder: &Recorder,
+) -> Result<Option<Areas>, Trouble> {
+    match (order.plan.workload.areas, stage) {
+        (false, _) => Ok(None),
+        (true, Some(stage)) => Areas::start(stage, client, &order.environment, recorder).await.map(Some),
+        (true, None) => {
+            say("skipping the workloads of `areas`: they would leave users, a pipeline and a store in a running cluster");
+            Ok(None)
+        }
+    }
 }
 
 /// What faults have at hand.

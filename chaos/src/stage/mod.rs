@@ -123,6 +123,11 @@ impl Stage {
         format!("10.213.{}.{host}", self.subnet)
     }
 
+    /// The address of this machine at which the nodes reach it.
+    pub(crate) fn host(&self) -> String {
+        if self.wire.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
+    }
+
     async fn place(&self, id: u64) -> Result<Place, Trouble> {
         let port = Port::try_from(id).ok().filter(|port| *port < HOST_ADDRESS);
         let port = port.ok_or_else(|| Trouble::unusable("a node", "this network is full"))?;

@@ -1,0 +1,156 @@
+//! Break-glass: request, two approvals, activation, a read, the end and the review.
+
+use proto_client::{Client, v1};
+use tonic::Code;
+use uuid::Uuid;
+
+use super::{
+    Area, Failure,
+    calls::{Cluster, call, refused},
+    require,
+};
+use crate::trouble::Trouble;
+
+/// The name of the profile and of its policy.
+const NAME: &str = "chaos-emergency";
+/// Every user needs a policy. This one does not cover the secret.
+const USER_POLICY: &str = "chaos-user";
+const SECRET: &str = "chaos-areas/emergency";
+const REQUESTER: &str = "chaos-requester";
+const APPROVERS: [&str; 2] = ["chaos-approver-1", "chaos-approver-2"];
+/// Longer than a run, including the leaps of skewed clocks.
+const LOGIN_TTL_MS: u64 = 7 * 24 * 3_600_000;
+
+pub(super) struct BreakGlass {
+    cluster: Cluster,
+    requester: Client,
+    approvers: [Client; 2],
+}
+
+/// A grant that has read one version and was ended.
+pub(super) struct Grant {
+    id: u64,
+    client: Client,
+    version_read: u64,
+}
+
+impl BreakGlass {
+    pub(super) async fn set_up(cluster: Cluster) -> Result<BreakGlass, Trouble> {
+        put_policy(&cluster, NAME, SECRET).await?;
+        put_policy(&cluster, USER_POLICY, "chaos-areas/nothing").await?;
+        let requester = log_in(&cluster, REQUESTER).await?;
+        let approvers = [log_in(&cluster, APPROVERS[0]).await?, log_in(&cluster, APPROVERS[1]).await?];
+        let profile = v1::PutBreakGlassProfileRequest {
+            name: NAME.to_owned(),
+            requesters: vec![REQUESTER.to_owned()],
+            policies: vec![NAME.to_owned()],
+            approvers: APPROVERS.map(|name| v1::BreakGlassApprover { name: name.to_owned(), ssh_keys: Vec::new() }).into(),
+            ..Default::default()
+        };
+        call!(cluster.root, break_glass.put_profile, profile).map_err(Trouble::call("write a break-glass profile"))?;
+        Ok(BreakGlass { cluster, requester, approvers })
+    }
+
+    /// Closes what an incomplete round has left open, because that would block the next request.
+    async fn close_leftovers(&self) -> Result<(), Trouble> {
+        let open = v1::ListBreakGlassRequest { open_only: true, ..Default::default() };
+        for request in call!(self.requester, break_glass.list, open).map_err(Trouble::call("list requests"))?.requests {
+            let close = v1::CloseBreakGlassRequest { id: request.id, reason: String::new() };
+            let closed = match request.state.as_str() {
+                "pending" | "approved" => call!(self.requester, break_glass.withdraw, close),
+                "active" => call!(self.requester, break_glass.end, close),
+                "ended" => call!(self.approvers[0], break_glass.review, review(request.id)),
+                _ => continue,
+            };
+            closed.map_err(Trouble::call("close an earlier request"))?;
+        }
+        Ok(())
+    }
+}
+
+impl Area for BreakGlass {
+    type Round = Grant;
+    const INVARIANT: &'static str = "a break-glass grant needs two approvals, stays ended, and its report lists what it read";
+
+    async fn round(&self) -> Result<Grant, Failure> {
+        self.close_leftovers().await?;
+        self.cluster.put(SECRET, ("password", Uuid::new_v4().to_string()), None).await?;
+        let request = v1::CreateBreakGlassRequest { profile: NAME.into(), reason: "chaos run".into(), ..Default::default() };
+        let id = call!(self.requester, break_glass.request, request).map_err(Trouble::call("request access"))?.id;
+        let (approval, activation) =
+            (v1::ApproveBreakGlassRequest { id, ..Default::default() }, v1::ActivateBreakGlassRequest { id });
+        call!(self.approvers[0], break_glass.approve, approval.clone()).map_err(Trouble::call("approve"))?;
+        let early = call!(self.requester, break_glass.activate, activation);
+        refused(early, Code::FailedPrecondition, format!("request {id} was activated with one approval"))?;
+        call!(self.approvers[1], break_glass.approve, approval).map_err(Trouble::call("approve"))?;
+        let token = call!(self.requester, break_glass.activate, activation).map_err(Trouble::call("activate"))?.token;
+        let client = self.cluster.with_token(&token)?;
+        let version_read = self.cluster.read(&client, SECRET).await.map_err(Trouble::call("read under a grant"))?;
+        let close = v1::CloseBreakGlassRequest { id, reason: String::new() };
+        call!(self.requester, break_glass.end, close).map_err(Trouble::call("end a grant"))?;
+        let grant = Grant { id, client, version_read };
+        self.recheck(&grant).await?;
+        Ok(grant)
+    }
+
+    async fn recheck(&self, grant: &Grant) -> Result<(), Failure> {
+        self.cluster.is_revoked(&grant.client, SECRET, &format!("grant {}", grant.id)).await?;
+        let report = call!(self.cluster.root, break_glass.report, v1::GetBreakGlassRequest { id: grant.id });
+        check_report(&report.map_err(Trouble::call("get the report of a grant"))?, grant.version_read)
+    }
+}
+
+async fn put_policy(cluster: &Cluster, name: &str, readable: &str) -> Result<(), Trouble> {
+    let rule = v1::Rule {
+        environment: cluster.environment.clone(),
+        path: readable.to_owned(),
+        capabilities: vec!["read".to_owned()],
+        ..Default::default()
+    };
+    let policy = Some(v1::Policy { name: name.to_owned(), rules: vec![rule], ..Default::default() });
+    call!(cluster.root, policies.put, v1::PutPolicyRequest { policy }).map(drop).map_err(Trouble::call("write a policy"))
+}
+
+async fn log_in(cluster: &Cluster, name: &str) -> Result<Client, Trouble> {
+    let password = Uuid::new_v4().to_string();
+    let grants = Some(v1::Grants { policies: vec![USER_POLICY.to_owned()], ttl_ms: LOGIN_TTL_MS, ..Default::default() });
+    let user = v1::CreateUserRequest { name: name.to_owned(), password: password.clone(), grants, requires_totp: false };
+    call!(cluster.root, users.create, user).map_err(Trouble::call("create a user"))?;
+    let login = v1::LoginPasswordRequest { user: name.to_owned(), password, code: String::new() };
+    cluster.with_token(&call!(cluster.root, login.password, login).map_err(Trouble::call("log in"))?.token)
+}
+
+fn review(id: u64) -> v1::ReviewBreakGlassRequest {
+    v1::ReviewBreakGlassRequest { id, notes: "part of a chaos run".to_owned() }
+}
+
+fn check_report(report: &v1::BreakGlassReport, version_read: u64) -> Result<(), Failure> {
+    let v1::BreakGlassRequest { id, state, approvals, .. } = report.request.clone().unwrap_or_default();
+    require(matches!(state.as_str(), "ended" | "reviewed"), || format!("grant {id} was ended, and is {state}"))?;
+    require(approvals.len() == APPROVERS.len(), || format!("grant {id} has {} approvals", approvals.len()))?;
+    let is_listed = report.exposures.iter().any(|exposure| exposure.path == SECRET && exposure.version == version_read);
+    require(is_listed, || format!("grant {id} read v{version_read}, which its report does not list"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::areas::tests::violation;
+
+    fn report(state: &str, approvals: usize) -> v1::BreakGlassReport {
+        let approvals = vec![v1::BreakGlassApproval::default(); approvals];
+        v1::BreakGlassReport {
+            request: Some(v1::BreakGlassRequest { id: 7, state: state.to_owned(), approvals, ..Default::default() }),
+            exposures: vec![v1::BreakGlassExposure { path: SECRET.to_owned(), version: 3, ..Default::default() }],
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn a_grant_that_is_active_again_lacks_an_approval_or_hides_a_read_is_a_violation() {
+        assert!(check_report(&report("ended", 2), 3).is_ok());
+        assert_eq!(violation(check_report(&report("active", 2), 3)), "grant 7 was ended, and is active");
+        assert_eq!(violation(check_report(&report("ended", 1), 3)), "grant 7 has 1 approvals");
+        assert_eq!(violation(check_report(&report("ended", 2), 4)), "grant 7 read v4, which its report does not list");
+    }
+}

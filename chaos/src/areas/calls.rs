@@ -1,0 +1,110 @@
+//! Calls that are repeated under one request id until their outcome is known.
+
+use std::time::{Duration, Instant};
+
+use proto_client::{Client, ClientError, Token, v1};
+use tonic::Code;
+use uuid::Uuid;
+
+use super::Failure;
+use crate::trouble::Trouble;
+
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// `call!(client, secrets.get, request)` awaits that method through [`until_known`].
+macro_rules! call {
+    ($client:expr, $service:ident . $method:ident, $request:expr) => {
+        $crate::areas::calls::until_known(&$client, $request, |client, request| async move {
+            client.$service().$method(request).await
+        })
+        .await
+    };
+}
+pub(super) use call;
+
+pub(super) async fn until_known<R: Clone, T, F: Future<Output = Result<T, ClientError>>>(
+    client: &Client,
+    request: R,
+    send: impl Fn(Client, R) -> F,
+) -> Result<T, ClientError> {
+    let client = client.with_timeout(ATTEMPT_TIMEOUT).with_request_id(Uuid::new_v4());
+    let deadline = Instant::now() + CALL_TIMEOUT;
+    loop {
+        match send(client.clone(), request.clone()).await {
+            Err(error) if is_transient(&error) && Instant::now() < deadline => tokio::time::sleep(RETRY_PAUSE).await,
+            outcome => return outcome,
+        }
+    }
+}
+
+fn is_transient(error: &ClientError) -> bool {
+    error.outcome_unknown || matches!(error.code, Code::Unavailable | Code::ResourceExhausted)
+}
+
+/// Passes if the call was refused with `code`. Another error shows nothing, and success is the `violation`.
+pub(super) fn refused<T>(outcome: Result<T, ClientError>, code: Code, violation: String) -> Result<(), Failure> {
+    match outcome {
+        Ok(_) => Err(Failure::Violated(violation)),
+        Err(error) if error.code == code => Ok(()),
+        Err(error) => Err(Trouble::call("send a call that must be refused")(error).into()),
+    }
+}
+
+/// The cluster under test, as root.
+#[derive(Clone)]
+pub(super) struct Cluster {
+    pub(super) root: Client,
+    pub(super) environment: String,
+}
+
+impl Cluster {
+    pub(super) fn with_token(&self, token: &str) -> Result<Client, Trouble> {
+        let token = Token::parse(token).map_err(Trouble::cluster("read a token"))?;
+        self.root.with_token(&token).map_err(Trouble::cluster("use a token"))
+    }
+
+    /// Writes a secret with one field, and returns its version.
+    pub(super) async fn put(&self, path: &str, field: (&str, String), expect: Option<v1::Expectation>) -> Result<u64, Trouble> {
+        let fields = v1::Fields { json: [(field.0.to_owned(), serde_json::Value::from(field.1).to_string())].into() };
+        let request = v1::PutRequest {
+            environment: self.environment.clone(),
+            path: path.to_owned(),
+            value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields)) }),
+            expect,
+            metadata: None,
+        };
+        Ok(call!(self.root, secrets.put, request).map_err(Trouble::call("write a secret"))?.version)
+    }
+
+    /// Reads a secret as `client`, and returns its newest version.
+    pub(super) async fn read(&self, client: &Client, path: &str) -> Result<u64, ClientError> {
+        let request = v1::GetRequest { environment: self.environment.clone(), path: path.to_owned(), version: 0 };
+        Ok(call!(client, secrets.get, request)?.version.map_or(0, |version| version.version))
+    }
+
+    /// Checks that a token whose access has ended reads nothing.
+    pub(super) async fn is_revoked(&self, client: &Client, path: &str, owner: &str) -> Result<(), Failure> {
+        refused(self.read(client, path).await, Code::Unauthenticated, format!("the token of {owner} read a secret after its end"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::areas::tests::violation;
+
+    fn refusal(code: Code) -> Result<(), ClientError> {
+        let (message, endpoint) = (String::new(), String::new());
+        Err(ClientError { code, message, hint: None, request_id: Uuid::nil(), endpoint, attempts: 1, outcome_unknown: false })
+    }
+
+    #[test]
+    fn only_the_expected_refusal_passes_and_success_is_a_violation() {
+        let check = |outcome| refused(outcome, Code::Unauthenticated, "it was read".to_owned());
+        assert!(check(refusal(Code::Unauthenticated)).is_ok());
+        assert!(matches!(check(refusal(Code::Unavailable)), Err(Failure::Incomplete(_))));
+        assert_eq!(violation(check(Ok(()))), "it was read");
+    }
+}

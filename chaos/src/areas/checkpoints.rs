@@ -1,0 +1,78 @@
+//! Signed checkpoints of the audit log. `holdfast audit verify` checks the proofs offline.
+
+use std::path::PathBuf;
+
+use proto_client::v1;
+
+use super::{
+    Area, Failure,
+    calls::{Cluster, call},
+    require,
+};
+use crate::{
+    shell,
+    stage::{Stage, means::command_line},
+    trouble::Trouble,
+};
+
+pub(super) struct Checkpoints {
+    cluster: Cluster,
+    verifier: String,
+    proof_file: PathBuf,
+}
+
+impl Checkpoints {
+    pub(super) fn set_up(cluster: Cluster, stage: &Stage) -> Result<Checkpoints, Trouble> {
+        let verifier = command_line(&stage.binary);
+        if !verifier.exists() {
+            let why = "it verifies checkpoints; build it beside the server, or set `areas = false` in the plan";
+            return Err(Trouble::unusable(format!("program {}", verifier.display()), why));
+        }
+        Ok(Checkpoints { cluster, verifier: verifier.display().to_string(), proof_file: stage.aside("consistency.proof") })
+    }
+}
+
+impl Area for Checkpoints {
+    type Round = v1::Checkpoint;
+    const INVARIANT: &'static str = "a majority signs each checkpoint, and the audit log at the end extends it";
+
+    async fn round(&self) -> Result<v1::Checkpoint, Failure> {
+        let root = &self.cluster.root;
+        let head = call!(root, audit.head, v1::HeadRequest::default()).map_err(Trouble::call("get the newest record"))?.seq;
+        let checkpoint = call!(root, proofs.create_checkpoint, v1::CreateCheckpointRequest {});
+        let checkpoint = checkpoint.map_err(Trouble::call("sign a checkpoint"))?;
+        check_signed(&checkpoint, head)?;
+        Ok(checkpoint)
+    }
+
+    async fn recheck(&self, old: &v1::Checkpoint) -> Result<(), Failure> {
+        let request = v1::ProveConsistencyRequest { old_checkpoint: old.text.clone(), new_checkpoint: String::new() };
+        let proof = call!(self.cluster.root, proofs.prove_consistency, request);
+        let proof = proof.map_err(Trouble::call("prove that a checkpoint is extended"))?.text;
+        std::fs::write(&self.proof_file, proof).map_err(Trouble::io("write", &self.proof_file))?;
+        let arguments = ["audit".as_ref(), "verify".as_ref(), "--proof".as_ref(), self.proof_file.as_os_str()];
+        let verified = shell::run(&self.verifier, arguments).await;
+        verified.map(drop).map_err(|why| Failure::Violated(format!("the checkpoint at record {}: {why}", old.last_seq)))
+    }
+}
+
+/// `head` was the newest record before the checkpoint was requested.
+fn check_signed(v1::Checkpoint { last_seq, signers, voters, .. }: &v1::Checkpoint, head: u64) -> Result<(), Failure> {
+    require(*last_seq >= head, || format!("a checkpoint that was requested after record {head} ends at {last_seq}"))?;
+    let signed = signers.len();
+    require(signed * 2 > *voters as usize, || format!("{signed} of {voters} voters signed the checkpoint at record {last_seq}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::areas::tests::violation;
+
+    #[test]
+    fn a_checkpoint_that_is_stale_or_lacks_a_majority_is_a_violation() {
+        let signed = |signers: &[u64]| v1::Checkpoint { last_seq: 9, signers: signers.into(), voters: 4, ..Default::default() };
+        assert!(check_signed(&signed(&[1, 2, 3]), 9).is_ok());
+        assert_eq!(violation(check_signed(&signed(&[1, 2]), 9)), "2 of 4 voters signed the checkpoint at record 9");
+        assert!(violation(check_signed(&signed(&[1, 2, 3]), 10)).ends_with("after record 10 ends at 9"));
+    }
+}

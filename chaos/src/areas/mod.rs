@@ -1,0 +1,176 @@
+//! Workloads of the feature areas: break-glass, pipelines, the sync to a store, and checkpoints.
+//!
+//! Each [`Area`] repeats one round while faults strike. A round that the cluster cannot finish proves nothing and is dropped. After healing,
+//! one more round must finish, and what the finished rounds were told must still be true.
+
+mod break_glass;
+mod calls;
+mod checkpoints;
+mod pipelines;
+mod sync;
+
+use std::time::{Duration, Instant};
+
+use proto_client::Client;
+use tokio::{sync::watch, task::JoinSet};
+
+use crate::{nemesis::Trial, recorder::Recorder, stage::Stage, trouble::Trouble};
+use calls::Cluster;
+
+/// The wait between two rounds of an area.
+const PAUSE: Duration = Duration::from_millis(700);
+/// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.
+const RECOVERY: Duration = Duration::from_secs(120);
+/// The newest rounds that are checked again at the end. The cluster keeps 500 break-glass requests, dropped rounds included.
+const RECHECKED_MAX: usize = 200;
+
+/// Why a round or a check did not pass.
+#[derive(Debug)]
+enum Failure {
+    /// The cluster did not respond, or refused what it may refuse during a fault.
+    Incomplete(Trouble),
+    /// The cluster did what it must never do.
+    Violated(String),
+}
+
+impl From<Trouble> for Failure {
+    fn from(trouble: Trouble) -> Failure {
+        Failure::Incomplete(trouble)
+    }
+}
+
+fn require(holds: bool, violation: impl FnOnce() -> String) -> Result<(), Failure> {
+    if holds { Ok(()) } else { Err(Failure::Violated(violation())) }
+}
+
+/// The workload and the invariant of one feature area.
+trait Area: Send + Sync + 'static {
+    /// What a finished round was told.
+    type Round: Send + Sync;
+    /// The invariant, as the report words it.
+    const INVARIANT: &'static str;
+
+    /// Uses the feature once, from start to end.
+    fn round(&self) -> impl Future<Output = Result<Self::Round, Failure>> + Send;
+
+    /// Checks in the healed cluster that what a round was told is still true.
+    fn recheck(&self, round: &Self::Round) -> impl Future<Output = Result<(), Failure>> + Send;
+}
+
+/// The running workloads.
+pub(crate) struct Areas {
+    healed: watch::Sender<bool>,
+    tasks: JoinSet<Vec<Trial>>,
+}
+
+impl Areas {
+    /// Creates the users, the pipeline and the store, and starts the rounds. No fault may strike before it returns.
+    pub(crate) async fn start(stage: &Stage, client: &Client, environment: &str, recorder: &Recorder) -> Result<Areas, Trouble> {
+        let cluster = Cluster { root: client.clone(), environment: environment.to_owned() };
+        let (break_glass, pipelines, sync) = tokio::try_join!(
+            break_glass::BreakGlass::set_up(cluster.clone()),
+            pipelines::Pipelines::set_up(cluster.clone()),
+            sync::StoreSync::set_up(cluster.clone(), stage),
+        )?;
+        let (healed, is_healed) = watch::channel(false);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(exercise(break_glass, recorder.clone(), is_healed.clone()));
+        tasks.spawn(exercise(pipelines, recorder.clone(), is_healed.clone()));
+        tasks.spawn(exercise(sync, recorder.clone(), is_healed.clone()));
+        tasks.spawn(exercise(checkpoints::Checkpoints::set_up(cluster, stage)?, recorder.clone(), is_healed));
+        Ok(Areas { healed, tasks })
+    }
+
+    /// Ends the rounds once the cluster is healed, and returns one trial for each round that finished or violated its invariant.
+    pub(crate) async fn finish(self) -> Vec<Trial> {
+        self.healed.send_replace(true);
+        self.tasks.join_all().await.into_iter().flatten().collect()
+    }
+}
+
+async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Receiver<bool>) -> Vec<Trial> {
+    let (mut rounds, mut flaws) = (Vec::new(), Vec::new());
+    while !*is_healed.borrow() {
+        let before = recorder.power_epoch();
+        let outcome = area.round().await;
+        // Responses given while all disks fail may be untrue: see `Recorder::power_fails`.
+        if before.is_some() && before == recorder.power_epoch() {
+            match outcome {
+                Ok(round) => rounds.push(round),
+                Err(Failure::Violated(flaw)) => flaws.push(Some(flaw)),
+                Err(Failure::Incomplete(_)) => {}
+            }
+        }
+        let _ = tokio::time::timeout(PAUSE, is_healed.changed()).await;
+    }
+    flaws.extend(conclude(&area, rounds, Instant::now() + RECOVERY).await);
+    flaws.into_iter().map(|flaw| Trial { promise: A::INVARIANT, flaw }).collect()
+}
+
+/// Runs the last round, and returns what is wrong with each round.
+async fn conclude<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instant) -> Vec<Option<String>> {
+    match eventually(deadline, || area.round()).await {
+        Ok(round) => rounds.push(round),
+        Err(flaw) => return vec![Some(flaw)],
+    }
+    let unchecked = rounds.len().saturating_sub(RECHECKED_MAX);
+    let mut flaws = vec![None; unchecked];
+    for round in &rounds[unchecked..] {
+        flaws.push(eventually(deadline, || area.recheck(round)).await.err());
+    }
+    flaws
+}
+
+/// Repeats what is incomplete until the deadline. A violation is final.
+async fn eventually<T, F: Future<Output = Result<T, Failure>>>(deadline: Instant, attempt: impl Fn() -> F) -> Result<T, String> {
+    loop {
+        match attempt().await {
+            Ok(value) => return Ok(value),
+            Err(Failure::Violated(flaw)) => return Err(flaw),
+            Err(Failure::Incomplete(trouble)) if Instant::now() >= deadline => return Err(format!("after healing: {trouble}")),
+            Err(Failure::Incomplete(_)) => tokio::time::sleep(calls::RETRY_PAUSE).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    pub(super) fn violation(outcome: Result<(), Failure>) -> String {
+        match outcome {
+            Err(Failure::Violated(flaw)) => flaw,
+            other => panic!("no violation: {other:?}"),
+        }
+    }
+
+    /// A round is whether it is still true at the end.
+    struct Scripted {
+        works: bool,
+    }
+
+    impl Area for Scripted {
+        type Round = bool;
+        const INVARIANT: &'static str = "scripted";
+
+        async fn round(&self) -> Result<bool, Failure> {
+            if self.works { Ok(true) } else { Err(Trouble::unusable("the area", "it is down").into()) }
+        }
+
+        async fn recheck(&self, is_true: &bool) -> Result<(), Failure> {
+            require(*is_true, || "it was lost".to_owned())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_round_that_is_no_longer_true_at_the_end_is_a_violation() {
+        let flaws = conclude(&Scripted { works: true }, vec![true, false], Instant::now()).await;
+        assert_eq!(flaws, [None, Some("it was lost".to_owned()), None]);
+    }
+
+    #[tokio::test]
+    async fn an_area_that_does_not_work_after_healing_is_a_violation() {
+        let flaws = conclude(&Scripted { works: false }, vec![true], Instant::now()).await;
+        assert_eq!(flaws, [Some("after healing: the area: it is down".to_owned())]);
+    }
+}
