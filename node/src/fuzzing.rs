@@ -18,10 +18,17 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use storage::Disk;
 
+pub use node_doors::http::rest_fuzzing as rest;
 pub use node_doors::limits::scan as scan_message;
 pub use node_doors::vault::patterns_in_policy;
 pub use node_services::request::json_limits::JsonLimits;
 pub use node_services::rotation::fuzzing::rotated;
+pub use node_services::{
+    pki::certificate as pem_certificate, ssh::PublicKey as SshPublicKey, transit::Backup as TransitBackup,
+    vault_policy::duration::parse_ms as parse_duration_ms,
+};
+
+pub use node_doors::vault::{check_identity_template, is_ldap_filter};
 
 /// The rules of a policy as they are asked for, and as they are shown again.
 ///

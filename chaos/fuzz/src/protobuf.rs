@@ -3,7 +3,7 @@
 use prost::Message;
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 /// One call of a service.
@@ -55,6 +55,23 @@ impl Contract {
 /// The calls of clients, in the order of the descriptors.
 pub(crate) fn calls() -> impl Iterator<Item = &'static Call> {
     CONTRACT.calls.iter().filter(|call| call.path.starts_with("/holdfast.v1."))
+}
+
+/// Whether a message of this type can name a place outside the node, by the names of its fields.
+pub(crate) fn names_a_destination(name: &str) -> bool {
+    let is_destination = |field: &FieldDescriptorProto| {
+        let words = ["url", "address", "endpoint", "webhook"];
+        field.r#type() == Type::String && words.iter().any(|word| field.name().ends_with(word))
+    };
+    let (mut open, mut seen) = (vec![name], BTreeSet::new());
+    while let Some(name) = open.pop() {
+        let Some(message) = CONTRACT.messages.get(name).filter(|_| seen.insert(name)) else { continue };
+        if message.field.iter().any(is_destination) {
+            return true;
+        }
+        open.extend(message.field.iter().map(|field| field.type_name().trim_start_matches('.')));
+    }
+    false
 }
 
 /// A message of this type: each field once, with what its name suggests; texts that suggest nothing are `filler`.

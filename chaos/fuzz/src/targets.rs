@@ -3,8 +3,10 @@
 mod api;
 mod certificates;
 mod connection_strings;
+mod external;
 mod files;
 mod journal;
+mod key_texts;
 mod log;
 mod names;
 mod peers;
@@ -12,12 +14,14 @@ mod proofs;
 mod records;
 mod references;
 mod requests;
+mod rest;
 mod rules;
 mod scan;
 mod seals;
 mod snapshots;
 mod state;
 mod tools;
+mod vault_texts;
 
 use crate::memory::{BOUNDED, PIECES, PLAIN, Worth};
 
@@ -58,6 +62,7 @@ pub(crate) const ALL: &[Target] = &[
     target("documents", tools::trees, tools::tree_texts, BOUNDED),
     target("references", references::run, references::seeds, PLAIN),
     target("scan", scan::run, scan::seeds, BOUNDED),
+    target("scan-baseline", scan::baseline, scan::baselines, PLAIN),
     target("ticket", tools::ticket, tools::tickets, PLAIN),
     target("node-files", tools::node_files, tools::packages, PLAIN),
     Target { prepare: files::prepare, ..target("settings", files::settings, files::settings_seeds, PLAIN) },
@@ -69,6 +74,12 @@ pub(crate) const ALL: &[Target] = &[
     target("signed-tokens", certificates::tokens, certificates::token_seeds, PLAIN),
     target("certificates", certificates::run, certificates::seeds, BOUNDED),
     target("connection-strings", connection_strings::run, connection_strings::seeds, PLAIN),
+    target("key-texts", key_texts::run, key_texts::seeds, PLAIN),
+    target("redis-replies", external::redis, external::redis_seeds, PLAIN),
+    target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
+    target("rest", rest::run, rest::seeds, BOUNDED),
+    target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, PLAIN),
+    target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, PLAIN),
     target("message-limits", requests::message, requests::messages, BOUNDED),
     target("json-limits", requests::json, requests::documents, PLAIN),
     target("vault-policy", requests::policy, requests::policies, BOUNDED),

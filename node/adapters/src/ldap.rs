@@ -92,6 +92,13 @@ pub struct Person {
 /// The ways to the servers of a directory.
 pub struct Ways(Vec<Way>);
 
+/// Whether a text is a filter in which `{{.Username}}` is known. Only the fuzz targets call it.
+#[doc(hidden)]
+#[must_use]
+pub fn is_filter(text: &str) -> bool {
+    filled(text, &[("Username", "ana")]).is_ok()
+}
+
 /// Refuses settings by which nobody could be asked: addresses, and names in filters that stand for nothing.
 ///
 /// # Errors

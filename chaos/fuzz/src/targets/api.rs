@@ -43,7 +43,11 @@ const SETTINGS: [&str; 7] = [
     "log.level=off",
 ];
 /// Calls that reach out, or end or change the node itself: they are asked by somebody who may do nothing, so that only parsing is reached.
-const POWERLESS: [&str; 25] = [
+const POWERLESS: [&str; 29] = [
+    "/holdfast.v1.AuditStreams/Put",
+    "/holdfast.v1.Connections/Put",
+    "/holdfast.v1.Pipelines/Put",
+    "/holdfast.v1.Stores/Put",
     "/holdfast.v1.Alerts/PutSink",
     "/holdfast.v1.Alerts/Test",
     "/holdfast.v1.Issuers/Put",
@@ -143,7 +147,7 @@ impl Stage {
 
     fn ask(&mut self, call: &Call, whose: u8, message: &[u8]) {
         let token = match whose {
-            _ if POWERLESS.contains(&call.path.as_str()) => Some("hf.nobody"),
+            _ if is_powerless(call) => Some("hf.nobody"),
             0..=199 => Some(self.token.as_str()),
             200..=227 => None,
             _ => Some("hf.nobody"),
@@ -160,6 +164,11 @@ impl Stage {
             self.renew();
         }
     }
+}
+
+/// Also true for any other call that takes an address, so that a new one cannot make the node connect to a generated host.
+fn is_powerless(call: &Call) -> bool {
+    POWERLESS.contains(&call.path.as_str()) || protobuf::names_a_destination(&call.input)
 }
 
 async fn asked(routes: Routes, call: &Call, request: Request<impl tokio_stream::Stream<Item = Bytes> + Send + 'static>) -> Code {

@@ -27,7 +27,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let quorums = vec![Quorum { needed: 1, epoch: 1, from: 1, to: Some(9), nodes: vec![1] }];
     let texts = [
         KeyFile { cluster: key.cluster, keys: vec![key], quorums }.to_string(),
-        Consistency { path: path.clone(), old: checkpoint.clone(), new: checkpoint.clone(), keys: vec![key.public; 2] }.to_string(),
+        Consistency { path: path.clone(), old: checkpoint.clone(), new: checkpoint.clone(), keys: vec![key.public; 2] }
+            .to_string(),
         checkpoint.to_string(),
         Inclusion { leaf: b"HFL2".to_vec(), index: 1, path, checkpoint, keys: vec![key.public] }.to_string(),
     ];

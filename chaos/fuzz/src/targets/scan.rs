@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use ops_scan::{Confidence, RuleSet, Scanner, expand_template};
+use ops_scan::{Baseline, Confidence, RuleSet, Scanner, expand_template};
 
 static SCANNER: LazyLock<Scanner> = LazyLock::new(|| Scanner::new(RuleSet::builtin()).with_min_confidence(Confidence::Low));
 
@@ -23,4 +23,15 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "p\0a\0s\0s\0w\0o\0r\0d\0=\0a\0b\0c\0",
     ];
     templates.iter().map(|template| expand_template(template, 0).expect("the templates are valid")).collect()
+}
+
+/// `.holdfast-baseline`, which any contributor of a repository can change.
+pub(super) fn baseline(bytes: &[u8]) {
+    let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
+    std::fs::write(file.path(), bytes).expect("a temporary file can be written");
+    drop(Baseline::open(file.path(), &std::env::temp_dir()));
+}
+
+pub(super) fn baselines() -> Vec<Vec<u8>> {
+    vec![b"# accepted\n0123456789abcdef0123456789ABCDEF github-token  docs/a b.md\r\n".to_vec(), b"\xff\xfe#\0\n\0".to_vec()]
 }

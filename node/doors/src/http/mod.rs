@@ -3,6 +3,9 @@
 pub(crate) mod body;
 mod rest;
 
+#[doc(hidden)]
+pub use rest::fuzzing as rest_fuzzing;
+
 use super::inside::{Asker, Inside, client};
 use axum::Router;
 use axum::body::Body;

@@ -35,6 +35,9 @@ mod transit;
 mod visibility;
 mod written;
 
+#[doc(hidden)]
+pub use {identity::check_identity_template, node_adapters::ldap::is_filter as is_ldap_filter};
+
 use super::inside::{Inside, client};
 use answer::{Answer, Denial, Refusal};
 use axum::Router;

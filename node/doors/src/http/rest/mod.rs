@@ -2,6 +2,7 @@
 
 mod call;
 mod form;
+pub mod fuzzing;
 mod if_match;
 mod openapi;
 mod parts;

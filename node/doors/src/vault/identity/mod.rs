@@ -13,6 +13,8 @@ mod oidc;
 mod scope;
 mod show;
 
+pub use oidc::template::check as check_identity_template;
+
 pub(super) use oidc::{are_own, is_open, key_set, own_keys};
 
 use super::Vault;

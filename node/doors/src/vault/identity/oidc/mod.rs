@@ -7,7 +7,7 @@ mod kept;
 mod keys;
 mod published;
 mod roles;
-mod template;
+pub(super) mod template;
 mod tokens;
 
 pub(in crate::vault) use published::{are_own, key_set, own_keys};

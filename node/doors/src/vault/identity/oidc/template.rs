@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 /// Claims that no template sets.
 const RESERVED: [&str; 10] = ["iat", "aud", "exp", "iss", "sub", "namespace", "nonce", "auth_time", "at_hash", "c_hash"];
 
+/// Checks a template of identity tokens.
+///
 /// # Errors
 /// Why no token could be signed by this template.
-pub(super) fn check(template: &str) -> Result<(), String> {
+pub fn check(template: &str) -> Result<(), String> {
     let claims = filled(template, &Entities::default(), None, 0)?;
     match claims.keys().find(|name| RESERVED.contains(&name.as_str())) {
         Some(name) => Err(format!("top level key {name:?} not allowed. Restricted keys: {}", RESERVED.join(", "))),
