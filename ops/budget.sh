@@ -4,7 +4,7 @@
 #
 #   ops/budget.sh [WORK:IN_FLIGHT...]      default: reads:1 writes:1 reads:64 writes:64
 #
-# HOLDFAST_BIN names a directory with holdfastd, holdfast and ops-bench; without it the release build is made and used.
+# HOLDFAST_BIN names a directory with holdfastd, holdfast and ops-bench; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
 bin=$(cd "$bin" && pwd)
 . ops/begin.sh

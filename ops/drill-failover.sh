@@ -6,7 +6,7 @@
 #   ops/drill-failover.sh --secrets 1000 --rounds 3        a short one
 #   ops/drill-failover.sh --only cut,one-way --json out.json
 #
-# HOLDFAST_BIN names a directory with ops-bench and holdfastd; without it the release build is made and used.
+# HOLDFAST_BIN names a directory with ops-bench and holdfastd; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
 
 if unshare --mount --net true 2> /dev/null && command -v ip > /dev/null; then

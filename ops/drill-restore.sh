@@ -4,7 +4,7 @@
 #   ops/drill-restore.sh                                   1,000,000 secrets
 #   ops/drill-restore.sh --secrets 20000 --json out.json   a short one
 #
-# HOLDFAST_BIN names a directory with ops-bench, holdfastd and holdfast; without it the release build is made and used.
+# HOLDFAST_BIN names a directory with ops-bench, holdfastd and holdfast; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
 
 exec "$bin/ops-bench" restore "$@"

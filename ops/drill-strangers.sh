@@ -7,7 +7,7 @@
 #   ops/drill-strangers.sh --seconds 30                    a short one
 #   ops/drill-strangers.sh --addresses 200                 strangers from 200 addresses
 #
-# HOLDFAST_BIN names a directory with ops-bench and holdfastd; without it the release build is made and used.
+# HOLDFAST_BIN names a directory with ops-bench and holdfastd; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
 
 exec "$bin/ops-bench" strangers "$@"

@@ -4,7 +4,7 @@
 #
 #   ops/index-cost.sh [SECONDS]      reads for so long (default: 10)
 #
-# HOLDFAST_BIN names a directory with holdfastd, holdfast and ops-bench; without it the release build is made and used.
+# HOLDFAST_BIN names a directory with holdfastd, holdfast and ops-bench; without it the dist build is made and used.
 . "$(dirname "$0")/measuring.sh"
 bin=$(cd "$bin" && pwd)
 . ops/begin.sh

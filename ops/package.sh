@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
-# Packs both programs, for the machine that it runs on: a tarball for any Linux with the same C library or a newer one, and a Debian package
-# with a service, its user, man pages, completions, the license and third-party notices. The notices need cargo and python3.
+# Packs both programs, for the machine that it runs on: a tarball for any Linux with the same C library or a newer one, a wheel, and a Debian
+# package with a service, its user, man pages, completions, the license and third-party notices. The notices need cargo and python3.
 # Usage: ops/package.sh [FOLDER]    where the packages go (default: target/package)
-# HOLDFAST_BIN: where the release programs are (default: target/release; they are built where they are missing).
+# HOLDFAST_BIN: the directory with the programs (default: ops/dist/build.sh builds them).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 out=${1:-target/package}
-bin=${HOLDFAST_BIN:-${CARGO_TARGET_DIR:-target}/release}
-[ -x "$bin/holdfastd" ] && [ -x "$bin/holdfast" ] || cargo build --release -p node -p ops-cli --bins
+bin=${HOLDFAST_BIN:-${CARGO_TARGET_DIR:-target}/dist}
+[ -n "${HOLDFAST_BIN:-}" ] || ops/dist/build.sh
+if [[ $(objdump -p "$bin/holdfast") == *NEEDED* ]]; then
+    echo "warning: $bin/holdfast is not linked statically, so it will not run in every container. ops/dist/build.sh builds one that is" >&2
+fi
 version=$("$bin/holdfastd" --version | cut -d' ' -f2)
 # The time of the commit makes the versions of two builds differ, so that apt takes the newer one.
 built=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M --format=%cd.%h 2> /dev/null || true)
@@ -56,7 +59,7 @@ python3 proto/python/tools/bin_wheel.py "$tree/usr/bin" "$out" "$version" --lice
 
 if command -v dpkg-deb > /dev/null; then
     # The oldest C library that has all that the programs ask for.
-    needed=$(objdump -T "$tree"/usr/bin/* | grep -o 'GLIBC_[0-9.]*' | cut -d_ -f2 | sort -uV | tail -1)
+    needed=$(objdump -p "$tree"/usr/bin/* | grep -o 'GLIBC_[0-9.]*' | cut -d_ -f2 | sort -uV | tail -1)
     mkdir "$tree/DEBIAN"
     sed -e "s/@VERSION@/$version/" -e "s/@ARCHITECTURE@/$architecture/" -e "s/@LIBC@/$needed/" -e "s/@SIZE@/$(du -sk "$tree/usr" | cut -f1)/" \
         ops/deploy/debian/control > "$tree/DEBIAN/control"

@@ -22,6 +22,11 @@ Third-party notices for Holdfast
 The programs are built from the following Rust crates, without modification. The source code of each is available
 from its repository, and from the Rust package registry under the name and version shown.
 After the list, each license text is printed once, below the names of the crates that it applies to.
+
+The packaged program holdfast is also linked statically with the GNU C Library of the system that built it, without
+modification. That library is licensed under the GNU Lesser General Public License, version 2.1 or later. Its source
+code and license text are available from https://www.gnu.org/software/libc/. To link holdfast with another version
+of it, build Holdfast from its source code.
 """
 
 
