@@ -63,6 +63,7 @@ class Cluster:
         openssl(self.home, f"req -x509 {key} -subj /CN=clients -keyout client-ca.key -out client-ca.pem")
         self.variables = {
             "PATH": f"{BIN}:{os.environ['PATH']}",
+            **{name: value for name, value in os.environ.items() if name == "LLVM_PROFILE_FILE"},  # set by ops/coverage
             "HOLDFAST_CONFIG": str(self.home / "kit/client.toml"),
             # On a busy machine, a slow answer must be neither an error nor a reason to use a session's cache.
             "HOLDFAST_TIMEOUT": "60s",
