@@ -7,12 +7,14 @@
 # Exits non-zero where anything is otherwise, after five minutes at the latest.
 #
 #   ops/drill-upgrade.sh OLD NEW        folders with holdfastd and holdfast of the older and of the newer release
+#   ops/drill-upgrade.sh b73c0dc3 NEW   OLD may also be a commit, which ops/released/build.sh builds first
 #
 # OLD may be any release of feature level 1 or later, and NEW one of a higher level. Each node listens on two ports of this machine, from
 # HOLDFAST_UPGRADE_PORT on (default: 7500).
 set -euo pipefail
 [ $# = 2 ] || { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0" >&2; exit 2; }
-old=$(cd "$1" && pwd) new=$(cd "$2" && pwd)
+new=$(cd "$2" && pwd)
+if [ -d "$1" ]; then old=$(cd "$1" && pwd); else old=$("$(dirname "$0")/released/build.sh" "$1"); fi
 deadline=$((SECONDS + 300))
 port=${HOLDFAST_UPGRADE_PORT:-7500}
 . "$(dirname "$0")/begin.sh"
