@@ -8,6 +8,7 @@ use crate::event::Cause;
 use crate::folder::Folder;
 use crate::identity::{Grants, IssuerKeys, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp};
+use crate::policy::acl::Delegation;
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, FOLDER, FORMER, Giving, HOME, MACHINE, MOUNTS, OFF, PKI, Place, ROLES_ELSEWHERE, SECRET, SSH,
     STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, all_identities_of, folder_at, folders, giving_by, is_about_mount,
@@ -181,7 +182,16 @@ impl Desk<'_> {
             return Ok(());
         }
         self.check_not_known(mount, &place)?;
-        if place.is_own(mount) && self.state.is_free(path, said) { Ok(()) } else { Err(self.mount_needs_root(mount)) }
+        let is_new = place.is_own(mount) && self.state.is_free(path, said);
+        if is_new || self.is_delegated_remount() { Ok(()) } else { Err(self.mount_needs_root(mount)) }
+    }
+
+    /// Whether a Vault policy allows the caller to move a mount, which takes its folder along.
+    fn is_delegated_remount(&self) -> bool {
+        self.delegation().is_some_and(|Delegation { request, .. }| {
+            let prefix = request.namespace.as_ref().map(|name| self.state.namespace_prefix(name.as_str())).unwrap_or_default();
+            request.path().strip_prefix(&prefix) == Some("sys/remount")
+        })
     }
 
     fn mount_needs_root(&self, mount: &str) -> Rejection {

@@ -33,6 +33,8 @@ async fn native_administrators_are_out_of_reach(desk: &Desk, root: &Client<'_>) 
     root.post("auth/approle/role/operator-job", json!({ "policies": "native" })).await;
     let admin = holder(root, "", "admin", &[("*", ALL)]).await;
     admin.post("auth/userpass/users/ana", json!({ "password": PASSWORD, "policies": "admin" })).await;
+    admin.post("sys/mounts/old", json!({ "type": "kv" })).await;
+    admin.post("sys/remount", json!({ "from": "old", "to": "new" })).await;
     for (method, path, body) in [
         ("POST", "auth/userpass/users/operator/password", json!({ "password": PASSWORD })),
         ("DELETE", "auth/userpass/users/operator", Value::Null),
@@ -85,7 +87,7 @@ async fn a_namespace_has_its_own_administrator(root: &Client<'_>) {
     let admin = Client::new(root.cluster, login["auth"]["client_token"].as_str().unwrap());
     for client in [&bound, &admin] {
         for (path, body) in [
-            ("secret/data/db", secret.clone()),
+            ("production/data/db", secret.clone()),
             ("sys/namespaces/other", Value::Null),
             ("sys/policies/acl/other", policy.clone()),
             ("team/sys/rotate", Value::Null),

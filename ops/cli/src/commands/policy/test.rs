@@ -137,7 +137,10 @@ fn whose(judgement: &v1::Judgement) -> String {
 
 /// The rule that decided, in words.
 fn decided(judgement: &v1::Judgement) -> String {
-    let Some(decided) = &judgement.decided_by else { return judgement.why.clone() };
+    // A rule of a Vault policy has no version or number.
+    let Some(decided) = judgement.decided_by.as_ref().filter(|rule| rule.policy_version > 0) else {
+        return judgement.why.clone();
+    };
     let roles = if decided.roles.is_empty() { String::new() } else { format!(" through role {}", decided.roles.join(", ")) };
     let when = decided.rule.as_ref().map(rule::cells).map(|cells| cells[4].clone()).filter(|when| !when.is_empty());
     let when = when.map(|when| format!(" when {when}")).unwrap_or_default();
@@ -148,7 +151,7 @@ fn explain(out: &mut dyn Write, judgement: &v1::Judgement) -> io::Result<()> {
     let line = format!("{}{}: {}", verdict(judgement), whose(judgement), decided(judgement));
     writeln!(out, "{}", crate::output::mask::harmless(&line))?;
     if judgement.considered.is_empty() {
-        return writeln!(out, "no rule is about it");
+        return if judgement.decided_by.is_some() { Ok(()) } else { writeln!(out, "no rule is about it") };
     }
     let row = |considered: &v1::ConsideredRule| {
         let [effect, environment, path, capabilities, when] = considered.rule.as_ref().map(rule::cells).unwrap_or_default();
