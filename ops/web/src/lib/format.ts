@@ -43,7 +43,8 @@ export const dateTime = (time: string | number): string => DATE_TIME.format(new 
 
 const NUMBER = new Intl.NumberFormat("en");
 export const number = (value: number): string => NUMBER.format(value);
-export const count = (value: number, noun: string): string => `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
+export const count = (value: number, noun: string, plural = `${noun}s`): string =>
+  `${number(value)} ${value === 1 ? noun : plural}`;
 
 export function bytes(size: number): string {
   if (size < 1024) return `${size} B`;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { cluster, scenario } from "../support/harness.js";
+import { putTranslatedPolicies, putTranslatedPolicy } from "../support/policies.js";
 
 scenario("a policy is written and tested, and a conflicting edit loses nothing", async (open) => {
   const tab = await open();
@@ -79,4 +80,67 @@ scenario("roles, users, machines and tokens are managed", async (open) => {
   await tab.click("Revoke token of ci/nightly");
   await tab.submit("Revoke");
   await assert.rejects(cluster.api("GET /tokens/self", undefined, { token }), /401/);
+});
+
+scenario("a Vault policy is shown as its text, and cannot be overwritten with rules", async (open) => {
+  const policy = '# <b class=injected>shop</b>\npath "secret/data/shop/*" { capabilities = ["read"] }';
+  await cluster.api("PUT /v1/sys/policies/acl/in-hcl", { policy });
+  const tab = await open();
+  await tab.go("access/policies/in-hcl");
+  assert.equal(await tab.page.locator(".policy-text").innerText(), policy);
+  await tab.sees(/^Allowed$/);
+  assert.equal(await tab.page.getByRole("button", { name: "Save policy" }).count(), 0);
+  await tab.isAccessibleText();
+});
+
+scenario("a user who has only a Vault policy browses, reveals and logs out, and causes no denial", async (open) => {
+  const policy = `path "secret/data/orders/*" { capabilities = ["read"] }
+    path "secret/metadata/*" { capabilities = ["list", "read"] }`;
+  await cluster.api("PUT /v1/sys/policies/acl/orders-in-hcl", { policy });
+  await cluster.api("POST /v1/auth/userpass/users/migrated", { password: cluster.password, token_policies: "orders-in-hcl" });
+  const tab = await open(null);
+  const denied = [];
+  tab.page.on("response", (response) => response.status() === 403 && denied.push(response.url()));
+  await tab.logIn({ "User name": "migrated", Password: cluster.password });
+  await tab.settled();
+  await tab.go("secrets/production");
+  await tab.click("orders/database");
+  await tab.click("Reveal");
+  await tab.sees("db.production.example.com");
+  await tab.click("Log out");
+  await tab.sees("You are logged out");
+  assert.deepEqual(denied, []);
+
+  const admin = await open();
+  await admin.go("secrets/production/orders/database?tab=access");
+  await admin.page.getByRole("row", { name: /^migrated user allowed .*orders-in-hcl/ }).waitFor();
+});
+
+scenario("a Vault policy of an earlier release shows what would change, and changes only when it is confirmed", async (open) => {
+  await cluster.put("production", "shop/ledger", { total: "1" });
+  const token = await putTranslatedPolicies(cluster);
+  await putTranslatedPolicy(cluster, "unreadable", 'path "a" { capabilities = ["<b class=injected>"] }', []);
+  const write = async () =>
+    (await cluster.send("POST /v1/secret/data/shop/ledger", { body: { data: { total: "2" } }, token })).status;
+  const tab = await open();
+  await tab.go("access/policies");
+  await tab.sees("2 Vault policies to confirm");
+  await tab.sees(/^unreadable: .*<b class=injected>/);
+  await tab.page.getByRole("row", { name: /shop-audit \+ shop-deploy lose .*update.* secret\/data\/shop\/ledger/ }).waitFor();
+  await tab.isAccessibleText();
+
+  await tab.click("Confirm shop-audit");
+  await tab.sees("Also for every holder");
+  await tab.isAccessibleText();
+  assert.equal(await write(), 200);
+  await tab.submit("Confirm");
+  await tab.sees("1 Vault policy to confirm");
+  assert.deepEqual((await cluster.api("GET /policy-upgrade")).policies, ["shop-deploy"]);
+
+  await tab.click("Confirm all");
+  await tab.submit("Confirm");
+  await tab.gone("to confirm");
+  assert.equal(await write(), 403);
+  await tab.click("shop-deploy");
+  await tab.sees('path "secret/data/shop/*"');
 });

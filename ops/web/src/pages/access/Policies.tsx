@@ -1,15 +1,17 @@
 import { api, change } from "../../api/client";
+import { useViewer } from "../../api/session";
 import type { Policy, Role } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
-import { Loaded } from "../../components/Problem";
+import { Loaded, Problem } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Time } from "../../components/Text";
+import { Badge, Time } from "../../components/Text";
 import { count } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
 import { DeleteButton, GrantList } from "./Grants";
+import { ConfirmDialog, PolicyUpgrade, type Upgrade } from "./PolicyUpgrade";
 
 /** The name in a form for something new. The API would replace what has that name. */
 function unusedName(form: FormValues, existing: { name: string }[]): string {
@@ -88,7 +90,7 @@ export function Roles() {
   );
 }
 
-export function Policies() {
+function PolicyList({ upgrade }: { upgrade?: Upgrade }) {
   const query = useQuery<{ policies: Policy[] }>("/policies");
   async function start(form: FormValues) {
     navigate(href(`access/policies/${unusedName(form, query.data?.policies ?? [])}`, { new: true }));
@@ -123,9 +125,10 @@ export function Policies() {
                 ) : (
                   <a href={href(`access/policies/${name}`)}>{name}</a>
                 ),
-              Rules: ({ rules, vault_text }) => (
+              Rules: ({ name, rules, vault_text }) => (
                 <>
-                  {vault_text ? "Vault policy" : count(rules.length, "rule")}
+                  {vault_text ? "Vault policy" : count(rules.length, "rule")}{" "}
+                  {upgrade?.policies.includes(name) && <Badge tone="warn">to confirm</Badge>}
                   <small class="muted">
                     {[...new Set(rules.map(({ environment }) => (environment === "*" ? "everywhere" : environment)))].join(", ")}
                   </small>
@@ -135,16 +138,37 @@ export function Policies() {
               Changed: ({ updated_at }) => <Time at={updated_at} />,
               Actions: ({ name }) =>
                 name !== "root" && (
-                  <DeleteButton
-                    collection="policies"
-                    name={name}
-                    effect="Everyone who holds this policy loses its rules at once."
-                  />
+                  <>
+                    {upgrade?.policies.includes(name) && (
+                      <DialogButton label="Confirm" about={name}>
+                        <ConfirmDialog upgrade={upgrade} names={[name]} />
+                      </DialogButton>
+                    )}
+                    <DeleteButton
+                      collection="policies"
+                      name={name}
+                      effect="Everyone who holds this policy loses its rules at once."
+                    />
+                  </>
                 ),
             }}
           />
         )}
       </Loaded>
     </Card>
+  );
+}
+
+export function Policies() {
+  // The check reads the policies' texts, which are secrets in the environment `vault`.
+  const upgrade = useQuery<Upgrade>(useViewer().may("read", "vault") ? "/policy-upgrade" : null);
+  return (
+    <>
+      {upgrade.data && <PolicyUpgrade upgrade={upgrade.data} />}
+      <PolicyList upgrade={upgrade.data} />
+      <Problem error={upgrade.error}>
+        <p>Vault policies that wait for a confirmation cannot be shown.</p>
+      </Problem>
+    </>
   );
 }
