@@ -14,4 +14,5 @@ import "./suites/audit.js";
 import "./suites/protection.js";
 import "./suites/posture.js";
 import "./suites/speed.js";
+import "./suites/examples.js";
 import "./suites/three-nodes.js";

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { launchBrowser, openTab } from "./support/browser.js";
 import { Cluster, ROOT } from "./support/cluster.js";
 import { addExamples } from "./support/examples.js";
+import { putTranslatedPolicies } from "./support/policies.js";
 import { show, views } from "./support/views.js";
 
 const MANUAL = ["secrets-light", "break-glass-dark", "policy-light", "stores-light"];
@@ -34,20 +35,26 @@ try {
     }
     await tab.page.setViewportSize(DESKTOP);
   }
+  async function captureViews(all) {
+    for (const view of all.filter(([name]) => wanted.length === 0 || wanted.includes(name))) {
+      await show(tab, view);
+      await tab.page.mouse.move(0, 0);
+      await capture(view[0]);
+    }
+  }
   await cluster.api("POST /snapshots", {});
   const examples = await addExamples(cluster);
   await tab.go("");
   await capture("login");
   await tab.logIn({ Token: cluster.root });
-  for (const view of [...(await views(cluster)), ...examples]) {
-    if (wanted.length > 0 && !wanted.includes(view[0])) continue;
-    await show(tab, view);
-    await tab.page.mouse.move(0, 0);
-    await capture(view[0]);
-  }
+  await captureViews([...(await views(cluster)), ...examples]);
+  // Last, because they change the list of policies.
+  await putTranslatedPolicies(cluster);
+  await captureViews([
+    ["policy-upgrade", "access/policies"],
+    ["policy-confirm", "access/policies", "Confirm shop-audit"],
+  ]);
   console.log(`The pictures are in ${directory}`);
 } finally {
   await Promise.all([browser.close(), cluster.stop()]);
 }
-// The example stores would keep this process alive.
-process.exit();

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { findProgram } from "../support/browser.js";
 import { basePort, BIN, eventually, kill, launch, random } from "../support/cluster.js";
 import { cluster, scenario } from "../support/harness.js";
-import { show, views } from "../support/views.js";
 
 scenario("the overview shows what needs attention, health and activity", async (open) => {
   const tab = await open();
@@ -124,26 +123,4 @@ scenario("the snapshots page gives the command for a drill, and then shows its r
   });
   await tab.page.reload();
   await tab.sees("The last drill passed");
-});
-
-scenario("every command that a page shows is one that the command line accepts", async (open) => {
-  const [tab, commands] = [await open(), new Set()];
-  for (const view of [...(await views(cluster)), ["", "rotation/markup"], ["", "secrets/staging?folder=empty/"]]) {
-    await show(tab, view);
-    for (const command of await tab.page.locator(".command code").allInnerTexts()) commands.add(command);
-  }
-  const own = [...commands].flatMap((command) => command.split(/; | && /)).filter((command) => command.startsWith("holdfast "));
-  assert(own.length > 20);
-  // Unknown commands and flags are refused before --help is seen. RECORD is a placeholder for a number.
-  const fails = (command) => {
-    try {
-      return !execFileSync("sh", ["-c", `${BIN}/${command.replace("RECORD", "1").replace(" -- COMMAND", "")} --help`], {
-        stdio: "pipe",
-      });
-    } catch {
-      return true;
-    }
-  };
-  assert(fails("holdfast secret lst") && fails("holdfast secret list --no-such-flag"));
-  assert.deepEqual(own.filter(fails), []);
 });

@@ -65,6 +65,8 @@ export class Cluster {
   password = random();
   nodes = new Map();
   tokens = new Map();
+  /** The processes of external stores, which stop with the cluster. */
+  stores = [];
 
   /** `settings` has extra settings for each node id. */
   static async start(size, settings = {}) {
@@ -149,6 +151,6 @@ export class Cluster {
   }
 
   async stop() {
-    await Promise.all([...this.nodes.values()].map((node) => kill(node)));
+    await Promise.all([...this.nodes.values(), ...this.stores].map((child) => kill(child)));
   }
 }

@@ -80,7 +80,7 @@ async function identity(cluster) {
   ];
 }
 
-/** Returns the views that only this data has. The stores end with this process. */
+/** Returns the views that only this data has. */
 export async function addExamples(cluster) {
   return [
     ...(await identity(cluster)),

@@ -13,12 +13,15 @@ let browser;
 let starting;
 let size;
 
-/** Tests share a cluster until one needs another size. */
-async function prepare(nodes) {
+/** Tests share a cluster until one needs another size, or a cluster of its own. */
+async function prepare(nodes, isAlone) {
   browser ??= await launchBrowser();
-  if (nodes !== size) {
+  if (nodes !== size || isAlone) {
     await cluster?.stop();
-    [size, starting] = [nodes, Cluster.start(nodes, { [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] })];
+    [size, starting] = [
+      isAlone ? undefined : nodes,
+      Cluster.start(nodes, { [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] }),
+    ];
   }
   cluster = await starting;
 }
@@ -33,13 +36,13 @@ async function sessionCookie(user) {
 }
 
 /** A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names a program. */
-export function scenario(name, body, { needs, nodes = 1 } = {}) {
+export function scenario(name, body, { needs, nodes = 1, isAlone = false } = {}) {
   test(name, async (context) => {
     if (needs && !findProgram(needs)) {
       assert(!process.env.CI, `${needs} is missing`);
       return context.skip(`NOT CHECKED: ${needs} is missing`);
     }
-    await prepare(nodes);
+    await prepare(nodes, isAlone);
     const tabs = [];
     async function open(user = "root", { node = 1, origin = cluster.url(node), ...options } = {}) {
       const tab = await openTab(browser, origin, options);

@@ -9,6 +9,7 @@ export async function startAws(cluster, environment, name) {
   const child = launch("python3", ["-B", join(ROOT, "ops/drills/stores/serve.py"), "aws"], ["pipe", "pipe", "inherit"]);
   const [line] = await once(createInterface(child.stdout), "line", { signal: AbortSignal.timeout(60_000) });
   const { endpoint, control: url, region, access_key_id, secret_access_key } = JSON.parse(line);
+  cluster.stores.push(child);
   await cluster.put(environment, `stores/${name}`, { access_key_id, secret_access_key });
   async function control(request, body) {
     const [method, path] = request.split(" ");

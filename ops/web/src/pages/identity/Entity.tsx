@@ -139,7 +139,7 @@ export function EntityPage({ name }: { name: string }) {
         ["Access", "#/access"],
         ["Entities", "#/access/entities"],
       ]}
-      command={shell`holdfast entity show ${name}`}
+      command={shell`holdfast entity get ${name}`}
     >
       <Requires capability="identities">
         <Contents name={name} />

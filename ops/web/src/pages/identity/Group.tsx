@@ -124,7 +124,7 @@ export function GroupPage({ name }: { name: string }) {
         ["Access", "#/access"],
         ["Groups", "#/access/groups"],
       ]}
-      command={shell`holdfast group show ${name}`}
+      command={shell`holdfast group get ${name}`}
     >
       <Requires capability="identities">
         <Contents name={name} />
