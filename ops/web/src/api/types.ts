@@ -216,6 +216,8 @@ export interface PromotionItem {
   to: string;
   to_version: number;
   kind: string;
+  /** It is 0, and the lists of fields are empty, if the comparison is withheld. */
+  to_bytes: number;
   fields_added: string[];
   fields_removed: string[];
   fields_changed: string[];

@@ -70,6 +70,22 @@ scenario("a promotion is requested, approved and applied", async (open) => {
   assert.equal(await cluster.read("staging", "release/key"), "promoted value");
 });
 
+scenario("a promotion names the fields that change, or says that they are withheld", async (open) => {
+  await cluster.put("staging", "masked/login", { user: "same", password: "planted-new", port: 1 });
+  await cluster.put("production", "masked/login", { user: "same", password: "planted-old", host: "planted-host" });
+  const tab = await open("security");
+  for (const [token, fields] of [
+    [cluster.root, /Added: port\s*Changed: password\s*Removed: host/],
+    [await cluster.logIn("developer"), /withheld/],
+  ]) {
+    const { id } = await cluster.api("POST /promotions", { from: "staging", to: "production", prefixes: ["masked"] }, { token });
+    await tab.go(`approvals/promotions/${id}`);
+    await tab.page.getByRole("cell", { name: fields }).waitFor();
+    assert.doesNotMatch(await tab.page.content(), /planted/);
+    await cluster.api(`POST /promotions/${id}/cancel`, {}, { token });
+  }
+});
+
 scenario("an emergency rotation waits for its approval", async (open) => {
   const before = await cluster.read("production", "payments/api-key");
   const [requester, approver] = [await open("on-call"), await open("security")];

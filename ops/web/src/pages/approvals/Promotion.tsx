@@ -114,12 +114,14 @@ function Actions({ id, to, state, requested_by, approved_by, items }: Promotion)
   );
 }
 
-function ChangedFields({ fields_added, fields_changed, fields_removed, warning }: PromotionItem) {
+function ChangedFields({ kind, to_bytes, fields_added, fields_changed, fields_removed, warning }: PromotionItem) {
   const lines = Object.entries({ Added: fields_added, Changed: fields_changed, Removed: fields_removed }).filter(
     ([, fields]) => fields.length > 0,
   );
+  const changed = to_bytes > 0 ? "the whole value" : "withheld: you or the requester may not read the target";
   return (
     <div class="stack tight">
+      {lines.length === 0 && <span class="muted">{{ new: "the whole value", same: "none" }[kind] ?? changed}</span>}
       {lines.map(([verb, fields]) => (
         <span key={verb}>
           {verb}: <Tags items={fields} />
