@@ -3,7 +3,7 @@ import type { Health } from "../api/types";
 import { useQuery } from "../lib/hooks";
 import { Card } from "./Layout";
 import { Loaded } from "./Problem";
-import { Badge } from "./Text";
+import { Badge, Message } from "./Text";
 
 const ORDER = ["fail", "warn", "unknown", "pass"];
 const SHOWN_AT_LEAST = 5;
@@ -16,7 +16,9 @@ function Indicators({ indicators }: Pick<Health, "indicators">) {
           <Badge>{status}</Badge>
           <span>
             <strong>{name}</strong>
-            <small class="muted">{says}</small>
+            <small class="muted">
+              <Message text={says} />
+            </small>
           </span>
         </li>
       ))}

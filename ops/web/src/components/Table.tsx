@@ -10,16 +10,18 @@ interface TableProps<T> {
   columns: Columns<T>;
   empty: ComponentChildren;
   rowKey?: (row: T) => string | number;
+  /** Whether the columns fit on a phone. Otherwise each row becomes a block there. */
+  isNarrow?: boolean;
 }
 
 const ROWS_AT_A_TIME = 200;
 
-export function Table<T>({ label, rows, columns, empty, rowKey }: TableProps<T>) {
+export function Table<T>({ label, rows, columns, empty, rowKey, isNarrow }: TableProps<T>) {
   const [shown, setShown] = useState(ROWS_AT_A_TIME);
   if (rows.length === 0) return <>{empty}</>;
   const cells = Object.entries(columns);
   return (
-    <div class={"Actions" in columns ? "table stacks" : "table"} role="group" aria-label={label} tabIndex={0}>
+    <div class={isNarrow ? "table" : "table stacks"} role="group" aria-label={label} tabIndex={0}>
       <table>
         <thead>
           <tr>
@@ -63,7 +65,7 @@ export function VirtualTable<T>({
   empty,
   rowKey,
   resetKey,
-}: Required<TableProps<T>> & { resetKey: string }) {
+}: Required<Omit<TableProps<T>, "isNarrow">> & { resetKey: string }) {
   const [topRow, setTopRow] = useState(0);
   const scroller = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {

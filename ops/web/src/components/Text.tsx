@@ -85,6 +85,23 @@ export function EnvironmentBadge({ name }: { name: string }) {
   return name ? <span class={`badge ${isProduction(name) ? "production" : "plain"}`}>{name}</span> : null;
 }
 
+/** A message from the server, with its `commands` set as code. */
+export function Message({ text }: { text: string }) {
+  return (
+    <>
+      {text.split(/`([^`]+)`/).map((part, index) =>
+        index % 2 === 1 ? (
+          <code class="inline" key={index}>
+            {part}
+          </code>
+        ) : (
+          part
+        ),
+      )}
+    </>
+  );
+}
+
 export function Tags({ items }: { items: string[] }) {
   if (items.length === 0) return <span class="muted">none</span>;
   return (

@@ -6,7 +6,7 @@ import { Choice } from "../components/Form";
 import { Card, Empty, Page } from "../components/Layout";
 import { Loaded, Requires } from "../components/Problem";
 import { Table } from "../components/Table";
-import { Badge, Time } from "../components/Text";
+import { Badge, Message, Time } from "../components/Text";
 import { useQuery } from "../lib/hooks";
 
 interface Sink {
@@ -41,7 +41,7 @@ function AlertList() {
               Severity: ({ severity }) => <Badge>{severity}</Badge>,
               Alert: ({ text, kind, count }) => (
                 <>
-                  {text}
+                  <Message text={text} />
                   <small class="muted">
                     {kind}
                     {count > 1 && `, ${count} times`}

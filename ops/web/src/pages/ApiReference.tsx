@@ -5,7 +5,7 @@ import { Filter } from "../components/Form";
 import { Card, Empty, Page } from "../components/Layout";
 import { Loaded } from "../components/Problem";
 import { Table } from "../components/Table";
-import { Badge, type Tone } from "../components/Text";
+import { Badge, Message, type Tone } from "../components/Text";
 import { useQuery } from "../lib/hooks";
 import { matcher } from "./secrets/listing";
 
@@ -51,6 +51,7 @@ function Endpoint({
   schemas: Record<string, Schema>;
 }) {
   const [isOpen, setOpen] = useState(false);
+  const [summary = "", ...details] = operation.description.split(/(?<=\.)\s+(?=[A-Z`])/);
   const fields = (where: string, body?: Content) => {
     const schema = schemas[nameOf(body?.content?.["application/json"]?.schema ?? {}) ?? ""];
     return Object.entries(schema?.properties ?? {}).map(([name, schema]) => ({
@@ -64,9 +65,18 @@ function Endpoint({
     <details class="endpoint" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
         <Badge tone={METHOD_TONES[method]}>{method.toUpperCase()}</Badge>
-        <code>{path}</code>
+        <span>
+          <code>{path.split(/(?=\/)/).flatMap((segment, index) => [<wbr key={index} />, segment])}</code>
+          <small class="muted">
+            <Message text={summary} />
+          </small>
+        </span>
       </summary>
-      <p>{operation.description}</p>
+      {details.length > 0 && (
+        <p>
+          <Message text={details.join(" ")} />
+        </p>
+      )}
       {isOpen && (
         <Table
           label={`Fields of ${method} ${path}`}
@@ -80,7 +90,7 @@ function Endpoint({
             Name: ({ name }) => <code>{name}</code>,
             In: (field) => field.in,
             Type: ({ schema }) => typeOf(schema),
-            Meaning: ({ description, schema }) => description ?? schema.description,
+            Meaning: ({ description, schema }) => <Message text={description ?? schema.description ?? ""} />,
           }}
         />
       )}

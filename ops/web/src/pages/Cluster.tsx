@@ -15,6 +15,7 @@ interface Member {
   zone: string;
   client_address: string;
   voter: boolean;
+  read_node?: boolean;
   leader: boolean;
   lag?: number;
   silent_ms?: number;
@@ -65,7 +66,9 @@ function Members() {
                     <strong>Node {node_id}</strong> {node_id === status.node_id && <span class="muted">(this one)</span>}
                   </>
                 ),
-                Role: ({ leader, voter }) => <Badge>{leader ? "leader" : voter ? "voter" : "learner"}</Badge>,
+                Role: ({ leader, voter, read_node }) => (
+                  <Badge>{leader ? "leader" : voter ? "voter" : read_node ? "read node" : "learner"}</Badge>
+                ),
                 Zone: ({ zone }) => zone,
                 Address: ({ client_address }) => <code>{client_address}</code>,
                 Replication: ({ lag, silent_ms }) =>
@@ -106,6 +109,7 @@ function Environments() {
     <Card title="Environments" actions={may("environments") && add}>
       <Table
         label="List of environments"
+        isNarrow
         rows={environments}
         empty={null}
         columns={{

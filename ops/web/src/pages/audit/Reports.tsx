@@ -80,6 +80,7 @@ function Summary(period: Period) {
           <>
             <Table
               label="Records by operation and outcome"
+              isNarrow
               rows={rows}
               empty={<Empty icon="audit" title="No records in this period" />}
               columns={{

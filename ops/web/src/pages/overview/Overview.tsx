@@ -17,13 +17,15 @@ export function Overview() {
   return (
     <Page title="Overview" summary={`Logged in as ${token.principal}`} command="holdfast cluster health">
       <div class="tiles">
-        {environments.map(({ name, secrets }) => (
-          <a key={name} href={href(`secrets/${name}`)} class={`tile ${isProduction(name) ? "is-production" : ""}`}>
-            <span>{name}</span>
-            <strong>{number(counts?.find((environment) => environment.name === name)?.secrets ?? secrets)}</strong>
-            <span class="muted">secrets</span>
-          </a>
-        ))}
+        {environments
+          .map((environment) => counts?.find(({ name }) => name === environment.name) ?? environment)
+          .map(({ name, secrets }) => (
+            <a key={name} href={href(`secrets/${name}`)} class={`tile ${isProduction(name) ? "is-production" : ""}`}>
+              <span>{name}</span>
+              <strong>{number(secrets)}</strong>
+              <span class="muted">{secrets === 1 ? "secret" : "secrets"}</span>
+            </a>
+          ))}
       </div>
       <div class="two-columns">
         <div class="stack">

@@ -59,9 +59,13 @@ function ProposalDialog({ policy, version, proposed_rules: rules, holders, warni
         This applies at once to its {count(holders, "holder")}. What they do only rarely, such as in an incident, may be denied
         afterwards.
       </p>
-      {warnings.map((warning) => (
-        <Notice key={warning} tone="warn" title={sentence(warning)} />
-      ))}
+      {warnings.length > 0 && (
+        <Notice tone="warn" title="The proposal may remove too much">
+          {warnings.map((warning) => (
+            <p key={warning}>{sentence(warning)}</p>
+          ))}
+        </Notice>
+      )}
       <div>
         <RuleLines rules={rules} />
       </div>

@@ -68,6 +68,7 @@ function Measurements({ before, after }: Cycle) {
     <Card title="Measurements">
       <Table
         label="Measurements before and after"
+        isNarrow
         rows={Object.keys({ ...first, ...second })}
         empty={null}
         columns={{

@@ -4,7 +4,7 @@ import { Field, formValues } from "../../components/Form";
 import { Card, Empty, Notice, Tiles } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Badge, Command, EnvironmentBadge } from "../../components/Text";
+import { Badge, Command, EnvironmentBadge, Message } from "../../components/Text";
 import { count, sentence, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate, queryString } from "../../lib/router";
@@ -75,7 +75,9 @@ function FindingTable({ findings, omitted, checked, secrets_checked }: Report) {
             <>
               {environment ? <a href={href(`secrets/${environment}/${subject}`)}>{subject}</a> : <strong>{subject}</strong>}{" "}
               <EnvironmentBadge name={environment} />
-              <small>{sentence(detail)}</small>
+              <small>
+                <Message text={sentence(detail)} />
+              </small>
               <small class="muted">
                 {kind}
                 {owner && `, owned by ${owner}`}

@@ -6,7 +6,7 @@ import { Choice, Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Badge, Time } from "../../components/Text";
+import { Badge, Message, Time } from "../../components/Text";
 import { count } from "../../lib/format";
 import { usePolled } from "../../lib/hooks";
 import { href } from "../../lib/router";
@@ -76,7 +76,9 @@ export function Measures() {
               Measure: (measure) => (
                 <>
                   <strong>{describeMeasure(measure)}</strong>
-                  <small>{measure.text}</small>
+                  <small>
+                    <Message text={measure.text} />
+                  </small>
                   {measure.action === "rotate" && (
                     <small>
                       {count(measure.rotated, "rotation")} started; {count(measure.not_rotated, "secret")} must be replaced by

@@ -26,6 +26,7 @@ export function Readers({ environment, path }: { environment: string; path: stri
           <>
             <Table
               label="Readers"
+              isNarrow
               rows={[...readers, ...refused]}
               empty={
                 <Empty icon="eye" title="Nobody has read this secret">
