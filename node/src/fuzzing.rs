@@ -20,7 +20,7 @@ use storage::Disk;
 
 pub use node_doors::http::rest_fuzzing as rest;
 pub use node_doors::limits::scan as scan_message;
-pub use node_doors::vault::patterns_in_policy;
+pub use node_doors::vault::{password_of_policy, patterns_in_policy};
 pub use node_services::request::json_limits::JsonLimits;
 pub use node_services::rotation::fuzzing::rotated;
 pub use node_services::{

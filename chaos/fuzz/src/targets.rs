@@ -83,6 +83,7 @@ pub(crate) const ALL: &[Target] = &[
     target("message-limits", requests::message, requests::messages, BOUNDED),
     target("json-limits", requests::json, requests::documents, PLAIN),
     target("vault-policy", requests::policy, requests::policies, BOUNDED),
+    target("password-policy", requests::password_policy, requests::password_policies, BOUNDED),
     target("peer-messages", peers::run, peers::seeds, PLAIN),
     Target { prepare: api::prepare, ..target("api", api::run, api::seeds, BOUNDED) },
 ];

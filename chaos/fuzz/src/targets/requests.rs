@@ -2,7 +2,7 @@
 
 use crate::input::{Input, text};
 use crate::protobuf;
-use node::fuzzing::{JsonLimits, patterns_in_policy, scan_message};
+use node::fuzzing::{JsonLimits, password_of_policy, patterns_in_policy, scan_message};
 use serde_json::Value;
 
 /// Small enough for short inputs to reach each limit.
@@ -61,6 +61,20 @@ pub(super) fn policies() -> Vec<Vec<u8>> {
         "path = { \"a/+/b\" = { capabilities = [\"deny\"] } } /* HCL 2 */",
         r#"{"path": {"secret/a": {"capabilities": ["update"]}}}"#,
         "a = [for x in [1e-1] : \"${x}\"]",
+    ];
+    texts.iter().map(|text| text.as_bytes().to_vec()).collect()
+}
+
+/// A password policy that is accepted generates a printable password of an allowed length.
+pub(super) fn password_policy(bytes: &[u8]) {
+    let Some(password) = password_of_policy(text(bytes)) else { return };
+    assert!((4..=100).contains(&password.chars().count()) && !password.contains(char::is_control));
+}
+
+pub(super) fn password_policies() -> Vec<Vec<u8>> {
+    let texts = [
+        "length = 20\nrule \"charset\" {\n  charset = \"abcä\"\n  min-chars = 2\n}\nrule \"charset\" { charset = \"01\" }\n",
+        r#"{"length": "4", "rule": {"charset": [{"charset": "a", "min-chars": 3}, {"charset": "1"}]}}"#,
     ];
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }

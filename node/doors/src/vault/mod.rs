@@ -35,6 +35,7 @@ mod transit;
 mod visibility;
 mod written;
 
+pub use sys::password_policies::password_of_policy;
 #[doc(hidden)]
 pub use {identity::check_identity_template, node_adapters::ldap::is_filter as is_ldap_filter};
 

@@ -7,7 +7,7 @@ mod capabilities;
 mod leases;
 mod mounts;
 mod namespaces;
-mod password_policies;
+pub(super) mod password_policies;
 pub(super) mod policies;
 mod quotas;
 mod raft;

@@ -13,6 +13,14 @@ use serde_json::json;
 
 const SHELF: &str = "password-policies";
 
+/// For the fuzz target: a password that satisfies a policy, if it parses.
+#[doc(hidden)]
+#[must_use]
+pub fn password_of_policy(text: &str) -> Option<String> {
+    let policy = PasswordPolicy::parse(text).ok()?;
+    Some(policy.generate(&storage_crypto::entropy::SeededEntropy::new(1)).to_string())
+}
+
 /// `path` is what follows `sys/policies/password`.
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
     let parts: Vec<&str> = path.trim_matches('/').split('/').collect();
