@@ -69,10 +69,10 @@ resource "vault_approle_auth_backend_role" "auth_limits" {
   backend                 = vault_auth_backend.auth_approle.path
   role_name               = "payments-reconciliation-worker-production-eu"
   role_id                 = var.changed ? "payments-2" : "payments-1"
-  secret_id_bound_cidrs   = ["10.0.0.0/8", "192.0.2.1/32"]
+  secret_id_bound_cidrs   = ["10.0.0.1/8", "192.0.2.1/32"]
   secret_id_num_uses      = var.changed ? 0 : 5
   secret_id_ttl           = 600
-  token_bound_cidrs       = var.changed ? [] : ["10.1.0.0/16", "192.0.2.1/32"]
+  token_bound_cidrs       = var.changed ? [] : ["10.1.2.3/16", "192.0.2.1/32"]
   token_explicit_max_ttl  = var.changed ? 14400 : 1800
   token_max_ttl           = 7200
   token_no_default_policy = true

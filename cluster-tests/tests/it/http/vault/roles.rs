@@ -25,6 +25,7 @@ async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change()
     }
     root.post("auth/approle/role/web", json!({})).await;
     assert_eq!(root.data("/auth/approle//role/web").await["bind_secret_id"], true);
+    networks_keep_their_host_bits(&root).await;
     a_wrapping_token_has_an_accessor(&root).await;
     a_jwt_role_and_a_kubernetes_role_share_a_name(&root, &signer).await;
 
@@ -39,6 +40,16 @@ async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change()
         root.post(&path, body.clone()).await;
         assert_has(&root.data(&path).await, &body);
     }
+}
+
+async fn networks_keep_their_host_bits(root: &Client<'_>) {
+    let (path, networks) = ("auth/approle/role/office", json!(["10.1.2.3/16"]));
+    let written = json!({ "token_bound_cidrs": networks, "secret_id_bound_cidrs": ["10.0.0.1/8"] });
+    root.post(path, written.clone()).await;
+    assert_has(&root.data(path).await, &written);
+    let made = root.post(&format!("{path}/secret-id"), json!({ "cidr_list": networks })).await;
+    let found = root.post(&format!("{path}/secret-id/lookup"), json!({ "secret_id": made["data"]["secret_id"] })).await;
+    assert_has(&found["data"], &json!({ "cidr_list": networks, "metadata": {} }));
 }
 
 fn assert_has(read: &Value, written: &Value) {

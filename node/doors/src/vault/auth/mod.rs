@@ -5,6 +5,7 @@ mod elsewhere;
 mod grants;
 mod known;
 mod lifetimes;
+mod network_spelling;
 mod role_updates;
 mod token_creation;
 mod token_roles;

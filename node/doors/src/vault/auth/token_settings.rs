@@ -1,9 +1,9 @@
 //! Settings of tokens that machines and users do not have themselves, and only clients of Vault write. They are kept in an entry
 //! for each machine or user. The domain reads it at each login: see `node_domain::policy::vault_settings`.
 
-use super::NAME;
 use super::grants::period_ms;
 use super::lifetimes::{USER_PERIOD, WRITTEN};
+use super::{NAME, network_spelling};
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
@@ -21,6 +21,9 @@ const UNNAMED: &str = "no_policies";
 /// `token_policies` in the order in which they were written, which grants do not keep. Clients compare the lists.
 const POLICY_ORDER: &str = "policy_order";
 
+/// The [spellings](network_spelling) of `token_bound_cidrs`.
+const NETWORK_SPELLING: &str = "network_spelling";
+
 /// Changes the settings as the request says. `wanted` has the policies that the request names, or else those from before.
 pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> Result<(), Refusal> {
     update_limits(call, settings)?;
@@ -31,6 +34,7 @@ pub(super) fn update(call: &Call, wanted: &v1::Grants, settings: &mut Entry) -> 
     let has_order =
         call.field("token_policies").is_some() && !wanted.policies.is_sorted() && order.len() <= CUSTOM_VALUE_BYTES_MAX;
     put(settings, POLICY_ORDER, is_said.then(|| if has_order { order } else { String::new() }));
+    put(settings, NETWORK_SPELLING, call.texts("token_bound_cidrs")?.map(|written| network_spelling::of(&written)));
     Ok(())
 }
 
@@ -78,7 +82,9 @@ pub(super) fn warn_of_durations(call: &Call, mount: &Entry) {
 /// Whether an entry has any of these settings.
 pub(super) fn says_something(settings: &Entry) -> bool {
     limits(settings)
-        || [UNNAMED, POLICY_ORDER, NAME, WRITTEN, USER_PERIOD, AuthMount::NO_TTL].iter().any(|name| settings.contains_key(*name))
+        || [UNNAMED, POLICY_ORDER, NETWORK_SPELLING, NAME, WRITTEN, USER_PERIOD, AuthMount::NO_TTL]
+            .iter()
+            .any(|name| settings.contains_key(*name))
 }
 
 /// Whether an entry has a setting that restricts tokens.
@@ -92,6 +98,9 @@ pub(super) fn limits(settings: &Entry) -> bool {
 pub(super) fn show(shown: &mut Value, settings: &Entry) {
     shown["token_num_uses"] = number(settings, TOKEN_USES).into();
     show_limits(shown, settings);
+    if let Some(networks) = shown.get_mut("token_bound_cidrs") {
+        network_spelling::restore(networks, settings.get(NETWORK_SPELLING));
+    }
     if settings.contains_key(UNNAMED) {
         shown["token_policies"] = json!([]);
     }

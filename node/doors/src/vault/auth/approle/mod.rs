@@ -6,6 +6,7 @@ mod secret_ids;
 use super::grants::{grants, is_given, period_ms, show_as_older, show_grants, written};
 use super::known::meet;
 use super::lifetimes::Lifetimes;
+use super::network_spelling;
 use super::tokens::place_of;
 use super::{Mount, NAME, await_policies, granted, not_logged_in, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
@@ -27,6 +28,9 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use storage_crypto::hex;
 use tonic::Code;
+
+/// The [spellings](network_spelling) of `secret_id_bound_cidrs`.
+const LOGIN_NETWORK_SPELLING: &str = "login_network_spelling";
 
 /// The kinds of entries for settings of a role that its machine does not have (`vault_settings::MACHINES` in the domain), and for role
 /// ids that somebody chose.
@@ -198,7 +202,8 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
     }
     meet(vault, &own, &token, &known_as).await?;
     let said = said.or_else(|| metadata_of(vault, &asked)).unwrap_or_default();
-    let said = said.into_iter().filter(|(name, _)| name != secret_ids::NETWORK_FIELDS);
+    let said =
+        said.into_iter().filter(|(name, _)| ![secret_ids::NETWORK_FIELDS, secret_ids::NETWORK_SPELLING].contains(&name.as_str()));
     let mut metadata: Map<String, Value> = said.map(|(name, value)| (name, value.into())).collect();
     metadata.insert("role_name".to_owned(), own.written_name(vault, stored).into());
     Ok(granted(vault, &made.token, &token, metadata.into(), call.now))
@@ -330,6 +335,7 @@ fn apart(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
         let networks = convert::networks(&said).map_err(|why| Refusal::bad(why.to_string()))?;
         let networks: Vec<String> = networks.iter().map(ToString::to_string).collect();
         put(settings, LOGIN_NETWORKS, Some(networks.join(",")));
+        put(settings, LOGIN_NETWORK_SPELLING, Some(network_spelling::of(&said)));
     }
     let mut body = call.body.clone();
     body.retain(|name, _| !names.contains(&name.as_str()));
@@ -338,7 +344,9 @@ fn apart(call: &Call, settings: &mut Entry) -> Result<Call, Refusal> {
 
 /// The networks for secret ids; null where they are those for tokens.
 fn login_networks(settings: &Entry) -> Value {
-    settings.get(LOGIN_NETWORKS).map_or(Value::Null, |text| text.split(',').collect::<Vec<_>>().into())
+    let mut networks = settings.get(LOGIN_NETWORKS).map_or(Value::Null, |text| text.split(',').collect::<Vec<_>>().into());
+    network_spelling::restore(&mut networks, settings.get(LOGIN_NETWORK_SPELLING));
+    networks
 }
 
 /// Creates or revokes the secret id that is no secret ([`OPEN`]).

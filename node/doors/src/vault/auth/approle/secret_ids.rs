@@ -2,8 +2,9 @@
 
 use super::Role;
 use crate::vault::answer::{Answer, Refusal, done_or};
+use crate::vault::auth::network_spelling;
 use crate::vault::client;
-use crate::vault::shelf::number;
+use crate::vault::shelf::{number, put};
 use crate::vault::times::moment_ms;
 use axum::http::StatusCode;
 use proto::v1;
@@ -13,6 +14,8 @@ use tonic::Code;
 /// Holdfast has one list of networks for `cidr_list` and `token_bound_cidrs`. This key in the metadata of a secret id names the fields that
 /// were written, unless that was `cidr_list` alone. Vault clients are not shown it.
 pub(super) const NETWORK_FIELDS: &str = "holdfast.network_fields";
+/// Another hidden key, with the [spellings](network_spelling) of the networks.
+pub(super) const NETWORK_SPELLING: &str = "holdfast.network_spelling";
 const FIELDS: [&str; 2] = ["cidr_list", "token_bound_cidrs"];
 
 /// Makes a secret id: with this text, or a random one.
@@ -25,6 +28,7 @@ pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusa
     }
     let mut metadata = role.call.named_texts("metadata")?;
     metadata.remove(NETWORK_FIELDS);
+    put(&mut metadata, NETWORK_SPELLING, Some(network_spelling::of(&networks)));
     if role.call.asks_for(FIELDS[1]) {
         let written: Vec<&str> = FIELDS.into_iter().filter(|name| role.call.asks_for(name)).collect();
         metadata.insert(NETWORK_FIELDS.to_owned(), written.join(","));
@@ -91,7 +95,9 @@ pub(super) async fn find(role: &Role<'_>, part: &str) -> Result<Answer, Refusal>
         };
     };
     let written = found.metadata.remove(NETWORK_FIELDS).unwrap_or_else(|| FIELDS[0].to_owned());
-    let [of_logins, of_tokens] = FIELDS.map(|name| if written.contains(name) { found.networks.as_slice() } else { &[] });
+    let mut networks = json!(found.networks);
+    network_spelling::restore(&mut networks, found.metadata.remove(NETWORK_SPELLING).as_ref());
+    let [of_logins, of_tokens] = FIELDS.map(|name| if written.contains(name) { networks.clone() } else { json!([]) });
     Ok(Answer::data(json!({
         "cidr_list": of_logins,
         "creation_time": moment_ms(found.created_at_ms),
