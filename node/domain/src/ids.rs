@@ -187,9 +187,14 @@ name!(
 );
 
 name!(
-    /// A name of a user, a machine, a certificate role, an issuer or a role for credentials.
+    /// A name of a user, a machine, a certificate role or an issuer.
     IdentityName,
     check_identity
+);
+name!(
+    /// A name of a role for dynamic credentials. In a Vault mount, it begins with the mount's path.
+    CredsRoleName,
+    check_creds_role
 );
 name!(
     /// A lease: the role for credentials that it came of, and the number of its first record: `orders-db/1842`.
@@ -211,7 +216,7 @@ name!(
 impl LeaseName {
     /// The lease of this role that begins with this record.
     #[must_use]
-    pub fn new(role: &IdentityName, record: u64) -> LeaseName {
+    pub fn new(role: &CredsRoleName, record: u64) -> LeaseName {
         LeaseName(Arc::from(format!("{role}/{record}")))
     }
 
@@ -266,18 +271,26 @@ fn check_principal(text: &str) -> Result<(), BadName> {
 
 /// Narrower than a principal's: `machine/ci` and `jwt/github/…` are principals that nobody can take by calling a user so.
 fn check_identity(text: &str) -> Result<(), BadName> {
-    let fits = (1..=limits::IDENTITY_NAME_BYTES_MAX).contains(&text.len())
+    check_plain(text, limits::IDENTITY_NAME_BYTES_MAX)
+}
+
+fn check_creds_role(text: &str) -> Result<(), BadName> {
+    check_plain(text, limits::CREDS_ROLE_NAME_BYTES_MAX)
+}
+
+fn check_plain(text: &str, bytes_max: usize) -> Result<(), BadName> {
+    let fits = (1..=bytes_max).contains(&text.len())
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
     if fits {
         Ok(())
     } else {
-        Err(bad("name", text, "use 1 to 40 ASCII letters, digits and -_.@, starting with a letter or digit"))
+        Err(bad("name", text, &format!("use 1 to {bytes_max} ASCII letters, digits and -_.@, starting with a letter or digit")))
     }
 }
 
 fn check_lease(text: &str) -> Result<(), BadName> {
-    let parts = text.split_once('/').filter(|(role, _)| check_identity(role).is_ok());
+    let parts = text.split_once('/').filter(|(role, _)| check_creds_role(role).is_ok());
     let is_number = |number: &str| (1..=20).contains(&number.len()) && number.bytes().all(|byte| byte.is_ascii_digit());
     let fits = parts.is_some_and(|(_, number)| is_number(number));
     if fits { Ok(()) } else { Err(bad("lease", text, "use a role and a number, such as orders-db/1842")) }

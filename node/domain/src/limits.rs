@@ -271,6 +271,8 @@ pub const SCHEDULES_MAX: usize = 10_000;
 pub const ADDRESS_BYTES_MAX: usize = 2048;
 /// Longest name of a user or a database of an outside system, in bytes.
 pub const USER_BYTES_MAX: usize = 128;
+/// Longest name of a role for dynamic credentials, in bytes. Builds below level 8 read only [`IDENTITY_NAME_BYTES_MAX`].
+pub const CREDS_ROLE_NAME_BYTES_MAX: usize = 128;
 /// Longest statements that give such a user its rights, in bytes.
 pub const STATEMENTS_BYTES_MAX: usize = 2048;
 /// Largest certificates of the authorities of an outside system, in bytes.

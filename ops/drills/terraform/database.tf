@@ -113,6 +113,24 @@ resource "vault_database_secret_backend_role" "database_team" {
   max_ttl             = 7200
 }
 
+resource "vault_database_secret_backend_role" "database_defaults" {
+  namespace = vault_namespace.database.path
+  backend   = vault_mount.database_team.path
+  name      = "billing-reconciliation-production-readonly"
+  db_name   = vault_database_secret_backend_connection.database_team.name
+  creation_statements = [
+    local.database_create_user,
+    "GRANT USAGE ON SCHEMA public TO \"{{name}}\";",
+    "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO \"{{name}}\";",
+  ]
+}
+
+# Its lease is still active when the connection is destroyed.
+data "vault_generic_secret" "database_credentials" {
+  namespace = vault_namespace.database.path
+  path      = "${vault_mount.database_team.path}/creds/${vault_database_secret_backend_role.database_defaults.name}"
+}
+
 resource "vault_database_secret_backend_static_role" "database_team" {
   namespace       = vault_namespace.database.path
   backend         = vault_mount.database_team.path

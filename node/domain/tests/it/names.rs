@@ -22,7 +22,7 @@ fn a_path_is_segments_of_plain_characters() {
 
 #[test]
 fn a_lease_is_named_by_its_role_and_a_number() {
-    let lease = LeaseName::new(&IdentityName::parse("orders-db").unwrap(), 1842);
+    let lease = LeaseName::new(&node_domain::ids::CredsRoleName::parse("orders-db").unwrap(), 1842);
     assert_eq!((LeaseName::parse("orders-db/1842").unwrap(), lease.role()), (lease.clone(), "orders-db"));
     for bad in ["orders-db", "orders-db/", "/1842", "orders-db/x", "orders-db/1/2", "a b/1", "x/123456789012345678901"] {
         assert!(LeaseName::parse(bad).is_err(), "{bad:?}");

@@ -10,7 +10,7 @@ use crate::api::rotation::warnings;
 use crate::request::{Asked, Call, Done, Reply, ServiceContext, served};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
-use node_domain::ids::{ConnectionName, EnvironmentName, IdentityName, LeaseName, PrincipalName, Stamp};
+use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Answer, Command, Rejection};
 use proto::v1;
@@ -47,6 +47,9 @@ impl CredentialsService {
     async fn put_role(&self, call: Call<v1::CredentialRole>) -> Reply<v1::CredentialRole> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsRolePut);
         let parsed = parse_role(&message);
+        if parsed.as_ref().is_ok_and(|(_, role)| role.needs_acl_level()) {
+            self.0.risen(node_domain::operation::ACL_LEVEL).await;
+        }
         let command = parsed.clone().map(|(environment, role)| {
             let role = Box::new(role);
             leases(LeasesCommand::PutRole { environment, role })
@@ -76,11 +79,11 @@ impl CredentialsService {
     async fn delete_role(&self, call: Call<v1::DeleteCredentialRoleRequest>) -> Reply<v1::DeleteCredentialRoleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsRoleDelete);
         let parse = || {
-            let (environment, name) = (EnvironmentName::parse(&message.environment)?, IdentityName::parse(&message.name)?);
+            let (environment, name) = (EnvironmentName::parse(&message.environment)?, CredsRoleName::parse(&message.name)?);
             Ok::<_, Rejection>(leases(LeasesCommand::DeleteRole { environment, name }))
         };
         let done = self.0.submit(&caller, &message, parse()).await?;
-        let named = EnvironmentName::parse(&message.environment).ok().zip(IdentityName::parse(&message.name).ok());
+        let named = EnvironmentName::parse(&message.environment).ok().zip(CredsRoleName::parse(&message.name).ok());
         let leases_remaining =
             named.map_or(0, |(environment, name)| warnings::leases_of_role(&done.view.state, &environment, &name));
         Ok(v1::DeleteCredentialRoleResponse { index: done.index, leases_remaining })
@@ -191,7 +194,7 @@ fn parse_role(message: &v1::CredentialRole) -> Result<(EnvironmentName, CredsRol
         both => both,
     };
     let role = CredsRole {
-        name: IdentityName::parse(&message.name)?,
+        name: CredsRoleName::parse(&message.name)?,
         connection: ConnectionName::parse(&message.connection)?,
         rights_of: message.rights_of.clone(),
         ttl_ms,

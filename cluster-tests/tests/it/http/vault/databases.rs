@@ -161,3 +161,35 @@ async fn allowed_roles_and_the_maximum_of_the_mount_limit_credentials_through_ev
     let fixed = json!({ "db_name": "orders", "username": "postgres" });
     assert_eq!(root.is_refused("POST", "reports/static-roles/owner", fixed).await, 400);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_sets_defaults_and_its_users_are_dropped_with_their_connection() {
+    let Some(database) = Postgres::start() else { return };
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = world(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    root.post("staging/sys/mounts/postgres", json!({ "type": "database" })).await;
+    root.post("staging/postgres/config/orders", connection(&database, "postgres", PASSWORD)).await;
+    let statements = json!([
+        "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' IN ROLE readers",
+        "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO \"{{name}}\"",
+        "ALTER ROLE \"{{name}}\" SET statement_timeout = '77s'",
+    ]);
+    let name = "payments-reconciliation-worker-production-readonly";
+    let role = format!("staging/postgres/roles/{name}");
+    root.post(&role, json!({ "db_name": "orders", "creation_statements": statements })).await;
+    let made = root.data(&format!("staging/postgres/creds/{name}")).await;
+    let (user, password) = (made["username"].as_str().unwrap(), made["password"].as_str().unwrap());
+    database.ask("postgres", PASSWORD, "CREATE TABLE later (id int)").unwrap();
+    let ask = |query: &str| database.ask(user, password, query);
+    assert_eq!(ask("SELECT count(*) FROM orders, later").unwrap(), "0");
+    assert_eq!(ask("SHOW statement_timeout").unwrap(), "77s");
+
+    assert_eq!(root.is_refused("DELETE", "staging/postgres/config/orders", Value::Null).await, 400);
+    assert_eq!(ask("SELECT 1").unwrap(), "1", "a refused request revokes nothing");
+    for path in [role.as_str(), "staging/postgres/config/orders"] {
+        root.gets("DELETE", path, Value::Null, &[]).await;
+    }
+    let count = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
+    assert_eq!(database.ask("postgres", PASSWORD, &count).unwrap(), "0");
+}

@@ -2,7 +2,7 @@
 
 use super::role::CredsRole;
 use crate::areas::Described;
-use crate::ids::{EnvironmentName, IdentityName, LeaseName, PrincipalName};
+use crate::ids::{CredsRoleName, EnvironmentName, LeaseName, PrincipalName};
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,7 @@ pub enum LeasesCommand {
     },
     DeleteRole {
         environment: EnvironmentName,
-        name: IdentityName,
+        name: CredsRoleName,
     },
     ListRoles {
         environment: EnvironmentName,
@@ -35,7 +35,7 @@ pub enum LeasesCommand {
     /// The node that took the request makes the user once this is on the journal. `ttl_ms` 0: as the role says.
     Create {
         environment: EnvironmentName,
-        role: IdentityName,
+        role: CredsRoleName,
         user: String,
         ttl_ms: u64,
     },

@@ -3,7 +3,7 @@
 use super::lease::Beginning;
 use super::role::CredsRole;
 use crate::areas::Recorded;
-use crate::ids::{EnvironmentName, IdentityName, LeaseName, Stamp};
+use crate::ids::{CredsRoleName, EnvironmentName, LeaseName, Stamp};
 use crate::limits;
 use crate::operation::Operation;
 use crate::record::What;
@@ -20,7 +20,7 @@ pub enum LeasesEvent {
     /// Leases that came of it go on.
     RoleDeleted {
         environment: EnvironmentName,
-        name: IdentityName,
+        name: CredsRoleName,
     },
     /// The outside system may have the user from here on.
     Begun {

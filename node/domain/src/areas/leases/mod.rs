@@ -13,5 +13,5 @@ mod state;
 pub use command::{LeasesCommand, LeasesUpkeep, Which};
 pub use event::LeasesEvent;
 pub use lease::{Beginning, Lease, Phase, System};
-pub use role::{CredsRole, path_of, path_under};
+pub use role::{CredsRole, path_of, path_under, sets_default};
 pub use state::{LeaseRow, Leases};

@@ -1,6 +1,6 @@
 //! Which credentials can be asked for.
 
-use crate::ids::{ConnectionName, IdentityName, PrincipalName, SecretPath, Stamp};
+use crate::ids::{ConnectionName, CredsRoleName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ const FOLDER: &str = "creds/";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredsRole {
     /// Its name in its environment.
-    pub name: IdentityName,
+    pub name: CredsRoleName,
     /// The outside system in which users are made.
     pub connection: ConnectionName,
     /// Where the users get their rights from: a role of the outside system, or in Redis, which has no roles, another user. A text that begins
@@ -43,11 +43,12 @@ impl CredsRole {
                 "dynamic credentials role {name}: name the database role whose privileges its users get, in at most {most} bytes"
             )));
         }
-        let gives = |statement: &str| statement.starts_with("GRANT ") && statement.contains("{{name}}");
-        let mut each = rights.split(';').map(str::trim).filter(|statement| !statement.is_empty() && *statement != "GRANT");
-        if self.is_of_statements() && !each.all(gives) {
+        let is_allowed =
+            |statement: &str| (statement.starts_with("GRANT ") && statement.contains("{{name}}")) || sets_default(statement);
+        if self.is_of_statements() && !self.statements().all(is_allowed) {
             return Err(Rejection::invalid(format!(
-                "dynamic credentials role {name}: each statement must begin with GRANT and name the user as {{{{name}}}}"
+                "dynamic credentials role {name}: each statement must begin with GRANT and name the user as {{{{name}}}}. \
+                 ALTER DEFAULT PRIVILEGES … GRANT and ALTER ROLE \"{{{{name}}}}\" SET may follow"
             )));
         }
         if self.ttl_ms < limits::LEASE_MS_MIN || self.ttl_ms > self.ttl_ms_max || self.ttl_ms_max > limits::LEASE_MS_MAX {
@@ -64,8 +65,33 @@ impl CredsRole {
         self.rights_of == "GRANT" || self.rights_of.starts_with("GRANT ")
     }
 
+    /// Whether it has something that builds below level 8 reject.
+    #[must_use]
+    pub fn needs_acl_level(&self) -> bool {
+        self.name.as_str().len() > limits::IDENTITY_NAME_BYTES_MAX
+            || (self.is_of_statements() && self.statements().any(sets_default))
+    }
+
+    fn statements(&self) -> impl Iterator<Item = &str> {
+        self.rights_of.split(';').map(str::trim).filter(|statement| !statement.is_empty() && *statement != "GRANT")
+    }
+
     pub(crate) fn size_hint(&self) -> usize {
         self.rights_of.len()
+    }
+}
+
+/// Whether a PostgreSQL statement grants the user privileges on future objects, or sets one of its session defaults. Dropping the user
+/// undoes both. Other forms of `ALTER ROLE` could rename the user or extend its life.
+#[must_use]
+pub fn sets_default(statement: &str) -> bool {
+    let upper = statement.to_ascii_uppercase();
+    match upper.split_whitespace().collect::<Vec<_>>().as_slice() {
+        ["ALTER", "DEFAULT", "PRIVILEGES", rest @ .., "TO", "\"{{NAME}}\""] => {
+            rest.contains(&"GRANT") && statement.contains("{{name}}")
+        }
+        ["ALTER", "ROLE" | "USER", "\"{{NAME}}\"", "SET", _, ..] => statement.contains("{{name}}"),
+        _ => false,
     }
 }
 

@@ -5,7 +5,7 @@ use super::event::LeasesEvent;
 use super::lease::{Lease, Phase, System};
 use super::role::CredsRole;
 use crate::areas::Area;
-use crate::ids::{ConnectionName, EnvironmentName, IdentityName, LeaseName, PrincipalName, RequestId, Stamp};
+use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, RequestId, Stamp};
 use crate::record::{At, Digest};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,7 @@ pub struct Leases {
 /// What there is of it in one environment.
 #[derive(Clone, Debug, Default)]
 struct Home {
-    roles: OrdMap<IdentityName, Arc<CredsRole>>,
+    roles: OrdMap<CredsRoleName, Arc<CredsRole>>,
     leases: OrdMap<LeaseName, Arc<Lease>>,
 }
 
@@ -43,7 +43,7 @@ pub enum LeaseRow {
 impl Leases {
     /// The role for credentials with this name.
     #[must_use]
-    pub fn role(&self, environment: &EnvironmentName, name: &IdentityName) -> Option<&Arc<CredsRole>> {
+    pub fn role(&self, environment: &EnvironmentName, name: &CredsRoleName) -> Option<&Arc<CredsRole>> {
         self.homes.get(environment)?.roles.get(name)
     }
 

@@ -8,9 +8,9 @@ use crate::decide::guard::notice;
 use crate::decide::{Answer, Context, Decided, Desk};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
-use crate::ids::{ConnectionName, EnvironmentName, IdentityName, LeaseName, Stamp};
+use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, Stamp};
 use crate::limits;
-use crate::operation::{ENTITIES_LEVEL, Operation};
+use crate::operation::{ACL_LEVEL, ENTITIES_LEVEL, Operation};
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::rotation::Connection;
@@ -70,6 +70,9 @@ impl Desk<'_> {
         if role.is_of_statements() {
             self.state.check_feature(ENTITIES_LEVEL, "a role with SQL statements")?;
         }
+        if role.needs_acl_level() {
+            self.state.check_feature(ACL_LEVEL, "a role with ALTER statements, or with a name of more than 40 characters")?;
+        }
         if self.state.rotation.of(&environment).connections.contains_key(&role.connection) {
             self.permit_entry(&environment, &role.connection)?;
         } else {
@@ -97,7 +100,7 @@ impl Desk<'_> {
         waiting.map(|role| path_under(role.name.as_str())).try_for_each(|role| self.permit_governing(environment, &role))
     }
 
-    fn create_credentials(&self, environment: EnvironmentName, name: &IdentityName, user: String, ttl_ms: u64) -> Decided {
+    fn create_credentials(&self, environment: EnvironmentName, name: &CredsRoleName, user: String, ttl_ms: u64) -> Decided {
         self.permit(Capability::Read, &environment, path_of(name.as_str())?)?;
         let role = self.state.creds_role(&environment, name)?;
         let (_, of_mount) = self.state.database_role_in_mount(&environment, name.as_str());
@@ -322,7 +325,7 @@ impl State {
         }
     }
 
-    fn creds_role(&self, environment: &EnvironmentName, name: &IdentityName) -> Result<&Arc<CredsRole>, Rejection> {
+    fn creds_role(&self, environment: &EnvironmentName, name: &CredsRoleName) -> Result<&Arc<CredsRole>, Rejection> {
         let role = self.areas.leases.role(environment, name);
         role.ok_or_else(|| Rejection::not_found("role for credentials", name))
     }

@@ -8,8 +8,8 @@ use node_domain::areas::leases::{Beginning, CredsRole, Lease, LeaseRow, LeasesCo
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaUpkeep};
 use node_domain::command::{TokenWish, Upkeep};
 use node_domain::guard::AlertKind;
-use node_domain::ids::{Accessor, ConnectionName, IdentityName, LeaseName, Stamp};
-use node_domain::operation::LEASES_LEVEL;
+use node_domain::ids::{Accessor, ConnectionName, CredsRoleName, LeaseName, Stamp};
+use node_domain::operation::{ACL_LEVEL, LEASES_LEVEL};
 use node_domain::state::Piece;
 use node_domain::{Command, Event, limits};
 use proto_record::codec::{self, Kind};
@@ -27,8 +27,8 @@ pub(crate) fn ask(asked: LeasesCommand) -> Request {
     })
 }
 
-fn role_name() -> IdentityName {
-    IdentityName::parse("orders").unwrap()
+pub(crate) fn role_name() -> CredsRoleName {
+    CredsRoleName::parse("orders").unwrap()
 }
 
 fn role(ttl_ms: u64, ttl_ms_max: u64) -> CredsRole {
@@ -164,6 +164,25 @@ fn whoever_may_read_its_path_gets_credentials_and_the_journal_has_them_before_an
     let lease = newest(&world);
     assert_eq!((lease.phase, lease.principal, lease.beginning.token), (Phase::Active, principal("ana"), world.accessor("ana")));
     assert_eq!(lease.beginning.expires, lease.begun.plus_ms(MINUTE_MS));
+}
+
+#[test]
+fn long_names_and_alter_statements_wait_for_all_members() {
+    let put = |name: &str, rights_of: &str| {
+        let role =
+            CredsRole { name: CredsRoleName::parse(name).unwrap(), rights_of: rights_of.into(), ..role(MINUTE_MS, MINUTE_MS) };
+        ask(LeasesCommand::PutRole { environment: environment(HOME), role: Box::new(role) })
+    };
+    let altering = |how: &str| format!("GRANT a TO \"{{{{name}}}}\"; ALTER ROLE \"{{{{name}}}}\" {how}");
+    let old = given([members::all_understand(ACL_LEVEL - 1)]);
+    let new = old.clone().and(members::all_understand(ACL_LEVEL));
+    for (name, rights_of) in [("x".repeat(41), "reader".to_owned()), ("x".to_owned(), altering("SET role = a"))] {
+        let refused = old.clone().when("root", put(&name, &rights_of)).rejection().to_string();
+        assert!(refused.contains("let every node run this release first"), "{refused}");
+        new.clone().when("root", put(&name, &rights_of)).then_is_done();
+    }
+    let refused = new.when("root", put("x", &altering("RENAME TO kept"))).rejection().to_string();
+    assert!(refused.contains("each statement must begin with GRANT"), "{refused}");
 }
 
 #[test]

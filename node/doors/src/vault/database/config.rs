@@ -2,8 +2,9 @@
 //! what a connection has in Vault alone: whoever may read that may know of the connection.
 
 use super::changing::{AT_ONCE, change, schedules};
+use super::leases::revoke_orphans;
 use super::roles::{OWN_PASSWORDS, OWN_STATEMENTS};
-use super::url::{Address, login_of, may_hold_password};
+use super::url::{Address, login_of, may_hold_password, normalized};
 use super::{forget, written};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::Call;
@@ -170,9 +171,13 @@ async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, sai
     unless_denied(client!(call.asker(), secrets_client::SecretsClient).put(put).await.map(drop))
 }
 
+fn url_of(call: &Call) -> Result<Option<String>, Refusal> {
+    Ok(call.text("connection_url")?.map(normalized))
+}
+
 /// Refuses settings that restrict which server is trusted and cannot be enforced, and warns about other unused options of the URL.
 fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> {
-    let url = call.text("connection_url")?.unwrap_or_default();
+    let url = url_of(call)?.unwrap_or_default();
     let unused = super::url::unused_options(&url, !connection.ca_pem.is_empty()).map_err(Refusal::bad)?;
     if !unused.is_empty() {
         call.warn(format!("these options of connection_url have no effect: {}", unused.join(", ")));
@@ -187,8 +192,7 @@ fn check_trust(call: &Call, connection: &v1::Connection) -> Result<(), Refusal> 
 }
 
 pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &str) -> Result<Answer, Refusal> {
-    let [user, password] =
-        login_of(&call.text("connection_url")?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
+    let [user, password] = login_of(&url_of(call)?.unwrap_or_default()).map_or([None, None], |login| login.map(Some));
     let (named, password) = (call.text("username")?, call.text("password")?.or(password));
     let (known, said) = (find(call, environment, name).await?, said_by(call, named.as_deref().or(user.as_deref()))?);
     // Terraform sends an empty name if the user is in the URL.
@@ -212,7 +216,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         (None, None) => return Err(Refusal::bad("plugin_name is required").recorded()),
     };
     let mut connection = known.unwrap_or_default();
-    if let Some(url) = call.text("connection_url")? {
+    if let Some(url) = url_of(call)? {
         let address = Address::parse(&url, port).map_err(|why| Refusal::bad(why).recorded())?;
         (connection.address, connection.database, connection.tls_off) = (address.server, address.database, address.is_plain);
     } else if let Some(host) = call.text("host")? {
@@ -250,7 +254,9 @@ fn applied(call: &Call, mut request: Call) -> Call {
         let is_valid = |name: &str| if is_replaced { call.was_read(name) } else { call.sent(name).is_none() };
         request.body.retain(|name, _| !alternatives.contains(&name.as_str()) || is_valid(name));
     }
-    request.body.retain(|name, value| name != "connection_url" || !value.as_str().is_some_and(may_hold_password));
+    request.body.retain(|name, value| {
+        name != "connection_url" || !value.as_str().is_some_and(|url| may_hold_password(&normalized(url.to_owned())))
+    });
     request
 }
 
@@ -285,7 +291,7 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
     let asked = v1::ConnectionRequest { environment: environment.to_owned(), name: name.to_owned() };
     let mut deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked.clone()).await;
     let is_used = deleted.as_ref().is_err_and(|status| status.code() == Code::FailedPrecondition);
-    if is_used && forget_rotation(call, environment, name).await? {
+    if is_used && (revoke_orphans(vault, call, environment, name).await? | forget_rotation(call, environment, name).await?) {
         deleted = client!(call.asker(), connections_client::ConnectionsClient).delete(asked).await;
     }
     done_or(deleted, Code::NotFound)?;

@@ -5,7 +5,14 @@ use crate::vault::answer::{Answer, Envelope, Refusal, done_or, missing_is};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::entries;
 use crate::vault::{Vault, client};
+use node_domain::ids::EnvironmentName;
 use proto::v1;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a request waits for database users to be dropped, and how often it checks.
+const DROP_TIMEOUT: Duration = Duration::from_secs(15);
+const DROP_POLL: Duration = Duration::from_millis(100);
 
 /// What is asked of the lease, or the leases, of this name.
 pub(in crate::vault) async fn answer(vault: &Vault, call: &Call, operation: &str, named: &str) -> Result<Answer, Refusal> {
@@ -62,6 +69,37 @@ async fn revoke(call: &Call, environment: String, lease: String, forget: bool) -
     let asked = v1::RevokeLeasesRequest { environment, lease, forget, ..Default::default() };
     done_or(client!(call.asker(), leases_client::LeasesClient).revoke(asked).await, tonic::Code::NotFound)?;
     Ok(Answer::Nothing)
+}
+
+/// Revokes the leases of a connection that no role or static role uses any more, so that it can be deleted: afterwards nothing could drop
+/// their users. Returns whether there were any.
+pub(super) async fn revoke_orphans(vault: &Vault, call: &Call, environment: &str, connection: &str) -> Result<bool, Refusal> {
+    let Ok(home) = EnvironmentName::parse(environment) else { return Ok(false) };
+    let leases = || -> Vec<String> {
+        let view = vault.door.view();
+        let own =
+            view.state.areas().leases.under(&home, "", "").filter(|lease| lease.beginning.connection.as_str() == connection);
+        own.map(|lease| lease.name.to_string()).collect()
+    };
+    vault.catch_up(call).await;
+    let has_role = vault.door.view().state.areas().leases.roles(&home).any(|role| role.connection.as_str() == connection);
+    let orphans = leases();
+    if has_role || orphans.is_empty() || super::statics::uses(call, environment, connection).await? {
+        return Ok(false);
+    }
+    for lease in orphans {
+        revoke(call, environment.to_owned(), lease, false).await?;
+    }
+    wait_until(|| leases().is_empty()).await;
+    Ok(true)
+}
+
+/// Waits for the leader to drop the users of revoked leases. It gives up silently: deleting their connection then fails with the reason.
+pub(super) async fn wait_until(are_dropped: impl Fn() -> bool) {
+    let deadline = Instant::now() + DROP_TIMEOUT;
+    while !are_dropped() && Instant::now() < deadline {
+        tokio::time::sleep(DROP_POLL).await;
+    }
 }
 
 async fn all(call: &Call, environment: &str, prefix: &str) -> Result<Vec<v1::Lease>, Refusal> {

@@ -12,13 +12,7 @@ use node_domain::ids::{EnvironmentName, IdentityName};
 use proto::v1;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-use tokio::time::Instant;
 use tonic::Code;
-
-/// How long the removal of a mount waits for its database users to be deleted, and how often it looks.
-const PATIENCE: Duration = Duration::from_secs(15);
-const LOOK: Duration = Duration::from_millis(100);
 
 /// Refuses a path whose prefix is no valid name, or could begin names of another mount.
 pub(in crate::vault) fn check_path(path: &str, known: &BTreeMap<String, Mount>) -> Result<(), Refusal> {
@@ -117,10 +111,7 @@ pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mou
         leases::answer(vault, &inside(&asking(call, Verb::Write), mount, &start), "revoke-prefix", &named).await?;
     }
     // The node needs the connections to delete these users.
-    let until = Instant::now() + PATIENCE;
-    while !lending(vault, home, &start).is_empty() && Instant::now() < until {
-        tokio::time::sleep(LOOK).await;
-    }
+    leases::wait_until(|| lending(vault, home, &start).is_empty()).await;
     remove(vault, call, mount, "config").await?;
     destroy_passwords(vault, call, &start).await
 }

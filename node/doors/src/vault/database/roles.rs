@@ -8,7 +8,8 @@ use crate::vault::mounts::Mount;
 use crate::vault::paths::to_holdfast;
 use crate::vault::written::{Form, Setting};
 use crate::vault::{Vault, client};
-use node_domain::ids::{ConnectionName, EnvironmentName, IdentityName};
+use node_domain::areas::leases::sets_default;
+use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName};
 use node_domain::limits::LEASE_MS_MAX;
 use proto::v1;
 use serde_json::{Value, json};
@@ -54,7 +55,7 @@ pub(super) async fn ttl_ms_from_mount(
 ) -> Result<u64, Refusal> {
     let ms = |setting: &str| mount.map(|mount| mount.lease_seconds(setting).saturating_mul(1000)).filter(|ms| *ms > 0);
     let known = || {
-        let (environment, name) = (EnvironmentName::parse(environment).ok()?, IdentityName::parse(name).ok()?);
+        let (environment, name) = (EnvironmentName::parse(environment).ok()?, CredsRoleName::parse(name).ok()?);
         let view = vault.door.view();
         let role = view.state.areas().leases.role(&environment, &name)?;
         let (rights_of, ttl_ms, ttl_ms_max) = (role.rights_of.clone(), role.ttl_ms, role.ttl_ms_max);
@@ -90,7 +91,8 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         known.rights_of
     } else {
         let why = "creation_statements: Holdfast creates the user itself, so only CREATE USER or CREATE ROLE with a password and an \
-             expiry, and GRANT … TO \"{{name}}\" are allowed";
+             expiry, and GRANT … TO \"{{name}}\" are allowed. With a GRANT, so are ALTER DEFAULT PRIVILEGES and ALTER ROLE … SET. \
+             For other attributes, grant a database role that has them";
         rights_of(&statements).or_else(|| granted(&statements)).ok_or_else(|| Refusal::bad(why).recorded())?
     };
     let db_name = call.text("db_name")?.unwrap_or(known.connection);
@@ -167,26 +169,33 @@ fn shown(rights_of: &str) -> String {
     }
 }
 
-/// The `GRANT` statements among creation statements that otherwise only make the user. The result is the word `GRANT` where there
-/// are none.
+/// The statements that grant privileges, followed by those that set defaults. All others must only create the user. The result is the word
+/// `GRANT` where there are none.
 fn granted(statements: &str) -> Option<String> {
-    let mut given = Vec::new();
+    let (mut grants, mut defaults) = (Vec::new(), Vec::new());
     for statement in statements.split(';') {
         let words: Vec<&str> = statement.split_whitespace().collect();
         let upper: Vec<String> = words.iter().map(|word| word.to_ascii_uppercase()).collect();
-        match upper.first().map(String::as_str) {
-            None => {}
-            // The statements are joined to one line, where a comment would hide all that follows.
-            Some("GRANT")
-                if statement.contains("{{name}}") && !["{{password}}", "--"].iter().any(|other| statement.contains(*other)) =>
-            {
-                given.push(format!("GRANT {}", words[1..].join(" ")));
+        // The statements are joined to one line, where a comment would hide all that follows.
+        let is_kept = statement.contains("{{name}}") && !["{{password}}", "--"].iter().any(|other| statement.contains(*other));
+        match upper.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
+            // MySQL needs no flush after CREATE USER or GRANT.
+            [] | ["FLUSH", "PRIVILEGES"] => {}
+            ["GRANT", ..] if is_kept => grants.push(format!("GRANT {}", words[1..].join(" "))),
+            ["ALTER", ..] if is_kept && sets_default(statement) => {
+                defaults.push(statement.trim().replace(['\n', '\r', '\t'], " "))
             }
-            Some("CREATE") if rights_of(&format!("{statement}; GRANT x TO \"{{{{name}}}}\"")).is_some() => {}
+            ["CREATE", .., "IN", "ROLE", _] if rights_of(statement).is_some() => {
+                grants.push(format!("GRANT {} TO \"{{{{name}}}}\"", words.last()?));
+            }
+            ["CREATE", ..] if rights_of(&format!("{statement}; GRANT x TO \"{{{{name}}}}\"")).is_some() => {}
             _ => return None,
         }
     }
-    Some(if given.is_empty() { "GRANT".to_owned() } else { given.join("; ") })
+    if grants.is_empty() {
+        return defaults.is_empty().then(|| "GRANT".to_owned());
+    }
+    Some([grants, defaults].concat().join("; "))
 }
 
 /// The role whose rights these statements give. Making the user itself may be among them, and nothing else.
@@ -226,6 +235,22 @@ mod tests {
         );
         assert_eq!(granted("GRANT a -- only\n TO \"{{name}}\""), None);
         assert_eq!(shown(all), all);
+    }
+
+    #[test]
+    fn defaults_follow_the_grants_and_no_other_alter_is_accepted() {
+        let path = "ALTER ROLE \"{{name}}\" SET search_path = shop";
+        let future = "alter default privileges in schema shop grant select on tables to \"{{name}}\"";
+        let statements = format!("CREATE ROLE \"{{{{name}}}}\" LOGIN IN ROLE \"Shop\"; {path}; {future}; FLUSH PRIVILEGES;");
+        assert_eq!(granted(&statements), Some(format!("GRANT \"Shop\" TO \"{{{{name}}}}\"; {path}; {future}")));
+        for other in [
+            "ALTER ROLE \"{{name}}\" RENAME TO kept",
+            "ALTER ROLE \"{{name}}\" SUPERUSER",
+            "ALTER ROLE postgres SET role = \"{{name}}\"",
+            "ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO public, other",
+        ] {
+            assert_eq!(granted(&format!("GRANT a TO \"{{{{name}}}}\"; {other}")), None, "{other}");
+        }
     }
 
     #[test]

@@ -48,6 +48,11 @@ async fn all(call: &Call, environment: &str) -> Result<Vec<v1::Schedule>, Refusa
     Ok(known.into_iter().filter(|schedule| schedule.path.starts_with(FOLDER) && !schedule.connection.is_empty()).collect())
 }
 
+/// Whether a static role uses this connection.
+pub(super) async fn uses(call: &Call, environment: &str, connection: &str) -> Result<bool, Refusal> {
+    Ok(all(call, environment).await?.iter().any(|schedule| schedule.connection == connection))
+}
+
 async fn find(call: &Call, environment: &str, name: &str) -> Result<Option<v1::Schedule>, Refusal> {
     let path = format!("{FOLDER}{name}");
     Ok(all(call, environment).await?.into_iter().find(|schedule| schedule.path == path))

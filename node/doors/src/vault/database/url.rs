@@ -1,6 +1,7 @@
 //! Addresses of databases, as clients of Vault write them.
 
 use percent_encoding::percent_decode_str;
+use std::collections::BTreeMap;
 
 /// What an address says, without the administrator in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,6 +45,27 @@ impl Address {
         let options = if *is_plain { plain } else { "" };
         format!("{start}{{{{username}}}}:{{{{password}}}}@{place}/{database}{options}")
     }
+}
+
+/// PostgreSQL's `host=db user={{username}} dbname=orders` as a URL. Anything else is returned unchanged, also if it has quoted values.
+pub(super) fn normalized(text: String) -> String {
+    let is_key = |key: &str| key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    let pairs = text
+        .split_whitespace()
+        .map(|pair| pair.split_once('=').filter(|(key, value)| is_key(key) && !value.contains(['\'', '\\'])));
+    let Some(mut pairs) = pairs.collect::<Option<BTreeMap<_, _>>>().filter(|pairs| pairs.contains_key("host")) else {
+        return text;
+    };
+    let [host, port, database, user, password] =
+        ["host", "port", "dbname", "user", "password"].map(|key| pairs.remove(key).unwrap_or_default());
+    let mut others = [host, port, database].into_iter().chain(pairs.values().copied());
+    if others.any(|value| value.contains(['@', '?', '&'])) || host.contains([':', '/']) {
+        return text;
+    }
+    let [user, password] = [user, password].map(|value| value.replace('%', "%25").replace(':', "%3A"));
+    let after = |mark: char, value: &str| if value.is_empty() { String::new() } else { format!("{mark}{value}") };
+    let options = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join("&");
+    format!("postgresql://{user}{}@{host}{}/{database}{}", after(':', &password), after(':', port), after('?', &options))
 }
 
 /// The names of the options in a connection URL that Holdfast does not use. `has_ca`: the connection has a CA certificate.
@@ -124,6 +146,23 @@ mod tests {
         assert_eq!(read("postgres://ana:p@ss@db/orders?sslmode=verify-full"), found("db:5432", "orders", false));
         assert_eq!(read("{{username}}:{{password}}@tcp(127.0.0.1:3306)/"), found("127.0.0.1:3306", "", false));
         assert!(read("postgresql://{{username}}:{{password}}@/orders").is_err() && read("").is_err());
+    }
+
+    #[test]
+    fn keywords_and_values_mean_the_same_as_a_url() {
+        let url = |text: &str| normalized(text.to_owned());
+        assert_eq!(
+            url("host=db port=6000 user={{username}} password={{password}} dbname=orders sslmode=disable"),
+            "postgresql://{{username}}:{{password}}@db:6000/orders?sslmode=disable"
+        );
+        let with_login = url("user=ana password=p@s:s%40 host=db");
+        assert!(may_hold_password(&with_login));
+        assert_eq!(login_of(&with_login), Some(["ana".to_owned(), "p@s:s%40".to_owned()]));
+        for other in
+            ["postgres://db/?host=x", "host=db password='a b'", "host=/run/postgresql", "host=db application_name=a@b", ""]
+        {
+            assert_eq!(url(other), other);
+        }
     }
 
     #[test]

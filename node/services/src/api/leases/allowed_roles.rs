@@ -46,7 +46,7 @@ pub(super) async fn checked(
     let (command, environment) = (command?, EnvironmentName::parse(&message.environment)?);
     context.check_known(caller).await?;
     let view = context.catch_up(caller).await;
-    let name = node_domain::ids::IdentityName::parse(&message.role)?;
+    let name = node_domain::ids::CredsRoleName::parse(&message.role)?;
     let Some(role) = view.state.areas().leases.role(&environment, &name) else { return Ok(command) };
     match context.check_allowed_role(&view, &environment, role.connection.as_str(), name.as_str()).await {
         Ok(()) => Ok(command),

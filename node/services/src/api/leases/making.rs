@@ -11,7 +11,7 @@ use node_adapters::{Fault, Login, Outside, Rights};
 use node_core::fault;
 use node_core::status::Refused;
 use node_domain::areas::leases::{Lease, LeasesCommand, LeasesUpkeep, Phase};
-use node_domain::ids::{EnvironmentName, IdentityName};
+use node_domain::ids::{CredsRoleName, EnvironmentName};
 use node_domain::{Rejection, limits};
 use proto::v1;
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub(super) async fn make(
 }
 
 fn command(message: &v1::CreateCredentialsRequest, user: &str) -> Result<node_domain::Command, Rejection> {
-    let (environment, role) = (EnvironmentName::parse(&message.environment)?, IdentityName::parse(&message.role)?);
+    let (environment, role) = (EnvironmentName::parse(&message.environment)?, CredsRoleName::parse(&message.role)?);
     Ok(leases(LeasesCommand::Create { environment, role, user: user.to_owned(), ttl_ms: message.ttl_ms }))
 }
 

@@ -347,7 +347,7 @@ samples! {
     CredsRoleList => By(leases::ask(LeasesCommand::ListRoles { environment: environment(HOME) })),
     CredsRoleDelete => By(Box::new(|world| {
         leases::with_role(None)(world);
-        let name = called("orders");
+        let name = leases::role_name();
         leases::command(LeasesCommand::DeleteRole { environment: environment(HOME), name })
     })),
     CredsCreate => By(Box::new(|world| {
