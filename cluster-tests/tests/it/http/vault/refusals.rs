@@ -26,7 +26,7 @@ fn token_that_says(key: &KeyPair, more: Value) -> String {
 
 /// What the command line of Vault sends for a line of the manual: address and fields, each of them a text.
 pub(super) fn line_of_manual(start: &str) -> (String, Value) {
-    let page = include_str!("../../../../../ops/docs/use/vault.md");
+    let page = include_str!("../../../../../ops/docs/use/vault-auth.md");
     let line = page.lines().find(|line| line.starts_with(start)).unwrap();
     let script = format!("vault() {{ printf '%s\\0' \"$@\"; }}; {line}");
     let output = std::process::Command::new("bash").args(["-c", &script]).output().unwrap();
