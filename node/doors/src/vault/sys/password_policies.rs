@@ -7,6 +7,7 @@ use crate::vault::answer::{Answer, Refusal};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{Entry, HOME, names_below};
+use axum::http::StatusCode;
 use generator::PasswordPolicy;
 use node_services::transit::from_base64;
 use serde_json::json;
@@ -54,7 +55,8 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
 }
 
 async fn text_of(vault: &Vault, call: &Call, name: &str) -> Result<String, Refusal> {
-    vault.shelved_text(call, SHELF, &call.whole(name)).await?.ok_or_else(Refusal::missing)
+    let text = vault.shelved_text(call, SHELF, &call.whole(name)).await?;
+    text.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, vec!["policy does not exist".to_owned()]).recorded())
 }
 
 fn parse(text: &str) -> Result<PasswordPolicy, Refusal> {
