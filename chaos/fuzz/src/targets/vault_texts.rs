@@ -31,13 +31,14 @@ pub(super) fn settings(bytes: &[u8]) {
     let text = text(bytes);
     drop(url::Address::parse(text, 5432).map(|address| address.show("postgres")));
     drop((url::unused_options(text, false), url::login_of(text), url::may_hold_password(text)));
-    drop((parse_duration_ms(text), check_identity_template(text)));
+    drop((url::normalized(text.to_owned()), parse_duration_ms(text), check_identity_template(text)));
 }
 
 pub(super) fn setting_seeds() -> Vec<Vec<u8>> {
     let texts = [
         "postgresql://{{username}}:{{password}}@db:5432/orders?sslmode=disable&x=1",
         "app:p%40ss@tcp(db:3306)/?tls=false",
+        "host=db port=5432 user={{username}} password=x dbname=orders sslmode=disable",
         "-1h30m0.5s",
         r#"{"groups": {{identity.entity.groups.names}}, "nbf": {{time.now.minus.1h}}, "a": {{identity.entity.aliases.x.name}}}"#,
     ];
