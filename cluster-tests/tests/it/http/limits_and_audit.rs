@@ -162,7 +162,7 @@ async fn long_lists_and_deep_policies_are_refused(root: &Client<'_>) {
 
 async fn a_refused_request_leaves_no_settings_behind(root: &Client<'_>) {
     let policy = |path: &str| json!({ "policy": format!(r#"path "{path}" {{ capabilities = ["create", "read", "update", "delete", "list", "sudo"] }}"#) });
-    root.gets("PUT", "sys/policies/acl/app", policy("secret/data/app/*"), &[]).await;
+    root.put_native_policy("app").await;
     root.gets("PUT", "sys/policies/acl/logins", policy("auth/*"), &[]).await;
     root.gets("POST", "auth/approle/role/web", json!({ "token_policies": "app" }), &[]).await;
     let made = root.gets("POST", "auth/token/create", json!({ "policies": ["logins"], "display_name": "eve" }), &[]).await;

@@ -44,6 +44,15 @@ impl Client<'_> {
         curl(self.cluster, 0, &format!("/v1/{path}"), &arguments, body.as_bytes()).await
     }
 
+    /// Writes a native policy. An administrator with Vault policies may grant it only if they hold it.
+    pub(super) async fn put_native_policy(&self, name: &str) {
+        let rules = json!({ "rules": [{ "environment": "production", "path": format!("{name}/*"), "capabilities": ["read"] }] });
+        let token = format!("authorization: Bearer {}", self.token);
+        let arguments = [&["--request", "PUT", "--header", &token][..], &super::JSON].concat();
+        let answer = curl(self.cluster, 0, &format!("/api/v1/policies/{name}"), &arguments, rules.to_string().as_bytes()).await;
+        assert_eq!(answer.code, 200, "{answer:?}");
+    }
+
     /// What is in the answer to a request that succeeds.
     pub(super) async fn gets(&self, method: &str, path: &str, body: Value, more: &[&str]) -> Value {
         let answer = self.ask(method, path, body, more).await;
@@ -93,8 +102,7 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
     assert!(made["warnings"].to_string().contains("a custom token ID can be guessed"), "{made}");
     let waiting = Client { cluster: &cluster, token: "a-text-of-my-own".into() };
     let there = json!({ "type": "kv", "options": { "version": "2" } });
-    let told = waiting.gets("POST", "sys/mounts/secret", there, &[]).await.to_string();
-    assert!(!told.contains("early"), "who may write no policies learns no names of them: {told}");
+    assert_eq!(waiting.is_refused("POST", "sys/mounts/secret", there).await, 403);
     root.gets("POST", "sys/mounts/later", json!({ "type": "kv" }), &[]).await;
     root.gets("POST", "later/note", json!({ "a": 1 }), &[]).await;
     assert_eq!(

@@ -117,7 +117,8 @@ async fn what_was_refused_for_people_of_a_directory_comes_into_force_by_no_later
     let (cluster, header) = world(directory.path()).await;
     let (root, grpc) = (Client::new(&cluster, &header), cluster.client(None).await);
     let all = "capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\", \"sudo\"]";
-    for (name, path) in [("logins", "auth/*"), ("ops", "secret/*"), ("staff", "secret/data/staff/*")] {
+    root.put_native_policy("ops").await;
+    for (name, path) in [("logins", "auth/*"), ("staff", "secret/data/staff/*")] {
         let text = json!({ "policy": format!("path {path:?} {{ {all} }}") });
         root.gets("PUT", &format!("sys/policies/acl/{name}"), text, &[]).await;
     }

@@ -26,7 +26,7 @@ async fn who_has_no_right_at_a_path_is_not_told_what_is_there() {
         ("secret/metadata/app", [200, 200, 403]),
         ("secret/metadata/none", [404, 404, 403]),
         ("secret/metadata/private", [404, 403, 403]),
-        ("secret", [404, 404, 403]),
+        ("secret", [404, 403, 403]),
         ("nowhere/metadata", [404, 403, 403]),
         ("sys/policies/acl", [200, 200, 403]),
     ] {

@@ -5,6 +5,8 @@ use crate::command_line::Desk;
 use cluster_tests::waiting::until;
 use futures::future::join_all;
 use proto::v1;
+use rcgen::KeyPair;
+use std::collections::BTreeSet;
 
 async fn earlier_cluster(directory: &std::path::Path, nodes: u64) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(directory, nodes);
@@ -177,6 +179,93 @@ async fn a_denial_stays_at_its_path_when_that_leads_to_another_mount() {
             assert_eq!(reader.ask("GET", &path, Value::Null, &[]).await.code, code, "{path}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_an_administrator_wrote_comes_into_force_by_his_rights_and_not_by_those_of_root() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = earlier_cluster(directory.path(), 1).await;
+    let root = Client::new(&cluster, cluster.root_token().expose());
+    let all = "capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\", \"sudo\"]";
+    let text = format!("path \"auth/*\" {{ {all} }}\npath \"sys/*\" {{ {all} }}");
+    root.gets("PUT", "sys/policies/acl/admin", json!({ "policy": text }), &[]).await;
+    let made = root.gets("POST", "auth/token/create", json!({ "policies": ["admin"], "ttl": "1h" }), &[]).await;
+    let ana = Client { cluster: &cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() };
+    ana.gets("POST", "auth/token/create", json!({ "ttl": "1m" }), &[]).await;
+
+    for mount in ["soon", "later"] {
+        // In its own mount, the first line is more specific than one that begins with `+`: the denial has to name that mount, too.
+        let denials = [mount, "+"].map(|mount| format!("path \"{mount}/pay/*\" {{ capabilities = [\"deny\"] }}")).join("\n");
+        let text = format!("path \"{mount}/*\" {{ capabilities = [\"read\"] }}\n{denials}");
+        ana.gets("PUT", &format!("sys/policies/acl/{mount}"), json!({ "policy": text }), &[]).await;
+    }
+    assert_eq!(root.gets("POST", "sys/mounts/soon", json!({ "type": "kv" }), &[]).await, Value::Null, "it is as she wrote it");
+    // Ana now holds the policy that she wrote for the mount `later`. It must not give her more when root makes that mount.
+    let own = format!("token-{}", made["auth"]["accessor"].as_str().unwrap());
+    root.gets("POST", "auth/token/create", json!({ "display_name": own, "policies": ["later"], "ttl": "1h" }), &[]).await;
+    let told = root.gets("POST", "sys/mounts/later", json!({ "type": "kv" }), &[]).await["warnings"].to_string();
+    assert!(told.contains("and may now hold it") && !told.contains("soon"), "{told}");
+    let of = |rules: &[&str]| rules.iter().map(ToString::to_string).collect::<BTreeSet<_>>();
+    let rules = async |name: &str| {
+        let asked = v1::GetPolicyRequest { name: name.into() };
+        let rules = cluster.client(None).await.policies().get(asked).await.unwrap().rules;
+        rules.into_iter().map(|rule| format!("{} {}", rule.deny, rule.path)).collect::<BTreeSet<_>>()
+    };
+    assert_eq!(rules("later").await, of(&["true kv/later/pay/*", "true kv/soon/pay/*"]));
+    assert_eq!(rules("soon").await, of(&["true kv/later/pay/*", "false kv/soon/*", "true kv/soon/pay/*"]));
+
+    // Ana holds the policy `no-pay`, and nobody may change a policy that he holds. So its denial does not reach the mount that she makes, and
+    // the policy `staff` gives nothing in that mount until somebody else brings the denial there.
+    let write = async |name: &str, (path, word): (&str, &str)| {
+        let text = format!("path {path:?} {{ capabilities = [{word:?}] }}");
+        root.gets("PUT", &format!("sys/policies/acl/{name}"), json!({ "policy": text }), &[]).await;
+    };
+    write("no-pay", ("+/pay/*", "deny")).await;
+    write("staff", ("last/*", "read")).await;
+    root.gets("POST", "auth/token/create", json!({ "display_name": own, "policies": ["no-pay"], "ttl": "1h" }), &[]).await;
+    let told = ana.gets("POST", "sys/mounts/last", json!({ "type": "kv" }), &[]).await["warnings"].to_string();
+    assert!(told.contains("another policy may deny some of it") && rules("staff").await.is_empty(), "{told}");
+    // Writing a policy first puts those in force that wait, the old text of this one included. That holds even when the new text is refused.
+    root.is_refused("PUT", "sys/policies/acl/no-pay", json!({ "policy": "path {" })).await;
+    assert_eq!(rules("no-pay").await, of(&["true kv/last/pay/*", "true kv/later/pay/*", "true kv/soon/pay/*"]));
+    assert_eq!(rules("staff").await, of(&["false kv/last/*"]));
+
+    // `lead` may change the policy `crew` alone. It denies something itself, and its name comes first: what it gives waits all the same, until
+    // the denials of the others count in the new mount.
+    let may = [("*", "crew", "environments,policies"), ("vault", "+/crew", "create,read,update,metadata")];
+    let may = may.map(|(environment, path, words)| v1::Rule {
+        environment: environment.into(),
+        path: path.into(),
+        capabilities: words.split(',').map(Into::into).collect(),
+        ..Default::default()
+    });
+    let lead = v1::Policy { name: "lead".into(), rules: may.into(), ..Default::default() };
+    cluster.client(None).await.policies().put(v1::PutPolicyRequest { policy: Some(lead) }).await.unwrap();
+    let made = root.gets("POST", "auth/token/create", json!({ "policies": ["lead"], "ttl": "1h" }), &[]).await;
+    let lead = Client { cluster: &cluster, token: made["auth"]["client_token"].as_str().unwrap().to_owned() };
+    let text = "path \"crew/*\" { capabilities = [\"read\"] }\npath \"crew/own/*\" { capabilities = [\"deny\"] }";
+    root.gets("PUT", "sys/policies/acl/crew", json!({ "policy": text }), &[]).await;
+    lead.gets("POST", "sys/mounts/crew", json!({ "type": "kv" }), &[]).await;
+    assert_eq!(rules("crew").await, of(&["true kv/crew/own/*"]));
+    write("any", ("secret/data/app", "read")).await;
+    assert_eq!(rules("crew").await, of(&["false kv/crew/*", "true kv/crew/own/*"]));
+
+    // Once there is a mount `team`, the text of `odd` cannot be translated. Until it is written anew, it counts as a denial of everything.
+    let text = "path \"+/pay/*\" { capabilities = [\"deny\"] }\npath \"team/pay/ceo\" { capabilities = [\"read\"] }";
+    root.gets("PUT", "sys/policies/acl/odd", json!({ "policy": text }), &[]).await;
+    write("team", ("team/*", "read")).await;
+    let told = root.gets("POST", "sys/mounts/team", json!({ "type": "kv" }), &[]).await["warnings"].to_string();
+    assert!(told.contains("a denial always wins") && rules("team").await.is_empty(), "{told}");
+    write("odd", ("+/pay/*", "deny")).await;
+    assert_eq!(rules("team").await, of(&["false kv/team/*"]));
+
+    // Ana writes a role before root writes the settings of its mount. The role lets nobody in, because Ana may not give the policy that it names.
+    let role = json!({ "role_type": "jwt", "bound_audiences": "holdfast", "bound_subject": "ana", "token_policies": "later" });
+    ana.gets("POST", "auth/jwt/role/mine", role, &[]).await;
+    let about = json!({ "bound_issuer": "https://ci.example.org", "jwt_validation_pubkeys": [KeyPair::generate().unwrap().public_key_pem()] });
+    root.gets("POST", "auth/jwt/config", about, &[]).await;
+    let issuers = cluster.client(None).await.issuers().list(v1::ListIssuersRequest {}).await.unwrap().issuers;
+    assert!(issuers.is_empty(), "{issuers:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
