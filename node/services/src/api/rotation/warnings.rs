@@ -6,7 +6,7 @@ use crate::rotation::calendar::Calendar;
 use node_domain::State;
 use node_domain::areas::leases;
 use node_domain::folder::Folder;
-use node_domain::ids::{EnvironmentName, IdentityName, PrincipalName};
+use node_domain::ids::{CredsRoleName, EnvironmentName, PrincipalName};
 use node_domain::rotation::{Connection, Phase, Schedule, Target};
 use node_domain::secret::Secret;
 use proto::v1::WriteWarning;
@@ -104,7 +104,7 @@ pub(super) fn of_moved_connection(
 }
 
 /// The number of a role's leases that are still valid.
-pub(crate) fn leases_of_role(state: &State, environment: &EnvironmentName, role: &IdentityName) -> u64 {
+pub(crate) fn leases_of_role(state: &State, environment: &EnvironmentName, role: &CredsRoleName) -> u64 {
     let prefix = format!("{role}/");
     state.areas().leases.under(environment, &prefix, "").filter(|lease| lease.phase != leases::Phase::Ending).count() as u64
 }
