@@ -1,0 +1,52 @@
+// Counts the allocations of a holdfastd that was started with this library in LD_PRELOAD. For measurements only, on x86-64.
+//
+// mimalloc is linked statically and cannot be interposed, so its three entry points are overwritten with jumps to functions that count
+// and then call the C library. allocations.sh passes their offsets, and the file that all nodes add to.
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <link.h>
+#include <malloc.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+static struct {
+    uint64_t allocations, bytes;
+} *counts;
+
+static void *allocate(size_t size, size_t alignment) {
+    __atomic_fetch_add(&counts->allocations, 1, __ATOMIC_RELAXED);
+    __atomic_fetch_add(&counts->bytes, size, __ATOMIC_RELAXED);
+    return memalign(alignment, size);
+}
+
+static void *allocate_zeroed(size_t size, size_t alignment) {
+    void *block = allocate(size, alignment);
+    return block ? memset(block, 0, size) : NULL;
+}
+
+// The first object is the program.
+static int find_program(struct dl_phdr_info *object, size_t size, void *base) {
+    (void)size;
+    *(uintptr_t *)base = object->dlpi_addr;
+    return 1;
+}
+
+static void redirect(const char *offset_variable, void *target) {
+    uintptr_t address;
+    dl_iterate_phdr(find_program, &address);
+    address += strtoul(getenv(offset_variable), NULL, 16);
+    if (mprotect((void *)(address & ~4095UL), 8192, PROT_READ | PROT_WRITE | PROT_EXEC) != 0) abort();
+    unsigned char jump[12] = {0x48, 0xb8, [10] = 0xff, 0xe0}; // mov rax, target; jmp rax
+    memcpy(jump + 2, &target, sizeof target);
+    memcpy((void *)address, jump, sizeof jump);
+}
+
+__attribute__((constructor)) static void start(void) {
+    counts = mmap(NULL, sizeof *counts, PROT_READ | PROT_WRITE, MAP_SHARED, open(getenv("COUNTS_FILE"), O_RDWR), 0);
+    if (counts == MAP_FAILED) abort();
+    redirect("OFFSET_MALLOC", allocate);
+    redirect("OFFSET_ZALLOC", allocate_zeroed);
+    redirect("OFFSET_FREE", free);
+}
