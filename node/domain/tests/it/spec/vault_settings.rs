@@ -229,7 +229,7 @@ fn who_wrote_a_setting_stays_known_when_its_value_is_brought_back_or_copied() {
         Command::Copy { environment: environment(VAULT), from: path("kv/ops"), to: path("policies/copy"), sealed, expect: None }
     });
     let world = world.when("root", copy).then_is_done();
-    let writers = |at: &str| world.secret_in(VAULT, at).unwrap().about.custom.remove(WRITERS);
+    let writers = |at: &str| world.secret_in(VAULT, at).unwrap().about.custom.get(WRITERS).cloned();
     let known = ["policies/ops", "policies/copy", "kv/ops"].map(writers);
     assert_eq!(known, [Some("eve".to_owned()), Some("ana,eve".to_owned()), None]);
 }
@@ -251,7 +251,7 @@ fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
         })
     };
     let patched = |newest| put(Some(Expectation::Version(newest)), None);
-    let writers = |world: &World| world.secret_in(VAULT, "policies/team").unwrap().about.custom.remove(WRITERS);
+    let writers = |world: &World| world.secret_in(VAULT, "policies/team").unwrap().about.custom.get(WRITERS).cloned();
     let world = world.when("eve", put_in(VAULT, "policies/team")).then_is_done().when("ana", patched(1)).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("eve"));
     let world = world.when("ana", say("policies/team", [("description", "for the team")])).then_is_done();

@@ -110,7 +110,7 @@ fn notify(at: &'static str, stage: Stage) -> Request {
         let secret = world.secret(at);
         leader(PostureUpkeep::Notify {
             environment: environment(HOME),
-            owner: secret.about.owner,
+            owner: secret.about.owner.clone(),
             stage,
             secrets: [secret.id].into(),
         })
