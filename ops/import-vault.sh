@@ -50,6 +50,7 @@ PYTHON
 bao policy write app - <<< 'path "secret/data/app/*" { capabilities = ["read"] }'
 bao policy write team - <<< 'path "team/app/data/*" { capabilities = ["read", "create", "update"] }'
 bao policy write templated - <<< 'path "secret/data/{{identity.entity.name}}/*" { capabilities = ["read"] }'
+bao policy write unsupported - <<< 'path "secret/data/{{identity.entity.aliases.auth_jwt_1.metadata.team}}/*" { capabilities = ["deny"] }'
 bao secrets enable transit
 bao auth enable approle
 bao auth enable -path=ci approle
@@ -80,7 +81,7 @@ echo "$(grep -c / "$home/begun") of 100 folders were begun"
 
 say "the import"
 "$holdfast" import vault --yes | tee "$home/first" || [ "${PIPESTATUS[0]}" = 9 ]
-grep -q 'not taken: policies: templated' "$home/first" || fail "a policy that has no equal was not told"
+grep -q 'not taken: policies: unsupported' "$home/first" || fail "an unsupported policy was not reported"
 
 for changed in production/ auth/approle/ secret/expiring; do
     grep -q "not taken: $changed:" "$home/first" || fail "$changed means something else here, and that was not reported"
@@ -126,7 +127,7 @@ for mount in ["secret", "team/app", "old"]:
                 assert known["there"][about] == known["here"][about], f"{mount} {path}: {about}: {known}"
 print(f"{compared} values are the same")
 assert compared > 12
-for path in ["sys/policies/acl/app", "sys/policies/acl/team", "auth/approle/role/web/role-id", "team/app/config"]:
+for path in ["sys/policies/acl/app", "sys/policies/acl/team", "sys/policies/acl/templated", "auth/approle/role/web/role-id", "team/app/config"]:
     there, here = [ask(side, "read", "-format=json", path)["data"] for side in ("there", "here")]
     same = [name for name in ("policy", "role_id", "max_versions") if name in there]
     assert same and all(there[name] == here[name] for name in same), f"{path}: {there} {here}"

@@ -89,7 +89,10 @@ impl Documents<'_> {
         }
         let Some((theirs, strange)) = self.read(self.source, &name.text).await? else { return Ok((Fate::There, Value::Null)) };
         if !strange.is_empty() {
-            return Ok((Fate::Left(format!("Holdfast does not support {}", strange.join(", no "))), theirs));
+            return Ok((
+                Fate::Left(format!("the import does not copy {}: write it with `vault write`", strange.join(" or "))),
+                theirs,
+            ));
         }
         // Both servers have a policy `default` from the start. It is copied only if it was changed in Vault.
         let is_default = self.kind == Kind::Policies && name.text == "default";

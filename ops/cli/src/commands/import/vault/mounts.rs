@@ -181,7 +181,7 @@ fn secrets(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, Stri
     match mount["type"].as_str().unwrap_or_default() {
         "kv" | "generic" => {}
         "system" | "identity" | "cubbyhole" | "ns_system" | "ns_identity" | "ns_cubbyhole" => return Ok(None),
-        kind => return Err(format!("Holdfast has no engine {kind}")),
+        kind => return Err(format!("the import copies only kv mounts, and this is a {kind} mount")),
     }
     let (content, here) = (version(mount), &ours[path]);
     match here {
@@ -212,7 +212,7 @@ fn login(path: &str, mount: &Value, ours: &Value) -> Result<Option<Area>, String
         "token" | "ns_token" => return Ok(None),
         "jwt" | "kubernetes" => return Err("write its config and roles again, as they were written in Vault".to_owned()),
         "cert" => return Err("write its roles again, as they were written in Vault".to_owned()),
-        kind => return Err(format!("Holdfast does not support the auth method {kind}")),
+        kind => return Err(format!("the import copies only approle and userpass, and this is a {kind} auth method")),
     };
     let missing = ours[path].is_null().then(|| format!("auth/{path}"));
     Ok(Some(Area { content: Content::Documents(kind), at: format!("auth/{path}{part}"), missing }))
@@ -272,7 +272,7 @@ mod tests {
         assert_eq!(secrets("identity/", &json!({ "type": "identity" }), &ours), Ok(None));
         let refused = |path, mount, ours| secrets(path, &mount, ours).unwrap_err();
         assert!(refused("secret/", kv("1", ""), &ours).contains("enable-versioning"));
-        assert!(refused("pki/", json!({ "type": "pki" }), &ours).contains("no engine pki"));
+        assert!(refused("pki/", json!({ "type": "pki" }), &ours).contains("this is a pki mount"));
         assert!(refused("secret/", kv("2", ""), &json!({})).contains("name one with -e"));
         let roles = login("ci/", &json!({ "type": "approle" }), &json!({ "approle/": {} }));
         assert_eq!(roles, area(Content::Documents(Kind::Roles), "auth/ci/role/", Some("auth/ci/")));
