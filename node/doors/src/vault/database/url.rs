@@ -58,8 +58,8 @@ pub(super) fn normalized(text: String) -> String {
     };
     let [host, port, database, user, password] =
         ["host", "port", "dbname", "user", "password"].map(|key| pairs.remove(key).unwrap_or_default());
-    let mut others = [host, port, database].into_iter().chain(pairs.values().copied());
-    if others.any(|value| value.contains(['@', '?', '&'])) || host.contains([':', '/']) {
+    let is_ambiguous = [host, port, database].iter().chain(pairs.values()).any(|value| value.contains(['@', '?', '&']));
+    if is_ambiguous || host.contains([':', '/']) {
         return text;
     }
     let [user, password] = [user, password].map(|value| value.replace('%', "%25").replace(':', "%3A"));
