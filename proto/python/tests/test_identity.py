@@ -1,6 +1,6 @@
 import pytest
 
-from holdfast import ConflictError, GroupAlias, NotFoundError
+from holdfast import GroupAlias, SecretsManagementError
 
 
 def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
@@ -11,7 +11,7 @@ def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
     root.entities.put(f"{name} temporary")
     root.entities.link(f"{name} temporary", f"machine/{name}")
     group = root.groups.put(name, policies=[name], members=[f"{name} temporary"], if_version=0)
-    with pytest.raises(ConflictError):
+    with pytest.raises(SecretsManagementError, match="not v"):
         root.groups.put(name, if_version=group.version + 1)
 
     entity = root.entities.merge(f"{name} a/b", [f"{name} temporary"])
@@ -21,7 +21,7 @@ def test_a_login_gets_the_policies_of_its_entity_s_groups(root):
     root.entities.delete(entity.name)
     assert root.groups.get(name).members == []
     root.groups.delete(name)
-    with pytest.raises(NotFoundError):
+    with pytest.raises(SecretsManagementError, match="does not exist"):
         root.groups.get(name)
 
 

@@ -1,6 +1,6 @@
 import pytest
 
-from holdfast import NotFoundError, PolicyUpgrade
+from holdfast import PolicyUpgrade, SecretsManagementError
 
 
 def test_a_new_cluster_has_no_policy_to_upgrade(root):
@@ -8,5 +8,5 @@ def test_a_new_cluster_has_no_policy_to_upgrade(root):
     root.request("PUT", f"/policies/{name}", json={"rules": [{"environment": name, "path": "*", "capabilities": ["read"]}]})
     assert root.policies.check_upgrade() == PolicyUpgrade([], [], [], [], truncated=False)
     assert root.policies.confirm_upgrade([name]) == []
-    with pytest.raises(NotFoundError):
+    with pytest.raises(SecretsManagementError, match="does not exist"):
         root.policies.confirm_upgrade([f"{name}-unknown"])
