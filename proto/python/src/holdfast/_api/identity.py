@@ -28,7 +28,7 @@ class AsyncEntities:
         """Creates an entity, or replaces all of these settings. Its logins and groups stay.
 
         Args:
-            if_version: The version that the entity must have, or 0 if it must not exist. Otherwise the error has the reason `conflict`.
+            if_version: The version that the entity must have, or 0 if it must not exist. Otherwise it fails with `conflict`.
         """
         body = {
             "policies": _wire.strings(policies, "policies"),
@@ -90,7 +90,7 @@ class AsyncGroups:
         Args:
             members: The names of entities.
             alias: Makes it an external group, whose members the identity provider reports at each login.
-            if_version: The version that the group must have, or 0 if it must not exist. Otherwise the error has the reason `conflict`.
+            if_version: The version that the group must have, or 0 if it must not exist. Otherwise it fails with `conflict`.
         """
         body = {
             "policies": _wire.strings(policies, "policies"),
