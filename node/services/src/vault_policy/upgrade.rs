@@ -16,9 +16,11 @@ use proto::v1;
 use std::sync::Arc;
 
 /// What changes for every token that has no native policy besides its Vault policies.
-const NOTES: [&str; 3] = [
+const NOTES: [&str; 5] = [
     "Listing mounts, auth methods and namespaces needs a rule for sys/mounts, sys/auth or sys/namespaces.",
     "A rule allows only the mount that it names: secret/data/* no longer allows production/data/*, or the reverse.",
+    "A rule for secrets, such as secret/data/*, no longer allows database credentials, transit keys, or SSH and PKI roles.",
+    "The policy default lets a token read its own entity.",
     "A token without the policy default needs its own rules for cubbyhole/, sys/wrapping/ and sys/capabilities-self.",
 ];
 
