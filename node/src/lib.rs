@@ -12,6 +12,7 @@ pub mod dev;
 mod disk_full;
 #[doc(hidden)]
 pub mod fuzzing;
+mod leader_hint;
 pub mod logging;
 pub mod memory;
 pub mod restore_summary;

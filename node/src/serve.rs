@@ -1,5 +1,6 @@
 //! The port for clients: TLS, the services, health and reflection, and plain HTTP beside them.
 
+use crate::leader_hint::LeaderHint;
 use node_areas::Features;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
@@ -54,6 +55,7 @@ pub(crate) struct Serving {
     pub(crate) connections_max: u32,
     pub(crate) seal: SealService,
     pub(crate) vault: VaultConfig,
+    pub(crate) replica: raft::Replica,
 }
 
 impl Serving {
@@ -61,8 +63,19 @@ impl Serving {
     pub(crate) fn new(services: Services, features: Arc<Features>, config: &Config, board: Board) -> Serving {
         let (door, health, seal) = (services.door.clone(), services.health.clone(), services.seal.clone());
         let (connections_max, vault) = (config.limits.connections_max, config.vault);
+        let replica = services.replica.clone();
         board.set(Some(health.clone()));
-        Serving { routes: features.grpc_routes(services.routes()), door, features, health, board, connections_max, seal, vault }
+        Serving {
+            routes: features.grpc_routes(services.routes()),
+            door,
+            features,
+            health,
+            board,
+            connections_max,
+            seal,
+            vault,
+            replica,
+        }
     }
 }
 
@@ -73,7 +86,7 @@ pub(crate) async fn clients(
     serving: Serving,
     stop: CancellationToken,
 ) -> Result<(), String> {
-    let Serving { routes, door, features, health, board, connections_max, seal, vault: of_vault } = serving;
+    let Serving { routes, door, features, health, board, connections_max, seal, vault: of_vault, replica } = serving;
     let inside = Inside::new(routes.clone(), Some(door.clone()));
     let others = Vault::new(inside.clone(), door.clone(), seal, of_vault.unauthenticated_shares);
     let others = vault::running(others).merge(features.http_routes());
@@ -84,7 +97,7 @@ pub(crate) async fn clients(
     let doorway = Arc::new(Doorway::new(files::room(connections_max)));
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
     let incoming = doorway.open(listener, tls);
-    let services = Received::new(Doors::new(routes, plain), Some(door));
+    let services = LeaderHint::new(Received::new(Doors::new(routes, plain), Some(door)), replica);
     let services = tower::ServiceExt::map_request(services, move |mut request: Request<Body>| {
         features.authenticate(request.headers_mut());
         request

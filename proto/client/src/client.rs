@@ -2,10 +2,7 @@
 
 use std::{
     fmt,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
@@ -13,7 +10,7 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
-    metadata::{Ascii, MetadataValue},
+    metadata::{Ascii, MetadataMap, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
     transport::{Channel, Endpoint},
 };
@@ -23,6 +20,7 @@ use crate::{
     config::{BULK_ANSWER, BULK_BYTES, ClientConfig, ConfigError, Token},
     connecting::{Link, Way},
     error::ClientError,
+    node_choice::{Hint, NodeChoice},
     retry, words,
 };
 
@@ -36,8 +34,7 @@ pub type Service = InterceptedService<Channel, Credentials>;
 #[derive(Clone)]
 pub struct Client {
     nodes: Arc<[Node]>,
-    /// Which node answered last: the next call starts there.
-    preferred: Arc<AtomicUsize>,
+    choice: Arc<NodeChoice>,
     credentials: Credentials,
     timeout: Duration,
     request_id: Option<Uuid>,
@@ -93,7 +90,7 @@ impl Client {
         let nodes = nodes.map(|(address, (endpoint, way))| Node::new(address, endpoint, way));
         Ok(Client {
             nodes: nodes.collect(),
-            preferred: Arc::default(),
+            choice: Arc::new(NodeChoice::new(config.endpoints.len())),
             credentials: Credentials::of(config.token.as_ref())?,
             timeout: config.timeout,
             request_id: None,
@@ -124,7 +121,7 @@ impl Client {
     #[must_use]
     pub fn each_node(&self) -> Vec<(String, Client)> {
         let alone = |node: &Node| {
-            let client = Client { nodes: Arc::new([node.clone()]), preferred: Arc::default(), ..self.clone() };
+            let client = Client { nodes: Arc::new([node.clone()]), choice: Arc::new(NodeChoice::new(1)), ..self.clone() };
             (node.address.clone(), client)
         };
         self.nodes.iter().map(alone).collect()
@@ -134,7 +131,7 @@ impl Client {
     /// request id, and neither retries nor limits time.
     #[must_use]
     pub fn service(&self) -> Service {
-        self.service_of(self.node(0).link(false).channel)
+        self.service_of(self.nodes[self.choice.preferred()].link(false).channel)
     }
 
     pub(crate) fn timeout(&self) -> Duration {
@@ -143,16 +140,6 @@ impl Client {
 
     fn service_of(&self, channel: Channel) -> Service {
         InterceptedService::new(channel, self.credentials.clone())
-    }
-
-    fn node(&self, attempt: u32) -> &Node {
-        let first = self.preferred.load(Ordering::Relaxed);
-        &self.nodes[(first + attempt as usize) % self.nodes.len()]
-    }
-
-    fn prefer(&self, node: &Node) {
-        let index = self.nodes.iter().position(|known| std::ptr::eq(known, node));
-        self.preferred.store(index.unwrap_or_default(), Ordering::Relaxed);
     }
 
     /// Sends a message until it is answered, refused for good, or the time is up.
@@ -186,8 +173,10 @@ impl Client {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let deadline = Instant::now() + self.timeout;
         let mut failed: Option<Failure> = None;
-        for attempt in 0.. {
-            let node = self.node(attempt);
+        let choice = self.choice.begin();
+        for attempt in 0_u32.. {
+            let index = (choice.first + attempt as usize) % self.nodes.len();
+            let node = &self.nodes[index];
             let (request, Link { channel, contact }) = (request(request_id, limit, deadline), node.link(is_bulk));
             let service = self.service_of(channel);
             // The last node is waited for: there is no other to ask instead.
@@ -195,8 +184,8 @@ impl Client {
             let status = tokio::select! {
                 biased;
                 answered = tokio::time::timeout_at(deadline, call.send(service, request)) => match answered {
-                    Ok(Ok(())) => {
-                        self.prefer(node);
+                    Ok(Ok(headers)) => {
+                        choice.answered(index, Hint::of(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
                         return Ok((request_id, node.address.clone()));
                     }
                     Ok(Err(status)) if !retry::is_out_of_time(&status) => status,
@@ -204,6 +193,9 @@ impl Client {
                 },
                 () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
             };
+            if retry::may_help(&status) || status.code() == Code::DeadlineExceeded {
+                choice.failed(index);
+            }
             let mut error = ClientError::from_status(&status, request_id, &node.address, attempt + 1);
             // What one attempt left open, no later failure closes.
             error.outcome_unknown |= failed.as_ref().is_some_and(|before| before.error.outcome_unknown);
@@ -224,8 +216,8 @@ impl Client {
 
 /// A call without the types of its messages: the loop over the nodes is compiled once, not for each method of the contract.
 trait Call: Send {
-    /// Sends the message to one node, and keeps the answer.
-    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<(), Status>>;
+    /// Sends the message to one node, keeps the answer, and returns its headers.
+    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
 }
 
 struct Typed<M, F, A> {
@@ -247,11 +239,12 @@ where
     F: Fn(Service, Request<Q>) -> S + Send,
     S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
 {
-    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<(), Status>> {
+    fn send(&mut self, service: Service, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
         let answered = (self.send)(service, request.map(|()| (self.message)()));
         Box::pin(async move {
-            self.answer = Some(answered.await?.into_inner());
-            Ok(())
+            let (headers, answer, _) = answered.await?.into_parts();
+            self.answer = Some(answer);
+            Ok(headers)
         })
     }
 }

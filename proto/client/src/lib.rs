@@ -28,6 +28,7 @@ mod config;
 mod connecting;
 mod error;
 mod names;
+mod node_choice;
 mod retry;
 mod service;
 mod services;

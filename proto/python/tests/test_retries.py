@@ -21,7 +21,7 @@ def test_a_node_that_hangs_or_disconnects_leaves_time_for_the_others(connect, cl
     relay.cut()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         client = connect([f"127.0.0.1:{silent.getsockname()[1]}", relay.address, *cluster.addresses], timeout=3)
-        client._api.transport._node = 0
+        client._api.transport.nodes.preferred = 0
         assert client.put("key", "1").version == 1
 
 
@@ -60,7 +60,7 @@ def test_throttled_requests_wait_and_a_sealed_node_is_skipped(tmp_path, cluster)
         eventually(lambda: client.request("GET", "/seal")["phase"] == "sealed")
         (tmp_path / "both.pem").write_text(other.ca_file.read_text() + cluster.ca_file.read_text())
         with holdfast.Client(other.addresses + cluster.addresses, profile=cluster.profile, ca_file="both.pem") as both:
-            both._api.transport._node = 0
+            both._api.transport.nodes.preferred = 0
             assert both.request("GET", "/tokens/self")["principal"] == "root"
 
 
@@ -69,7 +69,7 @@ def test_writes_watches_and_the_cache_survive_the_death_of_the_leader(tmp_path):
         leader = cluster.leader()
         options = {"profile": cluster.profile, "environment": "development", "cache_ttl": 3600, "timeout": 30}
         writer, reader = (stack.enter_context(holdfast.Client(**options)) for _ in range(2))
-        writer._api.transport._node = reader._api.transport._node = leader - 1
+        writer._api.transport.nodes.preferred = reader._api.transport.nodes.preferred = leader - 1
         changes = stack.enter_context(contextlib.closing(reader.watch(after=writer.put("other", "x").index)))
         writer.put("key", "1")
         assert (next(changes).versions, reader.get("key").reveal()) == ([1], "1")

@@ -1,5 +1,7 @@
 //! The client against nodes that fail in the ways nodes fail, over real sockets.
 
+mod leader_hints;
+
 use std::{
     collections::VecDeque,
     net::SocketAddr,
@@ -25,6 +27,8 @@ struct Node {
     asked: Arc<Mutex<Vec<Asked>>>,
     /// From where it was asked, each time.
     callers: Arc<Mutex<Vec<SocketAddr>>>,
+    /// What it says about the leader.
+    hint: Arc<Mutex<Option<String>>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +56,11 @@ impl Node {
         };
         self.asked.lock().unwrap().push(asked);
         self.callers.lock().unwrap().extend(request.remote_addr());
-        self.script.lock().unwrap().pop_front().map_or(Ok(Response::new(answer)), Err)
+        let mut response = Response::new(answer);
+        if let Some(hint) = &*self.hint.lock().unwrap() {
+            response.metadata_mut().insert("holdfast-leader", hint.parse().unwrap());
+        }
+        self.script.lock().unwrap().pop_front().map_or(Ok(response), Err)
     }
 
     async fn start(&self) -> SocketAddr {

@@ -408,6 +408,7 @@ def _after_fork() -> None:
     for api in _open_clients:
         api.transport.runtime.after_fork()
         api.transport.tokens.after_fork()
+        api.transport.nodes.in_flight.clear()
         api.cache.after_fork()
 
 

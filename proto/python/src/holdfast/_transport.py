@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from . import _wire
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
+from ._node_choice import NodeChoice
 from ._runtime import NetworkError, Request, Response, Runtime, T
 from ._settings import Settings
 from ._tokens import Tokens
@@ -50,8 +51,7 @@ class Transport:
         self.is_closed = False
         self.tokens = Tokens(settings, runtime, self.post_as)
         self._settings = settings
-        # Clients start at different nodes, and each stays with its node while that answers.
-        self._node = random.randrange(len(settings.addresses))
+        self.nodes = NodeChoice(settings.addresses)
 
     @property
     def environment(self) -> str:
@@ -64,7 +64,11 @@ class Transport:
         return route if path is None else f"{route}/{_wire.url_path(path)}"
 
     async def call(self, method: str, target: str, body: Mapping[str, Any] | None = None, timeout: float | None = None) -> Json:
-        return await self._authenticated(self._exchange, method, target, body, timeout or self.timeout, None)
+        self.nodes.in_flight.add(call := object())
+        try:
+            return await self._authenticated(self._exchange, method, target, body, timeout or self.timeout, None)
+        finally:
+            self.nodes.in_flight.discard(call)
 
     async def post_as(self, target: str, body: Json, token: str | None) -> Json:
         """Sends the given token, or none, instead of the client's own."""
@@ -81,19 +85,19 @@ class Transport:
 
     async def stream(self, method: str, target: str, body: Json | None, idle_timeout: float) -> AsyncGenerator[Json, None]:
         """Yields the messages of a streamed response. Only opening the stream is retried."""
-        response, request_id = await self._authenticated(self._open, method, target, body, self.timeout, idle_timeout)
-        node, pending = self._node, b""
+        response, request_id, node = await self._authenticated(self._open, method, target, body, self.timeout, idle_timeout)
+        pending = b""
         try:
             while chunk := await response.read():
                 *lines, pending = (pending + chunk).split(b"\n")
                 for line in lines:
                     message = json.loads(line)
                     if "problem" in message:
-                        self._leave(node)
+                        self.nodes.failed(node)
                         raise from_problem(message["problem"], request_id)
                     yield message
         except NetworkError as error:
-            self._leave(node)
+            self.nodes.failed(node)
             text = f"the response was interrupted: {error}"
             unknown = method != "GET"
             raise BackendUnavailableError(text, reason="unavailable", request_id=request_id, outcome_unknown=unknown) from None
@@ -104,16 +108,17 @@ class Transport:
         self.is_closed = True
         await self.runtime.close()
 
-    async def _exchange(self, request: Request) -> Json:
-        status, content = await self.runtime.send(request)
+    async def _exchange(self, request: Request, node: int) -> Json:
+        status, content, hint = await self.runtime.send(request)
         if status >= 300 or not content.startswith(b"{"):
             raise _Problem(status, content)
+        self.nodes.answered(node, hint)
         return json.loads(content)
 
-    async def _open(self, request: Request) -> tuple[Response, str]:
+    async def _open(self, request: Request, node: int) -> tuple[Response, str, int]:
         response = await self.runtime.open(request)
         if response.status < 300:
-            return response, request.headers["idempotency-key"]
+            return response, request.headers["idempotency-key"], node
         try:
             content = b""
             while chunk := await response.read():
@@ -124,7 +129,7 @@ class Transport:
 
     async def _authenticated(
         self,
-        attempt: Callable[[Request], Awaitable[T]],
+        attempt: Callable[[Request, int], Awaitable[T]],
         method: str,
         target: str,
         body: Mapping[str, Any] | None,
@@ -141,7 +146,9 @@ class Transport:
         request.headers["authorization"] = f"Bearer {await self.tokens.current()}"
         return await self._retry(attempt, request, timeout, self.tokens.advice())
 
-    async def _retry(self, attempt: Callable[[Request], Awaitable[T]], request: Request, timeout: float, token_advice: str) -> T:
+    async def _retry(
+        self, attempt: Callable[[Request, int], Awaitable[T]], request: Request, timeout: float, token_advice: str
+    ) -> T:
         addresses, headers = self._settings.addresses, request.headers
         deadline = time.monotonic() + timeout
         # A node that hangs must leave time for the others.
@@ -151,11 +158,11 @@ class Transport:
         while True:
             if self.is_closed:
                 raise SecretsManagementError("the client is closed", reason="closed")
-            node, pause = self._node, 0.0
+            node, pause = self.nodes.preferred if attempts else self.nodes.first(), 0.0
             url = f"{addresses[node]}/api/v1{request.url}"
             limit = request.timeout or max(min(share, deadline - time.monotonic()), _BACKOFF_SECONDS_MIN)
             try:
-                return await attempt(Request(request.method, url, headers, request.body, limit))
+                return await attempt(Request(request.method, url, headers, request.body, limit), node)
             except NetworkError as error:
                 failures[addresses[node]] = error
                 maybe_done |= error.maybe_sent
@@ -173,7 +180,7 @@ class Transport:
                     # Behind a load balancer, only a new connection reaches another node.
                     headers = {**headers, "connection": "close"}
             if not pause:
-                self._leave(node)
+                self.nodes.failed(node)
             attempts += 1
             if attempts % len(addresses) == 0:
                 pause = max(pause, backoff * random.uniform(0.5, 1))
@@ -185,10 +192,6 @@ class Transport:
             if request.url.startswith("/login/"):
                 # The cluster does not repeat the answer to a login, so each attempt is a request of its own.
                 headers = {**headers, "idempotency-key": _request_id()}
-
-    def _leave(self, node: int) -> None:
-        if self._node == node:
-            self._node = (node + 1) % len(self._settings.addresses)
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:

@@ -48,7 +48,9 @@ class Event(Protocol):
 
 
 class Runtime(Protocol):
-    async def send(self, request: Request) -> tuple[int, bytes]: ...
+    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
+        """The status, the body, and the `holdfast-leader` header."""
+        ...
 
     async def open(self, request: Request) -> Response: ...
 

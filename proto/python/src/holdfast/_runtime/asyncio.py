@@ -28,12 +28,12 @@ class AsyncioRuntime:
             self._http, self._loop = httpx2.AsyncClient(**self._options), loop
         return self._http
 
-    async def send(self, request: Request) -> tuple[int, bytes]:
+    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
         try:
             response = await self._client().send(http.build(request, self._settings))
         except http.FAILURES as error:
             raise http.network_error(error) from None
-        return response.status_code, response.content
+        return response.status_code, response.content, response.headers.get("holdfast-leader")
 
     async def open(self, request: Request) -> Response:
         try:

@@ -37,12 +37,12 @@ class ThreadRuntime:
             self._http = self._http or httpx2.Client(**http.client_options(self._settings))
             return self._http
 
-    async def send(self, request: Request) -> tuple[int, bytes]:
+    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
         try:
             response = (self._http or self._client()).send(http.build(request, self._settings))
         except http.FAILURES as error:
             raise http.network_error(error) from None
-        return response.status_code, response.content
+        return response.status_code, response.content, response.headers.get("holdfast-leader")
 
     async def open(self, request: Request) -> Response:
         try:

@@ -1,0 +1,144 @@
+//! Which node a call goes to first.
+//!
+//! A client stays with the node that answered last. Servers that send the `holdfast-leader` header allow two refinements: with few calls in
+//! flight the client moves to the leader, which saves a hop, and it spreads further calls over all nodes, which share the work of TLS and
+//! decryption.
+
+use std::{
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::time::Instant;
+use tonic::metadata::MetadataMap;
+
+/// Calls in flight beyond this many are spread.
+const FEW_CALLS: usize = 8;
+/// Hints needed before the client acts on them. For fewer calls, another TLS handshake costs more than it saves.
+const HINTS_MIN: u32 = 16;
+/// For this long a node that failed is used only for failover.
+const FAILED_PAUSE: Duration = Duration::from_secs(300);
+/// For this long a busy leader is not preferred.
+const BUSY_PAUSE: Duration = Duration::from_secs(30);
+
+/// What a response says about the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hint {
+    /// The leader is this one of the client's nodes.
+    Leader(usize),
+    /// The leader has an address that the client was not given.
+    Unlisted,
+    /// The responding node is the leader, and has many calls.
+    Busy,
+}
+
+impl Hint {
+    /// Reads the header of a response from `node`.
+    pub(crate) fn of<'a>(headers: &MetadataMap, node: usize, mut urls: impl Iterator<Item = &'a str>) -> Option<Hint> {
+        Some(match headers.get("holdfast-leader")?.to_str().ok()? {
+            "self" => Hint::Leader(node),
+            "busy" => Hint::Busy,
+            address => {
+                let is_leader = |url: &str| url.trim_end_matches('/').rsplit('/').next() == Some(address);
+                urls.position(is_leader).map_or(Hint::Unlisted, Hint::Leader)
+            }
+        })
+    }
+}
+
+pub(crate) struct NodeChoice(Mutex<State>);
+
+struct State {
+    preferred: usize,
+    in_flight: usize,
+    hints: u32,
+    /// The node that got the last spread call.
+    turn: usize,
+    /// Until when each node gets no spread calls and is not moved to.
+    failed_until: Vec<Option<Instant>>,
+    busy_until: Option<Instant>,
+}
+
+/// One call in flight.
+pub(crate) struct Choice<'a> {
+    all: &'a NodeChoice,
+    /// The node to ask first.
+    pub(crate) first: usize,
+}
+
+impl NodeChoice {
+    pub(crate) fn new(nodes: usize) -> NodeChoice {
+        NodeChoice(Mutex::new(State {
+            preferred: 0,
+            in_flight: 0,
+            hints: 0,
+            turn: 0,
+            failed_until: vec![None; nodes],
+            busy_until: None,
+        }))
+    }
+
+    pub(crate) fn preferred(&self) -> usize {
+        self.state().preferred
+    }
+
+    pub(crate) fn begin(&self) -> Choice<'_> {
+        let mut state = self.state();
+        state.in_flight += 1;
+        let spreads = state.in_flight > FEW_CALLS && state.hints >= HINTS_MIN;
+        let next = if spreads { state.next_working(state.turn) } else { None };
+        state.turn = next.unwrap_or(state.turn);
+        Choice { all: self, first: next.unwrap_or(state.preferred) }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Choice<'_> {
+    pub(crate) fn failed(&self, node: usize) {
+        self.all.state().failed_until[node] = Some(Instant::now() + FAILED_PAUSE);
+    }
+
+    pub(crate) fn answered(&self, node: usize, hint: Option<Hint>) {
+        let mut state = self.all.state();
+        state.failed_until[node] = None;
+        if node != self.first {
+            state.preferred = node;
+        }
+        let Some(hint) = hint else { return };
+        state.hints = state.hints.saturating_add(1);
+        match hint {
+            Hint::Leader(leader)
+                if state.hints >= HINTS_MIN && is_over(state.busy_until) && is_over(state.failed_until[leader]) =>
+            {
+                state.preferred = leader;
+            }
+            Hint::Busy if is_over(state.busy_until) => {
+                state.busy_until = Some(Instant::now() + BUSY_PAUSE);
+                // At random, or all clients of a busy leader would move to the same node.
+                let after = usize::from(uuid::Uuid::new_v4().as_bytes()[0]);
+                state.preferred = state.next_working(after).unwrap_or(node);
+            }
+            Hint::Leader(_) | Hint::Unlisted | Hint::Busy => {}
+        }
+    }
+}
+
+impl Drop for Choice<'_> {
+    fn drop(&mut self) {
+        self.all.state().in_flight -= 1;
+    }
+}
+
+impl State {
+    fn next_working(&self, after: usize) -> Option<usize> {
+        let count = self.failed_until.len();
+        (1..=count).map(|step| (after + step) % count).find(|node| is_over(self.failed_until[*node]))
+    }
+}
+
+fn is_over(until: Option<Instant>) -> bool {
+    until.is_none_or(|until| Instant::now() >= until)
+}
