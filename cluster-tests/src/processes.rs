@@ -236,6 +236,32 @@ impl ProcessCluster {
         plan
     }
 
+    /// Lays out a read node with its own ports and data, and returns its position. All share the kit's `read-nodes` directory.
+    ///
+    /// # Panics
+    /// When the kit cannot be added to.
+    pub fn lay_out_read_node(&mut self, token: &str) -> usize {
+        let home = self.kit.join("read-nodes");
+        if !home.exists() {
+            kit::add_read_nodes(&self.kit, &[]).expect("a kit takes read nodes");
+        }
+        // The id names only its files: a read node chooses its own.
+        let plan = NodePlan { id: 1000 + self.plans.len() as u64, ..crate::ports::plans(1).remove(0) };
+        std::fs::write(home.join(format!("token{}", plan.id)), token).expect("the kit takes a token");
+        self.settings.push(vec![
+            format!("node.data=data{}", plan.id),
+            format!("scaling.token_file=token{}", plan.id),
+            format!("listen.client={}", plan.client),
+            format!("listen.peer={}", plan.peer),
+            "listen.health=".to_owned(),
+        ]);
+        self.homes.push(home);
+        self.plans.push(plan);
+        self.children.push(None);
+        self.programs.push(SERVER.map(str::to_owned).to_vec());
+        self.plans.len() - 1
+    }
+
     /// Directory of a node, by position: its kit's, where it was not moved.
     #[must_use]
     pub fn home(&self, node: usize) -> PathBuf {

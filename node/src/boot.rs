@@ -179,6 +179,7 @@ impl Node {
         let health = parts::open_health((&config, &clock), &opened, (&door, &features), &replica, &certificates);
         let silence = Arc::<Silence>::default();
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
+        tasks::watch_read_nodes(&config, &replica, &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
         mending::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
         let saving = Arc::new(Saving::new(backups, engine, door.archive.place(), door.archive.clone()));

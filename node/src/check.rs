@@ -86,6 +86,9 @@ impl fmt::Display for Finding {
 #[must_use]
 pub fn node(config: &Config, ambient: &Ambient) -> Vec<Finding> {
     let runs = DataDirLock::is_held(&config.node.data);
+    if config.scaling.is_read_node() {
+        return read_node(config, ambient, runs);
+    }
     let mut found = vec![
         data(config, &*ambient.disk, runs),
         room(&config.node.data),
@@ -100,9 +103,19 @@ pub fn node(config: &Config, ambient: &Ambient) -> Vec<Finding> {
     found
 }
 
+/// A read node has no data and no id until it starts, and finds its own address.
+fn read_node(config: &Config, ambient: &Ambient, runs: bool) -> Vec<Finding> {
+    let mut config = config.clone();
+    config.node.id = raft::READ_NODE_IDS.start;
+    let mut found = vec![seal(&config, &*ambient.disk), rights(&config), open_files(&config), locked_memory()];
+    found.extend(certificates(&config, ambient));
+    found.extend(if runs { Vec::new() } else { ports(&config) });
+    found
+}
+
 /// Looks for the other members, from this machine, and compares clocks with them.
 pub async fn members(config: &Config, ambient: &Ambient) -> Vec<Finding> {
-    members::look(config, ambient).await
+    if config.scaling.is_read_node() { Vec::new() } else { members::look(config, ambient).await }
 }
 
 fn data(config: &Config, disk: &dyn Disk, runs: bool) -> Finding {

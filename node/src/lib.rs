@@ -15,6 +15,7 @@ pub mod fuzzing;
 mod leader_hint;
 pub mod logging;
 pub mod memory;
+mod read_node;
 pub mod restore_summary;
 pub mod run;
 mod serve;

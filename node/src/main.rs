@@ -10,7 +10,7 @@ use node::logging::Outlet;
 use node::members::moved;
 use node::restore::{self, Holding, Point, Wish};
 use node::restore_summary::describe;
-use node::run::{ServerError, serve};
+use node::run::{ServerError, run_again, serve};
 use node::service_manager::ServiceManager;
 use node::signals::{self, asked_to_stop};
 use std::io::Write;
@@ -73,6 +73,9 @@ enum Subcommands {
         /// Add the named nodes to an existing kit
         #[arg(long, requires = "nodes")]
         add: bool,
+        /// Add the files that all read nodes share to an existing kit; give the names by which clients reach them with --name
+        #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port", "renew"])]
+        read_nodes: bool,
         /// Renew the certificates of the kit's nodes, or of those given by --id; running nodes load them once they are copied there
         #[arg(long, conflicts_with_all = ["add", "around", "nodes", "seal", "port"])]
         renew: bool,
@@ -219,6 +222,7 @@ fn main() -> ExitCode {
         Subcommands::Server { config, set, check } => server(&config, &set, check),
         Subcommands::Dev(options) => dev(options),
         Subcommands::Kit { out, renew: true, ids, names, .. } => renew_kit(&out, &ids, &names),
+        Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
         Subcommands::Kit { out, nodes, port, add, around, seal, names, .. } => {
             let nodes = if nodes.is_empty() { NodePlan::local(3, port) } else { nodes };
             let ids: Vec<u64> = nodes.iter().map(|node| node.id).collect();
@@ -326,15 +330,6 @@ fn server(path: &Path, set: &[String], check: bool) -> Result<(), Failure> {
         ServerError::Stopped(_) => failed(error),
         ServerError::NeedsNewProcess => failed(format!("{error}, and the program cannot be run again: {}", run_again())),
     })
-}
-
-/// Replaces this process by a new run of the same program, with the same arguments and process id. Returns only if that fails.
-fn run_again() -> std::io::Error {
-    use std::os::unix::process::CommandExt;
-    // After an upgrade the file is gone, and only this link still leads to the program that runs.
-    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
-    let mut arguments = std::env::args_os();
-    std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
 }
 
 /// Why a node did not start, with all that is wrong around it.
@@ -486,10 +481,16 @@ fn make_kit(out: &Path, nodes: &[NodePlan], add: bool, around: Option<&Path>, se
 
 fn renew_kit(out: &Path, ids: &[u64], names: &[String]) -> Result<(), Failure> {
     for id in kit::renew_for(out, ids, names).map_err(failed)? {
-        say(&format!(
-            "{}/tls was renewed: copy it to node {id}, which loads it within seconds",
-            kit::node_directory(out, id).display()
-        ));
+        let node = if raft::is_read_node(id) { "each read node".to_owned() } else { format!("node {id}") };
+        let home = kit::node_directory(out, id);
+        say(&format!("{}/tls was renewed: copy it to {node}, which loads it within seconds", home.display()));
     }
+    Ok(())
+}
+
+fn add_read_nodes(out: &Path, names: &[String]) -> Result<(), Failure> {
+    let home = kit::add_read_nodes(out, names).map_err(failed)?;
+    say(&format!("# Put a token with the cluster capability into {}/token. Then, on each read node:", home.display()));
+    say(&format!("holdfastd server --config {}/holdfast.toml", home.display()));
     Ok(())
 }

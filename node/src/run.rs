@@ -5,6 +5,7 @@
 
 use crate::boot::Node;
 use crate::disk_full::{self, DiskSpace};
+use crate::read_node::ReadNode;
 use crate::serve;
 use futures::future::join_all;
 use node_core::ambient::{Ambient, BootError};
@@ -52,8 +53,22 @@ fn failed(doing: &str, cause: impl std::fmt::Display) -> BootError {
 /// # Errors
 /// When the node does not start, or a part of it fails.
 pub async fn serve(
-    config: Config,
+    mut config: Config,
     ambient: Ambient,
+    stop: impl Future<Output = ()>,
+    say: impl Fn(&str),
+) -> Result<(), ServerError> {
+    let read_node = ReadNode::prepare(&mut config, &ambient)?;
+    let ended = serve_phases((config, ambient), read_node.as_ref(), stop, say).await;
+    if let Some(read_node) = read_node {
+        read_node.leave().await;
+    }
+    ended
+}
+
+async fn serve_phases(
+    (config, ambient): (Config, Ambient),
+    read_node: Option<&ReadNode>,
     stop: impl Future<Output = ()>,
     say: impl Fn(&str),
 ) -> Result<(), ServerError> {
@@ -86,7 +101,7 @@ pub async fn serve(
         say(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
         let ended = tokio::select! {
             () = &mut stop => Some(Ok(())),
-            reason = node.failed() => Some(Err(reason)),
+            reason = failure(&mut node, read_node) => Some(Err(reason)),
             () = desk.asked_to_seal() => None,
         };
         health.board.set(None);
@@ -119,6 +134,26 @@ pub async fn serve(
                 desk.sealed_again().map_err(|cause| failed("the seal", cause))?;
             }
         }
+    }
+}
+
+/// Replaces this process by a new run of the same program, with the same arguments and process id. Returns only if that fails.
+#[must_use]
+pub fn run_again() -> std::io::Error {
+    use std::os::unix::process::CommandExt;
+    // After an upgrade the file is gone, and only this link still leads to the program that runs.
+    let program = std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let mut arguments = std::env::args_os();
+    std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
+}
+
+/// Waits until the node fails or, if it is a read node, has been removed from the cluster.
+async fn failure(node: &mut Node, read_node: Option<&ReadNode>) -> String {
+    let Some(read_node) = read_node else { return node.failed().await };
+    let replica = node.replica().clone();
+    tokio::select! {
+        reason = node.failed() => reason,
+        reason = read_node.stay_member(replica) => reason,
     }
 }
 

@@ -9,6 +9,7 @@ use openraft::{
 };
 
 use crate::{
+    read_node::is_read_node,
     replica::Replica,
     types::{Member, Membership, TypeConfig},
 };
@@ -31,6 +32,9 @@ pub enum MembershipError {
     /// No node with this id is a member.
     #[error("node {0} is not a member: add it as a learner first")]
     NotMember(u64),
+    /// A read node was to become a voter.
+    #[error("node {0} is a read node, which cannot become a voter: add an ordinary node instead")]
+    ReadNode(u64),
     /// The learner lacks too many entries to vote.
     #[error("node {id} is {lag} log entries behind; to become a voter it may be at most {lag_max} behind")]
     Behind {
@@ -75,6 +79,10 @@ fn states(membership: &Membership) -> BTreeMap<u64, MemberState> {
         (*id, state)
     });
     states.collect()
+}
+
+fn check_may_vote(id: u64) -> Result<(), MembershipError> {
+    if is_read_node(id) { Err(MembershipError::ReadNode(id)) } else { Ok(()) }
 }
 
 impl Replica {
@@ -156,6 +164,7 @@ impl Replica {
     /// When this node does not lead, the node is unknown or lacks too many entries, or a change is in progress.
     pub async fn promote(&self, id: u64) -> Result<(), MembershipError> {
         self.check_member(id)?;
+        check_may_vote(id)?;
         self.check_caught_up(id)?;
         self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])), true).await
     }
@@ -191,6 +200,7 @@ impl Replica {
         if let Some(unknown) = voters.iter().find(|id| !members.contains_key(id)) {
             return Err(MembershipError::NotMember(*unknown));
         }
+        voters.iter().try_for_each(|id| check_may_vote(*id))?;
         self.change(ChangeMembers::ReplaceAllVoters(voters), true).await
     }
 

@@ -38,6 +38,7 @@ mod pipelines;
 mod planted;
 mod postgres;
 mod races;
+mod read_nodes;
 mod readers;
 mod recovery;
 mod refusals;

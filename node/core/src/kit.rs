@@ -6,15 +6,17 @@
 mod adding;
 mod around;
 mod issuing;
+mod read_nodes;
 
 pub use around::create_around;
 pub use issuing::{add_names, renew, renew_for};
+pub use read_nodes::add_read_nodes;
 
 use crate::bootstrap::{self, Bootstrap};
 use crate::config::{
     AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
-    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig, TelemetryConfig,
-    TlsConfig, UiConfig, VaultConfig,
+    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig, StorageConfig,
+    TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
 };
 use crate::engine::Sealing;
 use crate::engine::sealing::new_token;
@@ -190,12 +192,7 @@ fn write_authority(directory: &Path) -> Result<CertifiedIssuer<'static, KeyPair>
 pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     check(std::slice::from_ref(node))?;
     let (issuer, ca_pem) = issuer_of(directory)?;
-    let sealed = std::fs::read_dir(directory)
-        .map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?
-        .filter_map(Result::ok)
-        .map(|entry| entry.path())
-        .filter(|path| path.join("seal.json").exists() && path.join("seal.key").exists())
-        .max_by_key(|path| seal_generation(path));
+    let sealed = newest_seal(directory)?;
     let own = settings(node);
     let own = adding::settings_there(directory).map_or(own.clone(), |other| adding::alike(own, other));
     lay_out_with(directory, node, &issuer, &ca_pem, &own)?;
@@ -211,6 +208,16 @@ pub fn add_node(directory: &Path, node: &NodePlan) -> Result<(), KitError> {
     let (cluster, ring) = (file.cluster(), file.open(&seal_key).map_err(unusable)?);
     let keys = Keys { cluster, seal_text: &seal_text, identity_key: ring.identity(), seal_file: &seal_file, entropy: &OsEntropy };
     seal_node(directory, node, &keys)
+}
+
+/// The node directory with the newest seal file and its key file, if the kit has keys.
+fn newest_seal(directory: &Path) -> Result<Option<PathBuf>, KitError> {
+    let entries =
+        std::fs::read_dir(directory).map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?;
+    let homes = entries.filter_map(Result::ok).map(|entry| entry.path());
+    Ok(homes
+        .filter(|path| path.join("seal.json").exists() && path.join("seal.key").exists())
+        .max_by_key(|path| seal_generation(path)))
 }
 
 /// How often the seal in a node's directory has changed. After new keys, an operator may have brought only one of them up to date.
@@ -242,6 +249,9 @@ fn check(nodes: &[NodePlan]) -> Result<(), KitError> {
     ids.dedup();
     if nodes.is_empty() || ids.len() != nodes.len() || ids.contains(&0) {
         return Err(KitError::Plan("name at least one node; ids start at 1 and must be unique".into()));
+    }
+    if let Some(id) = ids.iter().find(|id| raft::is_read_node(**id)) {
+        return Err(KitError::Plan(format!("node {id}: ids of ten digits that start with 9 are reserved for read nodes")));
     }
     let addresses = nodes.iter().flat_map(|node| [&node.client, &node.peer].map(|address| (node.id, address)));
     for (id, address) in addresses {
@@ -298,7 +308,7 @@ fn members(nodes: &[NodePlan]) -> BTreeMap<u64, Member> {
 /// Where a kit keeps a node's files.
 #[must_use]
 pub fn node_directory(directory: &Path, id: u64) -> PathBuf {
-    directory.join(format!("node{id}"))
+    if raft::is_read_node(id) { directory.join("read-nodes") } else { directory.join(format!("node{id}")) }
 }
 
 fn lay_out(directory: &Path, node: &NodePlan, authority: &Issuer<'_, KeyPair>, ca_pem: &str) -> Result<(), KitError> {
@@ -348,6 +358,7 @@ fn settings(node: &NodePlan) -> Config {
         seal: SealConfig { file: "seal.json".into(), key_file: "seal.key".into(), ..SealConfig::default() },
         log: LogConfig::default(),
         replication: ReplicationConfig::default(),
+        scaling: ScalingConfig::default(),
         storage: StorageConfig::default(),
         keys: KeysConfig::default(),
         limits: LimitsConfig::default(),

@@ -210,6 +210,8 @@ pub const TOTP_WINDOW: u64 = 1;
 pub const TOTP_STEPS_FITTING_MAX: usize = 8;
 /// Most members of a cluster, learners included.
 pub const MEMBERS_MAX: usize = 64;
+/// Read nodes among them. The leader sends its log to each.
+pub const READ_NODES_MAX: usize = 32;
 /// Most nodes that say what they run before they are members.
 pub const ANNOUNCED_MAX: usize = 64;
 /// Recovery codes made with a TOTP secret.

@@ -3,11 +3,12 @@
 
 use crate::ids::Stamp;
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{ACL_LEVEL, Operation};
 use crate::record::What;
 use crate::record::{At, Digest};
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// Kinds of rows in the digest: 120 to 127 are of members.
 mod row {
@@ -23,6 +24,12 @@ pub const WRAPPED_PLACES_LEVEL: u32 = 5;
 /// From this feature level on, the journal is asked who has read what under words of their own. Below it such a question is recorded as any
 /// other search of the journal.
 pub const READERS_LEVEL: u32 = 3;
+
+/// The ids of read nodes: members that never vote, and choose a new id at each start.
+pub const READ_NODE_IDS: Range<u64> = 9_000_000_000..10_000_000_000;
+
+/// From this feature level on, all members accept the certificate of read nodes.
+pub const READ_NODES_LEVEL: u32 = ACL_LEVEL;
 
 /// One thing that happened. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +186,12 @@ impl MembersState {
         self.gone.contains(&node)
     }
 
+    /// Whether a node's commands are refused: it has left, or it is a read node that is not a member.
+    #[must_use]
+    pub fn is_excluded(&self, node: u64) -> bool {
+        self.has_left(node) || (READ_NODE_IDS.contains(&node) && !self.members.contains_key(&node))
+    }
+
     /// What a node has said that it runs.
     #[must_use]
     pub fn build(&self, node: u64) -> Option<&Build> {
@@ -194,7 +207,7 @@ impl MembersState {
     /// The lowest number that no node has had.
     #[must_use]
     pub fn next_number(&self) -> u64 {
-        let newest = self.members.keys().next_back().max(self.gone.iter().next_back());
+        let newest = self.members.keys().rfind(|node| !READ_NODE_IDS.contains(node)).max(self.gone.iter().next_back());
         newest.map_or(1, |newest| newest + 1)
     }
 
@@ -226,7 +239,10 @@ impl MembersState {
                 let node = number(node)?;
                 self.members.remove(&node);
                 self.announced.remove(&node);
-                self.gone.insert(node);
+                // Autoscaling would make this set grow without a bound.
+                if at.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
+                    self.gone.insert(node);
+                }
             }
             MembersEvent::MemberAnnounced { node, build } => {
                 let node = number(node)?;

@@ -100,6 +100,7 @@ const METRICS: &[Metric] = &[
     ),
     gauge("holdfast_tokens", "", "Stored tokens, including expired ones"),
     gauge("holdfast_members", "", "Nodes that are members of the cluster, including learners"),
+    gauge("holdfast_read_nodes", "", "Members that are read nodes"),
     gauge("holdfast_term", "", "Current Raft term; each election starts a new one"),
     gauge("holdfast_log_committed_index", "", "Newest committed Raft log entry, as far as this node knows"),
     gauge("holdfast_log_applied_index", "", "Newest Raft log entry that this node has applied"),

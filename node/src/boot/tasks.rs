@@ -24,6 +24,7 @@ use node_services::tasks::{Areas, concerns, snapshots, until};
 use raft::Replica;
 use raft::transport::Acknowledged;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -100,6 +101,20 @@ pub(super) fn keep_time_and_places(
 ) {
     until(stop, tasks, leadership::step_aside_with_a_wrong_clock(greetings.replica().clone(), clock.clone()));
     until(stop, tasks, greetings.keep_up());
+}
+
+/// Removes read nodes that have vanished, while this node leads.
+pub(super) fn watch_read_nodes(
+    config: &Config,
+    replica: &Replica,
+    tasks: &mut JoinSet<Result<(), String>>,
+    stop: &CancellationToken,
+) {
+    until(
+        stop,
+        tasks,
+        members::read_nodes::remove_silent(replica.clone(), Duration::from_millis(config.scaling.remove_after_ms)),
+    );
 }
 
 /// Has people know before it hurts.

@@ -43,6 +43,9 @@ impl fmt::Display for LostLog {
     }
 }
 
+/// With more nodes than this, read nodes are forgotten: each start of one has a new id, and no quorum relies on its log.
+const PEERS_MAX: usize = 1024;
+
 /// What the other nodes have acknowledged to this one. Clones share it.
 #[derive(Clone, Default)]
 pub struct Acknowledged {
@@ -102,6 +105,9 @@ impl Conversation {
         let vote = *self.vote.get_or_init(|| request.vote);
         let committed = request.leader_commit.map_or(0, |log_id| log_id.index + 1);
         let mut peers = self.all.peers.lock();
+        if peers.len() > PEERS_MAX {
+            peers.retain(|node, _| !crate::is_read_node(*node));
+        }
         let known = peers.entry(self.node).or_insert(Known { vote, next: 0, committed: 0 });
         if known.vote != vote {
             *known = Known { vote, next: known.committed, committed: known.committed };

@@ -70,7 +70,7 @@ impl Config {
 
     /// Optional settings that are empty count as not set. An empty path would otherwise mean the directory of the settings file.
     fn leave_out_what_is_empty(&mut self) {
-        let Config { listen, advertise, tls, seal, outgoing, journal, backup, checkpoints, telemetry, .. } = self;
+        let Config { listen, advertise, tls, seal, outgoing, journal, backup, checkpoints, telemetry, scaling, .. } = self;
         let texts = [
             &mut listen.health,
             &mut advertise.client,
@@ -87,13 +87,15 @@ impl Config {
             &mut checkpoints.to,
             &mut checkpoints.webhook,
             &mut telemetry.otlp,
+            &mut scaling.join,
         ];
         for text in texts {
             *text = text.take().filter(|text| !text.trim().is_empty());
         }
-        let vault = [&mut seal.vault_ca, &mut seal.vault_credential_file];
-        for path in
-            [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory].into_iter().chain(vault)
+        let credentials = [&mut seal.vault_ca, &mut seal.vault_credential_file, &mut scaling.token_file];
+        for path in [&mut tls.client_ca, &mut tls.client_crl, &mut outgoing.ca, &mut journal.stream_directory]
+            .into_iter()
+            .chain(credentials)
         {
             *path = path.take().filter(|path| !path.as_os_str().is_empty());
         }
@@ -124,6 +126,7 @@ impl Config {
             &mut self.journal.stream_directory,
             &mut self.seal.vault_ca,
             &mut self.seal.vault_credential_file,
+            &mut self.scaling.token_file,
         ];
         for path in optional.into_iter().flatten() {
             *path = found_from(settings, path);
@@ -132,9 +135,7 @@ impl Config {
 
     fn check(&self) -> Result<(), ConfigError> {
         let wrong = |key, cause: &str| Err(ConfigError::Value { key, cause: cause.into() });
-        if self.node.id == 0 {
-            return wrong("node.id", "node ids start at 1");
-        }
+        self.scaling.check(self.node.id)?;
         let health = self.listen.health.iter().map(|address| ("listen.health", address));
         for (key, address) in
             [("listen.client", &self.listen.client), ("listen.peer", &self.listen.peer)].into_iter().chain(health)

@@ -9,6 +9,7 @@ mod login;
 mod outgoing;
 mod overlay;
 mod replication;
+mod scaling;
 mod scrub;
 mod telemetry;
 pub(crate) mod text;
@@ -23,6 +24,7 @@ pub use log_level::check_level;
 pub use login::LoginConfig;
 pub use outgoing::OutgoingConfig;
 pub use replication::ReplicationConfig;
+pub use scaling::ScalingConfig;
 pub use scrub::ScrubConfig;
 pub use telemetry::TelemetryConfig;
 pub use ui::UiConfig;
@@ -53,6 +55,9 @@ pub struct Config {
     /// Raft timeouts and sizes. Use the same values on all nodes.
     #[serde(default)]
     pub replication: ReplicationConfig,
+    /// Read nodes: non-voting members that join and leave by themselves.
+    #[serde(default, skip_serializing_if = "ScalingConfig::is_default")]
+    pub scaling: ScalingConfig,
     /// Use of memory and disk.
     #[serde(default)]
     pub storage: StorageConfig,
@@ -96,7 +101,7 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// Node id, from 1. The id of a node that was removed from the cluster cannot be reused.
+    /// Node id, from 1. The id of a node that was removed from the cluster cannot be reused. Read nodes have 0 here.
     pub id: u64,
     /// Name of the node's failure zone, such as a data centre or rack. Nodes of one zone may fail together. A change takes effect after a
     /// restart.
@@ -293,6 +298,7 @@ impl Config {
             let mut tables = toml::Table::try_from(config).expect(PLAIN);
             // It is left out while it has its defaults, and all of its keys would differ as soon as one does.
             tables.insert("journal".to_owned(), toml::Value::try_from(&config.journal).expect(PLAIN));
+            tables.insert("scaling".to_owned(), toml::Value::try_from(&config.scaling).expect(PLAIN));
             tables
         };
         let (own, new) = (overlay::by_name(tables(self)), overlay::by_name(tables(new)));

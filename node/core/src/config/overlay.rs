@@ -4,7 +4,7 @@
 
 use super::{
     AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, ConfigError, JournalConfig, KeysConfig, LimitsConfig, ListenConfig,
-    LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScrubConfig, SealConfig, StorageConfig,
+    LogConfig, LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig, StorageConfig,
     TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
 };
 use std::collections::BTreeMap;
@@ -116,6 +116,7 @@ fn every_key() -> Table {
         },
         log: LogConfig::default(),
         replication: ReplicationConfig::default(),
+        scaling: ScalingConfig { join: Some(text()), token_file: Some(text().into()), ..ScalingConfig::default() },
         storage: StorageConfig::default(),
         keys: KeysConfig::default(),
         limits: LimitsConfig::default(),

@@ -227,7 +227,7 @@ async fn take_in(
 ) {
     while let Ok(Some(bundle)) = bundles.message().await {
         // The stream may be older than its removal.
-        if published.view().state.members().has_left(peer) {
+        if published.view().state.members().is_excluded(peer) {
             return;
         }
         for ForwardedCommand { id, command } in bundle.commands {

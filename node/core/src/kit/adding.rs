@@ -7,10 +7,16 @@ use std::path::{Path, PathBuf};
 
 /// The settings of the first node of a kit; none where nobody can read them.
 pub(super) fn settings_there(directory: &Path) -> Option<Config> {
-    let entries = std::fs::read_dir(directory).ok()?.filter_map(Result::ok);
+    all_settings(directory).into_iter().next()
+}
+
+/// The settings of the kit's nodes that can be read, without those of read nodes.
+pub(super) fn all_settings(directory: &Path) -> Vec<Config> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().filter_map(Result::ok);
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.path().join("holdfast.toml")).filter(|file| file.exists()).collect();
     files.sort();
-    files.iter().find_map(|file| toml::from_str(&std::fs::read_to_string(file).ok()?).ok())
+    let all = files.iter().filter_map(|file| toml::from_str::<Config>(&std::fs::read_to_string(file).ok()?).ok());
+    all.filter(|config| !config.scaling.is_read_node()).collect()
 }
 
 /// The settings of a new node, `own`, with all that is not its own taken from another one. A file that they name and the new node lacks is

@@ -23,7 +23,8 @@ impl Issued {
     pub(super) fn new(id: u64, names: Vec<String>, authority: &Issuer<'_, KeyPair>) -> Result<Issued, KitError> {
         let peer_name = raft::transport::grpc::peer_name(id);
         let peer = certificate(vec![peer_name.clone()], &peer_name, authority)?;
-        let client = certificate(names, &format!("holdfast node {id}"), authority)?;
+        let subject = if raft::is_read_node(id) { "holdfast read node".to_owned() } else { format!("holdfast node {id}") };
+        let client = certificate(names, &subject, authority)?;
         Ok(Issued { peer, client })
     }
 
@@ -128,6 +129,7 @@ fn nodes_of(directory: &Path) -> Result<Vec<u64>, KitError> {
     let entries = entries.map_err(|cause| KitError::File { doing: "read", path: directory.to_owned(), cause })?;
     let id = |entry: std::fs::DirEntry| entry.file_name().to_str()?.strip_prefix("node")?.parse().ok();
     let mut ids: Vec<u64> = entries.filter_map(Result::ok).filter_map(id).collect();
+    ids.extend(Some(raft::READ_NODE_IDS.start).filter(|id| node_directory(directory, *id).exists()));
     ids.sort_unstable();
     Ok(ids)
 }

@@ -50,6 +50,10 @@ impl AdmittedPeers {
             refusal.metadata_mut().insert(REMOVED, MetadataValue::from_static("true"));
             return Err(refusal);
         }
+        // Its certificate is valid for any id of a read node, and only voters call for replication.
+        if self.members.is_none() && raft::is_read_node(peer) {
+            return Err(Status::permission_denied(format!("node {peer} is a read node, which can neither lead nor vote")));
+        }
         let members = self.members.as_ref().map(Replica::members).unwrap_or_default();
         // A node that has heard of no member yet cannot tell: whoever speaks to it has proven that it holds the ring.
         if members.is_empty() || members.contains_key(&peer) {

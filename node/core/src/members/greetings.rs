@@ -98,6 +98,7 @@ impl Greetings {
         let mut first = AT_FIRST;
         loop {
             let members: Vec<MemberState> = self.replica.members().into_values().collect();
+            self.channels.forget_read_nodes(|id| members.iter().any(|member| member.id == id));
             let others = members.iter().filter(|member| member.id != self.replica.id());
             let reached: Vec<String> = join_all(others.map(|member| self.greet(member))).await.into_iter().flatten().collect();
             let voters: Vec<u64> = members.iter().filter(|member| member.voter).map(|member| member.id).collect();

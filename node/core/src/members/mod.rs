@@ -7,6 +7,7 @@ pub mod moved;
 pub mod placement;
 pub(crate) mod places;
 mod proof;
+pub mod read_nodes;
 mod returns;
 pub mod silence;
 

@@ -1,6 +1,6 @@
 //! Where votes should lie: in no zone so many that losing it loses the majority, as far as the members allow that.
 
-use raft::{MemberState, ReplicaStatus};
+use raft::{MemberState, ReplicaStatus, is_read_node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn zone_of(member: &MemberState) -> String {
 
 /// A zone whose loss would lose the majority, though members stand in other zones: it, its votes, and all votes.
 pub fn overloaded(members: &[MemberState]) -> Option<(String, usize, usize)> {
-    let zones: BTreeSet<_> = members.iter().map(zone_of).collect();
+    let zones: BTreeSet<_> = members.iter().filter(|member| !is_read_node(member.id)).map(zone_of).collect();
     let votes = votes(members);
     let all: usize = votes.values().sum();
     if zones.len() < 2 || all < 3 {
@@ -40,7 +40,7 @@ pub fn better_than(members: &[MemberState], node: u64) -> Option<(String, u64)> 
         members.iter().map(vote).collect()
     };
     let (zone, votes, all) = overloaded(&with(node))?;
-    let others = members.iter().filter(|member| !member.voter && member.id != node);
+    let others = members.iter().filter(|member| !member.voter && member.id != node && !is_read_node(member.id));
     let better = others.map(|member| member.id).find(|other| overloaded(&with(*other)).is_none())?;
     Some((format!("zone {zone} would hold {votes} of {all} votes, and losing it would stop the cluster"), better))
 }

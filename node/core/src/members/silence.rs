@@ -73,7 +73,8 @@ pub async fn watch(silence: Arc<Silence>, engine: Arc<Engine>, replica: Replica)
         let is_awaited = |id: u64| voters.contains(&id) || has_come(id);
         let awaited = followers.iter().filter(|follower| follower.acknowledged.is_some() || is_awaited(follower.id));
         let answers: Vec<_> = awaited.map(|follower| (follower.id, follower.acknowledged)).collect();
-        for member in silence.note(Instant::now(), &answers) {
+        // A silent read node is shown, and then removed without an alert.
+        for member in silence.note(Instant::now(), &answers).into_iter().filter(|member| !raft::is_read_node(*member)) {
             if raise(&engine, silent(member)).await
                 && let Some(silent) = silence.0.lock().get_mut(&member)
             {

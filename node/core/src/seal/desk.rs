@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 /// Beside an uninitialized node's data: it has never started, so its identity is still to be made.
-pub(crate) const FIRST_START: &str = "first-start";
+pub const FIRST_START: &str = "first-start";
 
 /// The desk of one node's seal.
 pub struct SealDesk {

@@ -1,7 +1,8 @@
 //! Folding: who belongs to the cluster.
 
 use super::State;
-use crate::members::{MembersEvent, MembersState};
+use crate::limits::READ_NODES_MAX;
+use crate::members::{MembersEvent, MembersState, READ_NODE_IDS, READ_NODES_LEVEL};
 use crate::record::At;
 use crate::rejection::Rejection;
 
@@ -23,11 +24,27 @@ impl State {
 
     /// Makes sure that a node may become a member under this number.
     pub(crate) fn check_number(&self, node: u64) -> Result<(), Rejection> {
+        if READ_NODE_IDS.contains(&node) {
+            return self.check_read_node_fits(node);
+        }
         if self.members.has_left(node) {
             let free = self.members.next_number();
             return Err(Rejection::invalid(format!(
                 "node {node} was removed from the cluster, and node ids cannot be reused; {free} is free"
             )));
+        }
+        Ok(())
+    }
+
+    fn check_read_node_fits(&self, node: u64) -> Result<(), Rejection> {
+        if self.members.level() < READ_NODES_LEVEL {
+            return Err(Rejection::invalid(
+                "read nodes cannot join until every member runs this release: finish the upgrade first",
+            ));
+        }
+        let others = self.members.members().filter(|(other, _)| *other != node && READ_NODE_IDS.contains(other));
+        if others.count() >= READ_NODES_MAX {
+            return Err(Rejection::Limit(format!("a cluster can have at most {READ_NODES_MAX} read nodes")));
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use node_core::status::Refused;
 use node_domain::Command;
 use node_domain::operation::Operation;
 use proto::v1;
-use raft::{Member, MemberState, MembershipError, Replica, ReplicaStatus};
+use raft::{Member, MemberState, MembershipError, Replica, ReplicaStatus, is_read_node};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -279,8 +279,20 @@ impl ClusterService {
 
     /// The journal must not go with a node.
     async fn check_kept(&self, leaving: u64) -> Result<(), Refused> {
+        // A read node may vanish at any time, so its copy is never needed and never sufficient.
+        if is_read_node(leaving) {
+            return Ok(());
+        }
         let own = span_of(&self.door.journal).await.map_err(Refused::unavailable)?;
-        let spans = self.door.mending.peers.spans().await.into_iter().map(|(id, _, span)| (id, span));
+        let spans = self
+            .door
+            .mending
+            .peers
+            .spans()
+            .await
+            .into_iter()
+            .map(|(id, _, span)| (id, span))
+            .filter(|(id, _)| !is_read_node(*id));
         let spans = spans.chain([(self.door.node_id, own)]);
         let spans: Vec<_> = spans.map(|(id, span)| (id, records::without_archived(&self.door, span))).collect();
         let view = self.door.view();
@@ -327,6 +339,7 @@ impl ClusterService {
                 leader: status.leader == Some(state.id),
                 lag: lag_of(state.id),
                 silent_ms: silence_of(state.id),
+                read_node: is_read_node(state.id),
             })
             .collect()
     }

@@ -8,7 +8,7 @@ use node_core::certificates::{Lifetimes, REVOCATIONS, expires, outdated};
 use node_core::clock::agreed::wrong_in_words;
 use node_core::members::placement;
 use node_domain::ids::Stamp;
-use raft::{MemberState, ReplicaStatus};
+use raft::{MemberState, ReplicaStatus, is_read_node};
 use std::time::Duration;
 use storage::journal::JournalHead;
 
@@ -32,6 +32,8 @@ pub(super) struct Seen {
     pub(super) is_stalled: bool,
     pub(super) learner_lag_max: u64,
     pub(super) founded: bool,
+    /// Whether this node has applied its own announcement, which was written after it joined.
+    pub(super) is_announced: bool,
     pub(super) sealed_environments: usize,
     pub(super) journal: JournalHead,
     pub(super) journal_failure: Option<String>,
@@ -64,6 +66,9 @@ impl Seen {
     fn quorum(&self) -> Indicator {
         let heard = self.silence.filter(|silence| *silence <= ALONE);
         match (self.founded, self.status.leader, heard) {
+            (false, ..) if is_read_node(self.status.id) => {
+                fail("quorum", "this read node has not joined its cluster yet; see its log")
+            }
             (false, ..) => fail(
                 "quorum",
                 "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster",
@@ -88,7 +93,12 @@ impl Seen {
     fn lag(&self) -> Indicator {
         let committed = self.status.cluster_committed.max(self.status.committed).map_or(0, |index| index + 1);
         let own = committed.saturating_sub(self.status.applied.map_or(0, |index| index + 1));
-        let farthest = self.status.followers.iter().max_by_key(|follower| follower.lag);
+        if is_read_node(self.status.id) && (!self.is_announced || own > self.learner_lag_max) {
+            return fail("lag", "this read node is catching up").with(own as f64, "entries");
+        }
+        // Read nodes start empty, and report their own lag.
+        let followers = self.status.followers.iter().filter(|follower| !is_read_node(follower.id));
+        let farthest = followers.max_by_key(|follower| follower.lag);
         let (lag, words) = match farthest {
             Some(follower) if follower.lag > own => {
                 (follower.lag, format!("node {} is {} log entries behind", follower.id, follower.lag))
@@ -253,6 +263,7 @@ mod tests {
             is_stalled: false,
             learner_lag_max: 100,
             founded: true,
+            is_announced: true,
             sealed_environments: 0,
             journal: JournalHead { first_seq: 1, next_seq: 11, chain: [0; 32] },
             journal_failure: None,

@@ -243,6 +243,7 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
         let role = match (member.leader, member.voter) {
             (true, _) => "leader",
             (false, true) => "voter",
+            (false, false) if member.read_node => "read node",
             (false, false) => "learner",
         };
         let lag = member.lag.map(|lag| lag.to_string()).unwrap_or_default();
@@ -265,6 +266,7 @@ fn document(status: &v1::StatusResponse) -> Value {
             "client_address": member.client_address,
             "voter": member.voter,
             "leader": member.leader,
+            "read_node": member.read_node,
             "lag": member.lag,
             "silent_ms": member.silent_ms,
         })

@@ -75,6 +75,13 @@ impl PeerChannels {
         self.moved.lock().insert(target, address.to_owned());
     }
 
+    /// Drops what is kept for read nodes that are not members any more.
+    pub fn forget_read_nodes(&self, is_member: impl Fn(u64) -> bool) {
+        let stays = |id: u64| !crate::is_read_node(id) || is_member(id);
+        self.kept.lock().retain(|(id, _), _| stays(*id));
+        self.moved.lock().retain(|id, _| stays(*id));
+    }
+
     /// Where connections to `target` go instead of where callers say.
     #[must_use]
     pub fn redirected(&self, target: u64) -> Option<String> {

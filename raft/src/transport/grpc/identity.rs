@@ -4,28 +4,43 @@ use rustls::pki_types::CertificateDer;
 use x509_parser::{extensions::GeneralName, prelude::FromDer};
 
 use super::tls::PeerTlsError;
+use crate::read_node::is_read_node;
+
+/// The DNS name in the certificate that all read nodes share.
+const READ_NODE_NAME: &str = "read-node";
 
 /// The node at the other end of a connection, from its certificate. A request extension of every request on the peer port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PeerIdentity(pub u64);
 
+/// Whom a certificate was issued to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    Node(u64),
+    /// Any read node. It states its id after the handshake.
+    ReadNode,
+}
+
 /// The DNS name in the certificate of node `id`.
 #[must_use]
 pub fn peer_name(id: u64) -> String {
-    format!("node-{id}")
+    if is_read_node(id) { READ_NODE_NAME.to_owned() } else { format!("node-{id}") }
 }
 
 /// The node that `certificate` names. A certificate that names several nodes names none.
-pub(super) fn of(certificate: &CertificateDer<'_>) -> Result<PeerIdentity, PeerTlsError> {
+pub(super) fn of(certificate: &CertificateDer<'_>) -> Result<Subject, PeerTlsError> {
     let (_, certificate) = x509_parser::certificate::X509Certificate::from_der(certificate)
         .map_err(|error| PeerTlsError::Certificate(error.to_string()))?;
     let names = certificate.subject_alternative_name().map_err(|error| PeerTlsError::Certificate(error.to_string()))?;
-    let mut nodes = names.iter().flat_map(|names| &names.value.general_names).filter_map(|name| match name {
+    let names = names.iter().flat_map(|names| &names.value.general_names);
+    let is_shared = names.clone().any(|name| matches!(name, GeneralName::DNSName(READ_NODE_NAME)));
+    let mut nodes = names.filter_map(|name| match name {
         GeneralName::DNSName(name) => node(name),
         _ => None,
     });
     match (nodes.next(), nodes.next()) {
-        (Some(id), None) => Ok(PeerIdentity(id)),
+        (Some(id), None) => Ok(Subject::Node(id)),
+        (None, _) if is_shared => Ok(Subject::ReadNode),
         (None, _) => Err(PeerTlsError::Anonymous),
         (Some(first), Some(second)) => Err(PeerTlsError::Ambiguous(first, second)),
     }
@@ -44,7 +59,7 @@ mod tests {
     #[test]
     fn only_the_plain_form_of_a_name_is_a_node() {
         assert_eq!(node("node-7"), Some(7));
-        for other in ["node-07", "node-", "node-x", "node-+7", "node-7.example", "7", "localhost"] {
+        for other in ["node-07", "node-", "node-x", "node-+7", "node-7.example", "7", "localhost", "node-9000000000"] {
             assert_eq!(node(other), None, "{other}");
         }
     }

@@ -12,7 +12,8 @@ use rustls::{
     version::TLS13,
 };
 
-use super::identity;
+use super::identity::{self, Subject};
+use crate::read_node::is_read_node;
 
 /// What the library says quotes the text, and that may be a key.
 const DAMAGED: &str = "it is not valid PEM";
@@ -62,6 +63,9 @@ pub enum PeerTlsError {
         /// Whom the certificate names.
         found: u64,
     },
+    /// An ordinary node has the certificate of read nodes.
+    #[error("certificate is for read nodes, this is node {0}")]
+    ForReadNodes(u64),
     /// What rustls makes of the parts together.
     #[error("cannot set up TLS between nodes: {0}")]
     Setup(String),
@@ -123,9 +127,10 @@ impl fmt::Debug for PeerTls {
 
 fn configs(id: u64, credentials: &PeerCredentials) -> Result<Configs, PeerTlsError> {
     let chain = certificates("certificate", &credentials.cert_pem)?;
-    let found = identity::of(&chain[0])?.0;
-    if found != id {
-        return Err(PeerTlsError::OtherNode { expected: id, found });
+    match identity::of(&chain[0])? {
+        Subject::Node(found) if found != id => return Err(PeerTlsError::OtherNode { expected: id, found }),
+        Subject::ReadNode if !is_read_node(id) => return Err(PeerTlsError::ForReadNodes(id)),
+        Subject::Node(_) | Subject::ReadNode => {}
     }
     let key = PrivateKeyDer::from_pem_slice(&credentials.key_pem)
         .map_err(|_| PeerTlsError::Pem { what: "private key", reason: DAMAGED.to_owned() })?;

@@ -11,7 +11,7 @@ use std::{
 use futures::{FutureExt, future::BoxFuture};
 use rustls::{ServerConfig, pki_types::ServerName};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
     time,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -19,9 +19,11 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use super::{
     PeerIdentity, PeerStream, PeerTls,
     arrivals::Arrivals,
-    identity, peer_name,
+    identity::{self, Subject},
+    peer_name,
     proof::{self, Challenges, NotAccepted, PROVEN, Proof, UNPROVEN},
 };
+use crate::read_node::is_read_node;
 
 /// How often it is looked whether a node that proved nothing is accepted no longer.
 const LOOK: Duration = Duration::from_secs(1);
@@ -74,6 +76,9 @@ impl PeerTrust {
             return self.unproven(TlsStream::Client(stream), target);
         };
         let challenges = Challenges::of_caller(connection, (self.id(), target))?;
+        if is_read_node(self.id()) {
+            stream.write_u64(self.id()).await?;
+        }
         proof::call(&mut stream, proof, &challenges, target).await?;
         Ok(PeerConnection { stream: TlsStream::Client(stream), lapse: Lapse::Never })
     }
@@ -88,11 +93,16 @@ impl PeerTrust {
         let certificate = connection.peer_certificates().and_then(|chain| chain.first());
         // The verifier asks for one; without it there is no identity.
         let certificate = certificate.ok_or_else(|| io::Error::other("peer showed no certificate"))?;
-        let peer = identity::of(certificate).map_err(io::Error::other)?;
-        let Some(proof) = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(PROVEN)) else {
+        let proof = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(PROVEN));
+        let peer = PeerIdentity(match identity::of(certificate).map_err(io::Error::other)? {
+            Subject::Node(id) => id,
+            Subject::ReadNode if proof.is_some() => read_node_id(&mut stream).await?,
+            Subject::ReadNode => return Err(io::Error::other("a read node must prove that it holds the keyring")),
+        });
+        let Some(proof) = proof else {
             return Ok((self.unproven(TlsStream::Server(stream), peer.0)?, peer));
         };
-        let challenges = Challenges::of_called(connection, (peer.0, self.id()))?;
+        let challenges = Challenges::of_called(stream.get_ref().1, (peer.0, self.id()))?;
         proof::answer(&mut stream, proof, &challenges, peer.0).await?;
         Ok((PeerConnection { stream: TlsStream::Server(stream), lapse: Lapse::Never }, peer))
     }
@@ -104,6 +114,17 @@ impl PeerTrust {
             Some(why) => Err(NotAccepted::unproven(peer, why)),
             None => Ok(PeerConnection { stream, lapse: Lapse::Awaited(lapse(proof, peer).boxed()) }),
         }
+    }
+}
+
+/// The id that a read node states before its proof. The proof covers both ids, so a read node that took over another's address is not
+/// mistaken for it.
+async fn read_node_id(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<u64> {
+    let id = stream.read_u64().await?;
+    if is_read_node(id) {
+        Ok(id)
+    } else {
+        Err(io::Error::other(format!("the certificate of read nodes is not valid for node {id}")))
     }
 }
 
@@ -172,5 +193,19 @@ impl AsyncWrite for PeerConnection {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::READ_NODE_IDS;
+
+    #[tokio::test]
+    async fn the_shared_certificate_is_valid_only_for_ids_of_read_nodes() {
+        let (first, end) = (READ_NODE_IDS.start, READ_NODE_IDS.end);
+        for (id, is_accepted) in [(1, false), (first - 1, false), (first, true), (end - 1, true), (end, false)] {
+            assert_eq!(read_node_id(&mut &id.to_be_bytes()[..]).await.ok(), is_accepted.then_some(id));
+        }
     }
 }

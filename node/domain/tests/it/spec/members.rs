@@ -3,7 +3,7 @@
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::command::Upkeep;
-use node_domain::members::{Build, MembersEvent, MembersUpkeep, NodeName, Seat};
+use node_domain::members::{Build, MembersEvent, MembersUpkeep, NodeName, READ_NODE_IDS, READ_NODES_LEVEL, Seat};
 use node_domain::operation::Operation;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
@@ -60,6 +60,23 @@ fn the_number_of_a_node_that_left_is_never_used_again() {
     let asked = world.when("root", add(2));
     let asked = asked.then_refuses("node 2 was removed from the cluster, and node ids cannot be reused; 3 is free");
     asked.when("root", add(3)).then_is_done();
+}
+
+#[test]
+fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() {
+    let first = READ_NODE_IDS.start;
+    let refusal = "read nodes cannot join until every member runs this release: finish the upgrade first";
+    given([all_understand(READ_NODES_LEVEL - 1)]).when("root", add(first)).then_refuses(refusal);
+
+    let members: Vec<_> = [(1, "a", true)].into_iter().chain((first..first + 32).map(|node| (node, "", false))).collect();
+    let world = given([all_understand(READ_NODES_LEVEL)]).when("root", add(first)).then_is_done();
+    let world = world.when("nobody", see(&members)).then_is_done();
+    assert_eq!(world.state.members().next_number(), 2);
+    assert!(!world.state.members().is_excluded(first));
+    let world = world.when("root", add(first + 32)).then_refuses("a cluster can have at most 32 read nodes");
+
+    let world = world.when("nobody", see(&members[..1])).then_is_done();
+    assert!(world.state.members().is_excluded(first) && !world.state.members().has_left(first));
 }
 
 #[test]

@@ -1,0 +1,125 @@
+//! Read nodes join, serve, leave and are removed without an operator; and which responses name the leader.
+
+use crate::seal::{get, put};
+use cluster_tests::processes::{PATIENT, ProcessCluster, READY};
+use cluster_tests::waiting::{found, until};
+use futures::TryStreamExt;
+use proto::v1;
+use proto_client::{Client, Token};
+use std::time::Duration;
+use tonic::Code;
+
+async fn members(client: &Client) -> Vec<v1::Member> {
+    client.cluster().status(v1::StatusRequest {}).await.unwrap().members
+}
+
+async fn is_member(client: &Client, id: u64) -> bool {
+    members(client).await.iter().any(|member| member.node_id == id)
+}
+
+async fn health(cluster: &ProcessCluster, node: usize) -> Option<v1::HealthResponse> {
+    let health = cluster.client(Some(node)).await.cluster().raw().health(v1::HealthRequest {}).await;
+    health.ok().map(tonic::Response::into_inner)
+}
+
+/// Waits until a read node is ready, and returns its id.
+async fn ready(cluster: &ProcessCluster, node: usize) -> u64 {
+    found("the read node is ready", async || health(cluster, node).await.filter(|health| health.ready)).await.node_id
+}
+
+/// The principals of an operation's records about a node.
+async fn recorded(client: &Client, operation: &str, node: u64) -> Vec<String> {
+    let query = v1::QueryRequest { operation: operation.into(), ..Default::default() };
+    let records: Vec<v1::AuditRecord> = client.audit().query(query).await.unwrap().try_collect().await.unwrap();
+    let mut principals: Vec<_> =
+        records.into_iter().filter(|one| one.subject == format!("node-{node}")).map(|one| one.principal).collect();
+    principals.dedup();
+    principals
+}
+
+async fn token(client: &Client, principal: &str, capability: &str) -> String {
+    let rule =
+        v1::Rule { environment: "*".into(), path: "*".into(), capabilities: vec![capability.into()], ..Default::default() };
+    let policy = v1::Policy { name: principal.into(), rules: vec![rule], ..Default::default() };
+    client.policies().put(v1::PutPolicyRequest { policy: Some(policy) }).await.unwrap();
+    let request = v1::CreateTokenRequest { principal: principal.into(), policies: vec![principal.into()], ..Default::default() };
+    client.tokens().create(request).await.unwrap().token
+}
+
+fn read() -> v1::GetRequest {
+    v1::GetRequest { environment: "production".into(), path: "app/key".into(), ..Default::default() }
+}
+
+async fn hint(client: &Client) -> Option<String> {
+    let headers = match client.secrets().raw().get(read()).await {
+        Ok(response) => response.metadata().clone(),
+        Err(status) => status.metadata().clone(),
+    };
+    headers.get("holdfast-leader").map(|hint| hint.to_str().unwrap().to_owned())
+}
+
+async fn assert_hints(cluster: &ProcessCluster, leader: usize, read_node: usize) {
+    let follower = cluster.client(Some((leader + 1) % 3)).await;
+    assert_eq!(hint(&follower).await, Some(cluster.client_address(leader)));
+    assert_eq!(hint(&cluster.client(Some(leader)).await).await.as_deref(), Some("self"));
+    assert_eq!(hint(&cluster.client(Some(read_node)).await).await, None);
+    assert_eq!(hint(&follower.with_token(&Token::parse("hf_unknown").unwrap()).unwrap()).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+    PATIENT.into_iter().chain(["scaling.remove_after_ms=5000"]).for_each(|setting| cluster.set(setting));
+    cluster.start_all();
+    let leader = cluster.ready().await;
+    let client = cluster.client(Some(leader)).await;
+    put(&client, "app/key", b"before").await;
+    let (allowed, denied) = (token(&client, "scaler", "cluster").await, token(&client, "reader", "read").await);
+    let [first, second, refused] = [&allowed, &allowed, &denied].map(|token| cluster.lay_out_read_node(token));
+    cluster.start_all();
+
+    let (first_id, second_id) = (ready(&cluster, first).await, ready(&cluster, second).await);
+    let at_first = cluster.client(Some(first)).await;
+    assert_eq!(get(&at_first, "app/key").await, b"before");
+    put(&client, "app/key", b"after").await;
+    assert_eq!(get(&at_first, "app/key").await, b"after");
+    assert_eq!(recorded(&client, "cluster.add-learner", first_id).await, ["scaler"]);
+    assert_hints(&cluster, leader, first).await;
+
+    let log = cluster.log(refused);
+    until("a token without the capability is refused", async || {
+        std::fs::read_to_string(&log).unwrap().contains("reader may not")
+    })
+    .await;
+    assert!(!health(&cluster, refused).await.unwrap().ready);
+    cluster.kill(refused);
+    let roles: Vec<_> = members(&client).await.iter().map(|member| (member.voter, member.read_node)).collect();
+    assert_eq!(roles, [(true, false), (true, false), (true, false), (false, true), (false, true)]);
+
+    let promoted = client.cluster().promote(v1::MemberRequest { node_id: first_id, even_so: true }).await;
+    let replaced =
+        client.cluster().replace(v1::ReplaceRequest { node_id: (leader as u64 + 1) % 3 + 1, by_node_id: first_id }).await;
+    for refusal in [promoted.unwrap_err(), replaced.unwrap_err()] {
+        assert!(refusal.code == Code::FailedPrecondition && refusal.message.contains("is a read node"), "{refusal}");
+    }
+
+    cluster.signal(first, libc::SIGTERM);
+    assert_eq!(cluster.wait_ended(first, READY), Some(0));
+    assert!(!is_member(&client, first_id).await);
+    assert_eq!(recorded(&client, "cluster.remove", first_id).await, ["scaler"]);
+    cluster.start(first);
+
+    // To the leader, a paused node has vanished. When it continues, it finds that out and exits.
+    cluster.signal(second, libc::SIGSTOP);
+    until("the silent read node is removed", async || !recorded(&client, "member.left", second_id).await.is_empty()).await;
+    cluster.signal(second, libc::SIGCONT);
+    assert_eq!(cluster.wait_ended(second, READY), Some(1));
+    cluster.start(second);
+    assert!(ready(&cluster, first).await != first_id && ready(&cluster, second).await != second_id);
+
+    // The leader and two read nodes are three of five members, but not a quorum: no record is durable, so nothing is revealed.
+    (1..3).for_each(|step| cluster.kill((leader + step) % 3));
+    let unanswered = at_first.with_timeout(Duration::from_secs(1)).secrets().get(read()).await.unwrap_err();
+    assert!(matches!(unanswered.code, Code::Unavailable | Code::DeadlineExceeded), "{unanswered}");
+}

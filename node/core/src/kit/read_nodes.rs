@@ -1,0 +1,62 @@
+//! The directory that all read nodes share: settings, certificates and the seal, but no identity and no CA key.
+
+use super::issuing::{add_names, issuer_of};
+use super::{KitError, NodePlan, adding, lay_out_with, newest_seal, node_directory, read, settings, write_private};
+use crate::config::{AdvertiseConfig, Config, ListenConfig, NodeConfig, ScalingConfig};
+use std::path::{Path, PathBuf};
+use zeroize::Zeroizing;
+
+/// Adds `read-nodes` to an existing kit, and returns its path. Clients reach read nodes by `names`.
+///
+/// # Errors
+/// When the kit is incomplete, or the directory exists.
+pub fn add_read_nodes(directory: &Path, names: &[String]) -> Result<PathBuf, KitError> {
+    let (issuer, ca_pem) = issuer_of(directory)?;
+    let nodes = adding::all_settings(directory);
+    let first = nodes.first().ok_or_else(|| KitError::Plan(format!("{} has no node with settings", directory.display())))?;
+    let addresses: Vec<String> = nodes.iter().map(|node| node.member().client_address).collect();
+    let plan = NodePlan {
+        id: raft::READ_NODE_IDS.start,
+        zone: String::new(),
+        client: "localhost:7100".into(),
+        peer: "localhost:7200".into(),
+    };
+    let alike = adding::alike(settings(&plan), first.clone());
+    let config = Config {
+        node: NodeConfig { id: 0, ..alike.node.clone() },
+        listen: ListenConfig { health: Some("[::]:7300".into()), ..alike.listen.clone() },
+        advertise: AdvertiseConfig::default(),
+        scaling: ScalingConfig { join: Some(addresses.join(",")), token_file: Some("token".into()), ..ScalingConfig::default() },
+        ..alike
+    };
+    lay_out_with(directory, &plan, &issuer, &ca_pem, &config)?;
+    add_names(directory, &[plan.id], names)?;
+    let home = node_directory(directory, plan.id);
+    if let Some(sealed) = newest_seal(directory)? {
+        for name in ["seal.json", "seal.key"] {
+            write_private(&home.join(name), &Zeroizing::new(read(sealed.join(name))?))?;
+        }
+    }
+    Ok(home)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kit::{create, renew};
+
+    #[test]
+    fn the_files_of_read_nodes_are_valid_settings_and_are_renewed_with_the_others() {
+        let directory = tempfile::tempdir().unwrap();
+        let kit = directory.path().join("kit");
+        create(&kit, &NodePlan::local(2, 7000)).unwrap();
+        let home = add_read_nodes(&kit, &["read.example.com".into()]).unwrap();
+        let config = Config::load(&home.join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
+        assert_eq!(config.scaling.addresses().collect::<Vec<_>>(), ["127.0.0.1:7001", "127.0.0.1:7002"]);
+        assert!(config.seal.key_file.exists() && config.seal.file.exists());
+        let before = std::fs::read(&config.tls.peer_certificate).unwrap();
+        renew(&kit, &[]).unwrap();
+        assert_ne!(std::fs::read(&config.tls.peer_certificate).unwrap(), before);
+        assert!(add_read_nodes(&kit, &[]).is_err(), "a kit never overwrites");
+    }
+}
