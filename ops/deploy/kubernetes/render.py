@@ -35,8 +35,10 @@ WISHES = {
         "image": {"repository": "registry.example.com/holdfast", "tag": "1", "pullSecrets": [{"name": "pull"}]},
         "reach": {"clients": [{"namespaceSelector": {}}], "monitoring": []}, "serviceAnnotations": {"a/b": "c"}, "podAnnotations": {"a/b": "c"},
         "drill": {"schedule": "30 4 * * 0"}, "nodeSelector": {"disk": "local"}, "tolerations": [{"operator": "Exists"}], "priorityClassName": "high",
+        "readNodes": {"enabled": True},
     },
     "nested": {"settings": {"backup": {"to": "s3://bucket/holdfast"}, "journal": {"keep_ms": 7776000000}}, "drill": {"schedule": "30 4 * * 0"}},
+    "two read nodes": {"readNodes": {"enabled": True, "min": 2, "max": 2}},
     "shares": {"sealKey": False, "reach": {"enabled": False}},
 }
 
@@ -57,8 +59,10 @@ def render(values):
 
 
 def plain(text):
-    """Without what only Helm wants to know, in Helm's order of files."""
-    documents = [document.strip() for document in text.split("\n---\n")]
+    """Without what only Helm wants to know, in the order of the templates' names."""
+    documents = [document.removeprefix("---").strip() for document in text.split("\n---\n")]
+    # The program sorts by kind, and names the template in the first line.
+    documents.sort(key=lambda document: document.partition("\n")[0] if document.startswith("# Source:") else "")
     documents = ["\n".join(line for line in document.splitlines() if is_wanted(line)).strip("\n-") for document in documents]
     return HEAD + "---\n" + "\n---\n".join(document for document in documents if document) + "\n"
 
@@ -69,8 +73,8 @@ def is_wanted(line):
 
 def lost_settings(values, resources):
     """Settings that do not reach the nodes as they were written."""
-    pods = [resource["spec"]["template"]["spec"] for resource in resources if resource["kind"] == "StatefulSet"]
-    told = {variable.get("value") for pod in pods for container in pod["containers"] for variable in container["env"]}
+    pods = [resource["spec"]["template"]["spec"] for resource in resources if resource["kind"] in ("StatefulSet", "Deployment")]
+    told = set.intersection(*({variable.get("value") for container in pod["containers"] for variable in container["env"]} for pod in pods))
     tables = {name: value.values() if isinstance(value, dict) else [value] for name, value in values.get("settings", {}).items()}
     return [name for name, table in tables.items() if any(str(value) not in told for value in table)]
 

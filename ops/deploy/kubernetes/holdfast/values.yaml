@@ -36,6 +36,17 @@ drill:
     requests: { cpu: 500m, memory: 2Gi }
     limits: { memory: 8Gi }
 
+# Non-voting nodes that join and leave by themselves, behind the Service RELEASE-read. They need a Secret called RELEASE-read.
+readNodes:
+  enabled: false
+  # A HorizontalPodAutoscaler keeps their number between these. With equal values there is none.
+  min: 1
+  max: 8
+  # The mean CPU use at which it adds pods, in percent of resources.requests.cpu.
+  cpuPercent: 70
+  # Each pod copies the state and the audit log to the machine's disk, and is evicted above this size.
+  storageSize: 50Gi
+
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 4Gi }

@@ -27,3 +27,33 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- range $name, $value := $nested }}{{ $_ := set $flat $name $value }}{{ end }}
 {{- toJson $flat }}
 {{- end }}
+
+{{/* What selects the read nodes. The name differs, so that the voters' Services and disruption budget leave them out. */}}
+{{- define "holdfast.readSelector" -}}
+app.kubernetes.io/name: holdfast-read
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* What selects all nodes, as the value of a label selector. */}}
+{{- define "holdfast.allNodes" -}}
+{{- if .Values.readNodes.enabled -}}
+matchLabels: { app.kubernetes.io/instance: {{ .Release.Name }} }
+matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [holdfast, holdfast-read] }]
+{{- else -}}
+matchLabels: {{- include "holdfast.selector" . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The settings as variables of a container. */}}
+{{- define "holdfast.variables" -}}
+- { name: HOLDFAST_NODE_DATA, value: /var/lib/holdfast/data }
+# Changing the seal or the root key writes this file anew.
+- { name: HOLDFAST_SEAL_FILE, value: /var/lib/holdfast/seal.json }
+- { name: HOLDFAST_LISTEN_HEALTH, value: "[::]:7300" }
+- { name: HOLDFAST_LOG_FORMAT, value: json }
+{{- range $key, $value := include "holdfast.settings" . | fromJson }}
+{{- /* By itself a number of ten digits becomes 7.776e+09. */}}
+{{- $text := ternary (int64 $value) $value (kindIs "float64" $value) | toString }}
+- { name: HOLDFAST_{{ $key | replace "." "_" | upper }}, value: {{ $text | quote }} }
+{{- end }}
+{{- end }}

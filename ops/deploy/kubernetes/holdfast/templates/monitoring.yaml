@@ -6,8 +6,7 @@ metadata:
   labels: {{- include "holdfast.labels" . | nindent 4 }}
     {{- with .Values.monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  selector:
-    matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
+  selector: {{- include "holdfast.allNodes" . | nindent 4 }}
   podMetricsEndpoints:
     - port: health
       # The alert rules know a cluster by the name of its job.

@@ -5,15 +5,13 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "holdfast.selector" . | nindent 6 }}
+  podSelector: {{- include "holdfast.allNodes" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     # The nodes among themselves.
     - ports: [{ port: clients }, { port: nodes }]
       from:
-        - podSelector:
-            matchLabels: {{- include "holdfast.selector" . | nindent 14 }}
+        - podSelector: {{- include "holdfast.allNodes" . | nindent 12 }}
     {{- if .Values.drill.schedule }}
     # The drill reports its result to the nodes.
     - ports: [{ port: clients }]

@@ -93,16 +93,7 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - { name: HOLDFAST_NODE_DATA, value: /var/lib/holdfast/data }
-            # Changing the seal or the root key writes this file anew.
-            - { name: HOLDFAST_SEAL_FILE, value: /var/lib/holdfast/seal.json }
-            - { name: HOLDFAST_LISTEN_HEALTH, value: "[::]:7300" }
-            - { name: HOLDFAST_LOG_FORMAT, value: json }
-            {{- range $key, $value := include "holdfast.settings" . | fromJson }}
-            {{- /* By itself a number of ten digits becomes 7.776e+09. */}}
-            {{- $text := ternary (int64 $value) $value (kindIs "float64" $value) | toString }}
-            - { name: HOLDFAST_{{ $key | replace "." "_" | upper }}, value: {{ $text | quote }} }
-            {{- end }}
+            {{- include "holdfast.variables" . | nindent 12 }}
           {{- with .Values.variablesFrom }}
           envFrom:
             {{- range . }}
