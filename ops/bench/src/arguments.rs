@@ -3,8 +3,8 @@
 use clap::{Parser, Subcommand};
 
 use crate::{
-    failover::FailoverPlan, peers::PeersPlan, plan::Plan, protocols::ProtocolsPlan, restore::RestorePlan, scale::ScalePlan,
-    strangers::StrangersPlan,
+    failover::FailoverPlan, peers::PeersPlan, plan::Plan, protocols::ProtocolsPlan, read_nodes::ReadNodesPlan,
+    restore::RestorePlan, scale::ScalePlan, strangers::StrangersPlan,
 };
 
 #[derive(Parser)]
@@ -24,6 +24,7 @@ const EXAMPLES: &str = "Examples:
   ops-bench failover --secrets 1000 --rounds 3       the leader lost in every way that loopback allows
   ops-bench restore --secrets 20000                  everything lost, and brought back
   ops-bench scale --secrets 100000                   how memory, start and p99 grow with a cluster
+  ops-bench read-nodes                               the leader's CPU per read with 0, 2 and 4 read nodes
   ops-bench strangers --seconds 30                   what callers without a token cost
   ops-bench protocols                                what a read costs over HTTP, beside gRPC
   ops-bench peers --only reads --foreign-max 20      Holdfast beside OpenBao and etcd, on a machine that has other work
@@ -37,6 +38,8 @@ pub(crate) enum Other {
     Restore(RestorePlan),
     /// Fill a cluster with secrets, policies, tokens and connections, and measure how memory, start and p99 grow
     Scale(ScalePlan),
+    /// Measure the leader's CPU time per read with and without read nodes, and project the cluster's capacity
+    ReadNodes(ReadNodesPlan),
     /// Have strangers do what they can for five minutes, and measure what callers with a token notice
     Strangers(StrangersPlan),
     /// Measure a read over plain HTTP beside the same read over gRPC

@@ -15,6 +15,7 @@ mod outcome;
 mod peers;
 mod plan;
 mod protocols;
+mod read_nodes;
 mod restore;
 mod scale;
 mod stage;
@@ -55,6 +56,7 @@ async fn act(arguments: Arguments) -> Result<ExitCode, Fault> {
         Some(Other::Crowd) => strangers::noise::crowd().await.map(|()| ExitCode::SUCCESS),
         Some(Other::Restore(plan)) => clearing_up(async |processes| restore::run(&plan, processes).await).await,
         Some(Other::Scale(plan)) => clearing_up(async |processes| scale::run(&plan, processes).await).await,
+        Some(Other::ReadNodes(plan)) => clearing_up(async |processes| read_nodes::run(&plan, processes).await).await,
         Some(Other::Failover(plan)) => clearing_up(async |processes| failover::run(&plan, processes).await).await,
         Some(Other::Strangers(plan)) => clearing_up(async |processes| strangers::run(&plan, processes).await).await,
         Some(Other::Protocols(plan)) => clearing_up(async |processes| protocols::run(&plan, processes).await).await,

@@ -1,12 +1,17 @@
 //! Holdfast, asked over gRPC.
 
-use std::{path::Path, sync::Arc, time::Instant};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+    time::Instant,
+};
 
 use proto_client::{Client, ClientConfig, Service, v1, v1::login_client::LoginClient};
 use tokio::task::JoinSet;
 
 use super::{
-    PeersPlan,
+    PeersPlan, program,
     rows::{TOKEN_HOURS, Work, all_names},
 };
 use crate::{
@@ -19,7 +24,7 @@ use crate::{
     },
     plan,
     stage::{
-        CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, cluster,
+        CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, VALUE_BYTES, cluster,
         seed::{self, READ_FOLDER},
     },
 };
@@ -34,6 +39,9 @@ pub(super) struct Holdfast {
     /// Connections of machines that have none yet.
     without_token: Nodes,
     machines: Arc<[v1::LoginMachineRequest]>,
+    config: ClientConfig,
+    server: PathBuf,
+    directory: PathBuf,
 }
 
 impl Holdfast {
@@ -43,29 +51,51 @@ impl Holdfast {
         ports: &mut Ports,
         processes: &mut Processes,
     ) -> Result<Holdfast, Fault> {
-        let binary = match &plan.server {
-            Some(server) => server.clone(),
-            None => cluster::binary().await?,
-        };
+        let binary = cluster::named_or_own(plan.server.as_deref()).await?;
         let root = cluster::start_at(ports, &binary, directory, processes).await?;
         let config = seed::caller(root.clone(), 0).await?;
         seed::sow(&config, ENVIRONMENT).await?;
         let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
-        let without_token = Nodes::connect(&ClientConfig { token: None, ..config }, CONNECTIONS).await?;
-        Ok(Holdfast { nodes, without_token, machines: machines(root).await? })
+        let without_token = Nodes::connect(&ClientConfig { token: None, ..config.clone() }, CONNECTIONS).await?;
+        Ok(Holdfast {
+            nodes,
+            without_token,
+            machines: machines(root).await?,
+            config,
+            server: binary,
+            directory: directory.to_owned(),
+        })
     }
 
-    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window) -> JoinSet<Tally> {
-        let calls = |work| measure::begin_calls(work, in_flight, &self.nodes, ENVIRONMENT, window);
+    pub(super) async fn leader(&self) -> Result<usize, Fault> {
+        self.nodes.leader_position().await
+    }
+
+    /// Stores `count` more secrets.
+    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
+        let client = Client::connect(self.config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+        seed::sow_many(&client, ENVIRONMENT, count, VALUE_BYTES, seed::filler_path).await
+    }
+
+    /// `holdfast get`, by the program beside the server.
+    pub(super) fn get_command(&self, path: &str) -> Result<Command, Fault> {
+        let mut command = program::command(&self.server.with_file_name("holdfast"), &self.directory.join("command"))?;
+        command.env("HOLDFAST_CONFIG", self.directory.join("kit/client.toml")).args(["get", "-e", ENVIRONMENT, path]);
+        Ok(command)
+    }
+
+    /// Calls go to all nodes, or `only` to one.
+    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+        let [nodes, without_token] =
+            [&self.nodes, &self.without_token].map(|all| all.only(|node| only.is_none_or(|only| only == node)));
+        let calls = |work| measure::begin_calls(work, in_flight, &nodes, ENVIRONMENT, window);
         match work {
             Work::Reads => calls(plan::Work::Reads),
             Work::Writes => calls(plan::Work::Writes),
             Work::Many => calls(plan::Work::Many),
-            Work::Lists => {
-                worker::start(in_flight, self.nodes.len(), window, |worker| (Lists, self.nodes.route(worker, in_flight)))
-            }
-            Work::Logins => worker::start(in_flight, self.without_token.len(), window, |worker| {
-                let services = self.without_token.services(worker, in_flight).into_iter();
+            Work::Lists => worker::start(in_flight, nodes.len(), window, |worker| (Lists, nodes.route(worker, in_flight))),
+            Work::Logins => worker::start(in_flight, without_token.len(), window, |worker| {
+                let services = without_token.services(worker, in_flight).into_iter();
                 let route = services.map(|(node, service)| (node, LoginClient::new(service))).collect();
                 (Logins { machines: Arc::clone(&self.machines), dice: Dice::of_worker(worker) }, route)
             }),

@@ -1,9 +1,11 @@
 //! `ops-bench peers`: Holdfast beside OpenBao and etcd at the same work, three nodes of each on this machine.
 //!
-//! All servers run all the time, and one system works at a time. What a call of each system does, and what it leaves behind, is in the
+//! Each row gets new servers, so that no row slows a system down for the next. One system works at a time. What a call of each system does, and what it leaves behind, is in the
 //! figures' page of the manual.
 
+mod command_line;
 mod etcd;
+mod footprint;
 mod holdfast;
 mod openbao;
 mod program;
@@ -18,8 +20,7 @@ use clap::Args;
 
 use crate::{fault::Fault, outcome::showing::show, say, stage::Processes};
 use report::Report;
-use rows::Work;
-use stage::Stage;
+use rows::Part;
 
 /// A run.
 #[derive(Args, Clone, Debug)]
@@ -32,7 +33,10 @@ pub(crate) struct PeersPlan {
     rounds: u64,
     /// Measure only this work
     #[arg(long, value_enum, value_delimiter = ',', value_name = "WORK")]
-    only: Vec<Work>,
+    only: Vec<Part>,
+    /// Secrets of 1 KiB that each system stores when its footprint is measured
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
+    secrets: u64,
     /// Percent of the machine that other processes may take in a round that counts
     #[arg(long, default_value_t = 5, value_name = "PERCENT", value_parser = clap::value_parser!(u64).range(0..=100))]
     foreign_max: u64,
@@ -60,20 +64,28 @@ pub(crate) struct PeersPlan {
 }
 
 impl PeersPlan {
-    fn measures(&self, work: Work) -> bool {
-        self.only.is_empty() || self.only.contains(&work)
+    fn measures(&self, part: Part) -> bool {
+        self.only.is_empty() || self.only.contains(&part)
+    }
+
+    /// Stops all servers, and deletes their data unless it is to be kept.
+    async fn clear(&self, processes: &mut Processes) {
+        if self.keep {
+            say(&format!("kept {}", processes.keep_directory().display()));
+        }
+        std::mem::take(processes).clear().await;
     }
 }
 
 /// Runs it. Fails when a row could not be measured, or Holdfast did not answer a call.
 pub(crate) async fn run(plan: &PeersPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
-    let stage = Stage::set_up(plan, processes).await?;
-    say(&format!("measuring {}", stage.description()));
-    let rounds = rounds::all(plan, &stage, processes).await?;
-    let report = Report::new(plan, &stage, &rounds);
-    show(&report, Report::write, plan.json.as_deref())?;
-    if plan.keep {
-        say(&format!("kept {}", processes.keep_directory().display()));
+    let mut report = Report::new(plan, &rounds::all(plan, processes).await?);
+    if plan.measures(Part::Footprint) {
+        report.add(footprint::measure(plan, processes).await?);
     }
+    if plan.measures(Part::Command) {
+        report.add(command_line::measure(plan, processes).await?);
+    }
+    show(&report, Report::write, plan.json.as_deref())?;
     Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

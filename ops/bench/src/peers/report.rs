@@ -7,8 +7,7 @@ use serde::Serialize;
 use super::{
     PeersPlan,
     rounds::{Round, Rounds},
-    rows::{ROWS, Row, Who, Work},
-    stage::Stage,
+    rows::{ROWS, Route, Row, Who, Work},
 };
 use crate::outcome::{
     report::{figures, write_errors, write_ratios, write_table},
@@ -32,8 +31,26 @@ pub(super) struct Report {
     waiting_cpu_share: f64,
     ratios: Vec<Ratio>,
     systems: Vec<System>,
+    amounts: Vec<Amount>,
     /// Rows without a round that counts.
     missing: Vec<String>,
+}
+
+/// What a part without rounds of calls found.
+pub(super) struct Findings {
+    pub(super) stage: String,
+    pub(super) ratios: Vec<Ratio>,
+    pub(super) amounts: Vec<Amount>,
+}
+
+/// One figure of one system.
+#[derive(Serialize)]
+pub(super) struct Amount {
+    pub(super) name: String,
+    pub(super) system: Who,
+    pub(super) value: f64,
+    pub(super) unit: &'static str,
+    pub(super) goal_max: Option<f64>,
 }
 
 /// What one of them did of a row.
@@ -42,16 +59,17 @@ struct System {
     work: Work,
     in_flight: usize,
     system: Who,
+    route: Route,
     #[serde(flatten)]
     figures: Figures,
 }
 
 impl Report {
-    pub(super) fn new(plan: &PeersPlan, stage: &Stage, rounds: &Rounds) -> Report {
-        let rows: Vec<&Row> = ROWS.iter().filter(|row| plan.measures(row.work)).collect();
+    pub(super) fn new(plan: &PeersPlan, rounds: &Rounds) -> Report {
+        let rows: Vec<&Row> = ROWS.iter().filter(|row| plan.measures(row.work.part())).collect();
         let slots = rounds.kept.iter().flat_map(|round| &round.slots);
         Report {
-            stage: stage.description(),
+            stage: rounds.stage.clone(),
             seconds: plan.seconds,
             rounds: plan.rounds,
             rounds_thrown_away: rounds.thrown_away.len(),
@@ -59,8 +77,15 @@ impl Report {
             waiting_cpu_share: median(slots.filter_map(|slot| slot.spent.waiting)),
             ratios: rows.iter().flat_map(|row| ratios(row, &rounds.of(row))).collect(),
             systems: rows.iter().flat_map(|row| systems(row, &rounds.of(row))).collect(),
+            amounts: Vec::new(),
             missing: rows.iter().filter(|row| rounds.of(row).is_empty()).map(|row| row.title()).collect(),
         }
+    }
+
+    pub(super) fn add(&mut self, findings: Findings) {
+        self.stage = findings.stage;
+        self.ratios.extend(findings.ratios);
+        self.amounts.extend(findings.amounts);
     }
 
     /// Whether every row was measured, without an error of Holdfast. Errors of others are told.
@@ -83,7 +108,12 @@ impl Report {
         )?;
         write_ratios(out, &self.ratios)?;
         let titles = ["WORK AND SYSTEM", "PER SECOND", "P50", "P99", "MAX", "SERVER CPU", "CLIENT CPU", "ERRORS"];
-        write_table(out, &titles, self.systems.iter().map(System::cells))?;
+        if !self.systems.is_empty() {
+            write_table(out, &titles, self.systems.iter().map(System::cells))?;
+        }
+        if !self.amounts.is_empty() {
+            write_table(out, &["FIGURE AND SYSTEM", "VALUE", "GOAL"], self.amounts.iter().map(Amount::cells))?;
+        }
         writeln!(out)?;
         for system in &self.systems {
             write_errors(out, &system.title(), &system.figures)?;
@@ -92,9 +122,17 @@ impl Report {
     }
 }
 
+impl Amount {
+    fn cells(&self) -> Vec<String> {
+        let goal = self.goal_max.map(|most| format!("≤ {most} {}", self.unit)).unwrap_or_default();
+        vec![format!("{}: {}", self.name, self.system.name()), format!("{:.1} {}", self.value, self.unit), goal]
+    }
+}
+
 impl System {
     fn title(&self) -> String {
-        format!("{}, {} in flight: {}", self.work.title(), self.in_flight, self.system.name())
+        let route = if self.route == Route::Leader { ", at the leader" } else { "" };
+        format!("{}, {} in flight: {}{route}", self.work.title(), self.in_flight, self.system.name())
     }
 
     fn cells(&self) -> Vec<String> {
@@ -106,12 +144,12 @@ impl System {
 }
 
 fn systems(row: &Row, rounds: &[&Round]) -> Vec<System> {
-    let system = |who: Who| {
+    let system = |&(who, route): &(Who, Route)| {
         let slots: Vec<_> = rounds.iter().filter_map(|round| round.of(who)).collect();
         let in_flight = if who == Who::Disk { 1 } else { row.in_flight };
-        System { work: row.work, in_flight, system: who, figures: Figures::of(&slots) }
+        System { work: row.work, in_flight, system: who, route, figures: Figures::of(&slots) }
     };
-    if rounds.is_empty() { Vec::new() } else { row.everybody().into_iter().map(system).collect() }
+    rounds.first().iter().flat_map(|round| &round.routes).map(system).collect()
 }
 
 /// How many times as much Holdfast answers as each rival, and what it costs beside what no server can be faster than.
@@ -155,7 +193,7 @@ mod tests {
         let row = &ROWS[0];
         let rounds = [(60, 10), (400, 100), (80, 10)].map(|(own, others)| {
             let slots = row.everybody().into_iter().map(|who| slot(who, if who == Who::Holdfast { own } else { others }, 100));
-            Round { row, slots: slots.collect() }
+            Round { row, slots: slots.collect(), routes: Vec::new() }
         });
         let ratios = ratios(row, &rounds.iter().collect::<Vec<_>>());
         let [openbao, etcd, cost] = ratios.as_slice() else { panic!("{} ratios", ratios.len()) };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{
     PeersPlan,
-    rows::{ROWS, Row, Who},
+    rows::{ROWS, Route, Row, Who},
     stage::Stage,
 };
 use crate::{
@@ -17,6 +17,8 @@ use crate::{
 
 /// Between two slots: what one system still writes is not to slow the next one down.
 const REST: Duration = Duration::from_millis(500);
+/// How long a route is tried at a time.
+const TRIAL: Duration = Duration::from_millis(750);
 /// How many times the rounds that are wanted may be tried.
 const TRIES: u64 = 2;
 
@@ -24,10 +26,13 @@ const TRIES: u64 = 2;
 pub(super) struct Round {
     pub(super) row: &'static Row,
     pub(super) slots: Vec<Slot<Who>>,
+    pub(super) routes: Vec<(Who, Route)>,
 }
 
 /// The rounds that count, and the others.
 pub(super) struct Rounds {
+    /// What they were measured on.
+    pub(super) stage: String,
     pub(super) kept: Vec<Round>,
     /// The share of the machine that others took in each round that was thrown away.
     pub(super) thrown_away: Vec<f64>,
@@ -35,34 +40,57 @@ pub(super) struct Rounds {
     foreign_max: f64,
 }
 
-/// Measures until there are enough quiet rounds of each row, or the tries are used up.
-pub(super) async fn all(plan: &PeersPlan, stage: &Stage, processes: &mut Processes) -> Result<Rounds, Fault> {
+/// Measures each row on new servers, until it has enough quiet rounds or the tries are used up.
+pub(super) async fn all(plan: &PeersPlan, processes: &mut Processes) -> Result<Rounds, Fault> {
     let length = Duration::from_secs(plan.seconds).div_f64(plan.rounds as f64);
     let mut rounds = Rounds::new(plan.rounds, plan.foreign_max as f64 / 100.0);
-    for number in 1..=TRIES * plan.rounds {
-        let rows: Vec<&Row> = ROWS.iter().filter(|row| plan.measures(row.work) && rounds.lack(row)).collect();
-        if rows.is_empty() {
-            break;
+    for row in ROWS.iter().filter(|row| plan.measures(row.work.part())) {
+        say(&format!("measuring {}", row.title()));
+        let stage = Stage::set_up(plan, processes).await?;
+        rounds.stage = stage.description();
+        let mut routes = Vec::new();
+        for who in row.everybody() {
+            routes.push((who, best_route(&stage, row, who).await?));
         }
-        say(&format!("round {number}: {} of {} rows", rows.len(), ROWS.len()));
-        for at in shuffled(rows.len(), number) {
-            let round = round(stage, rows[at], length, number).await;
+        for number in 1..=TRIES * plan.rounds {
+            if !rounds.lack(row) {
+                break;
+            }
+            let round = round(&stage, (row, &routes), length, number).await;
             // A server that has ended explains more than what came of it.
             processes.all_run()?;
             rounds.take(round?);
         }
+        plan.clear(processes).await;
     }
     Ok(rounds)
 }
 
-async fn round(stage: &Stage, row: &'static Row, length: Duration, number: u64) -> Result<Round, Fault> {
-    let everybody = row.everybody();
-    let mut slots = Vec::new();
-    for at in shuffled(everybody.len(), number) {
-        tokio::time::sleep(REST).await;
-        slots.push(stage.measure(row, everybody[at], length).await?);
+/// Tries both routes, and returns the one on which the system answers more calls.
+async fn best_route(stage: &Stage, row: &Row, who: Who) -> Result<Route, Fault> {
+    if matches!(who, Who::Echo | Who::Disk) {
+        return Ok(Route::AllNodes);
     }
-    Ok(Round { row, slots })
+    let (routes, mut answered) = ([Route::AllNodes, Route::Leader], [0; 2]);
+    // In this order, a system that slows down over time favours neither.
+    for route in [0, 1, 1, 0] {
+        answered[route] += stage.measure(row, (who, routes[route]), TRIAL).await?.tally.operations();
+    }
+    Ok(routes[usize::from(answered[1] > answered[0])])
+}
+
+async fn round(
+    stage: &Stage,
+    (row, routes): (&'static Row, &[(Who, Route)]),
+    length: Duration,
+    number: u64,
+) -> Result<Round, Fault> {
+    let mut slots = Vec::new();
+    for at in shuffled(routes.len(), number) {
+        tokio::time::sleep(REST).await;
+        slots.push(stage.measure(row, routes[at], length).await?);
+    }
+    Ok(Round { row, slots, routes: routes.to_vec() })
 }
 
 impl Round {
@@ -78,7 +106,7 @@ impl Round {
 
 impl Rounds {
     fn new(wanted: u64, foreign_max: f64) -> Rounds {
-        Rounds { kept: Vec::new(), thrown_away: Vec::new(), wanted, foreign_max }
+        Rounds { stage: String::new(), kept: Vec::new(), thrown_away: Vec::new(), wanted, foreign_max }
     }
 
     /// The rounds that count for a row.
@@ -111,7 +139,7 @@ mod tests {
             let spent = Spent { servers: Some(1.0), own: 1.0, waiting: Some(0.5), foreign: Some(*foreign) };
             Slot { measure: Who::Holdfast, seconds: 1.0, tally: Tally::of(1), spent }
         };
-        Round { row, slots: foreign.iter().map(slot).collect() }
+        Round { row, slots: foreign.iter().map(slot).collect(), routes: Vec::new() }
     }
 
     #[test]

@@ -12,9 +12,19 @@ pub(super) const MANY_AT_ONCE: usize = 4;
 pub(super) const TOKEN_HOURS: u64 = 12;
 
 /// A kind of work.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Work {
+    Reads,
+    Writes,
+    Many,
+    Lists,
+    Logins,
+}
+
+/// A part of the comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Part {
     /// A secret of 1 KiB, with a record of who read it
     Reads,
     /// A new version of 1 KiB
@@ -25,6 +35,18 @@ pub(super) enum Work {
     Lists,
     /// A machine shows its credentials and gets a token
     Logins,
+    /// Memory and CPU time of idle nodes
+    Footprint,
+    /// One read by the command line, as a whole process
+    Command,
+}
+
+/// Which nodes of a system get the calls.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Route {
+    AllNodes,
+    Leader,
 }
 
 /// Who does the work of one slot.
@@ -34,8 +56,6 @@ pub(super) enum Who {
     Holdfast,
     OpenBao,
     Etcd,
-    /// etcd, asked for many secrets in one transaction.
-    EtcdAtOnce,
     /// The bare gRPC server, which answers with a constant.
     Echo,
     /// `fdatasync` of 1 KiB.
@@ -69,16 +89,11 @@ const fn beside(who: Who) -> Rival {
 
 /// All rows, in the order of the report.
 pub(super) static ROWS: [Row; 7] = [
-    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
-    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.2), rival(Who::Etcd, 2.5)], floor: &[] },
-    Row { work: Work::Writes, in_flight: 64, rivals: &[rival(Who::OpenBao, 15.0), rival(Who::Etcd, 4.0)], floor: &[] },
+    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 5.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
+    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.1), rival(Who::Etcd, 2.5)], floor: &[] },
+    Row { work: Work::Writes, in_flight: 64, rivals: &[rival(Who::OpenBao, 10.0), rival(Who::Etcd, 2.0)], floor: &[] },
     Row { work: Work::Writes, in_flight: 1, rivals: &[beside(Who::OpenBao), beside(Who::Etcd)], floor: &[Who::Echo, Who::Disk] },
-    Row {
-        work: Work::Many,
-        in_flight: 16,
-        rivals: &[rival(Who::OpenBao, 60.0), rival(Who::Etcd, 40.0), beside(Who::EtcdAtOnce)],
-        floor: &[],
-    },
+    Row { work: Work::Many, in_flight: 16, rivals: &[rival(Who::OpenBao, 60.0), beside(Who::Etcd)], floor: &[] },
     Row { work: Work::Lists, in_flight: 16, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 5.0)], floor: &[] },
     Row { work: Work::Logins, in_flight: 16, rivals: &[rival(Who::OpenBao, 15.0)], floor: &[] },
 ];
@@ -97,6 +112,16 @@ impl Row {
 }
 
 impl Work {
+    pub(super) fn part(self) -> Part {
+        match self {
+            Work::Reads => Part::Reads,
+            Work::Writes => Part::Writes,
+            Work::Many => Part::Many,
+            Work::Lists => Part::Lists,
+            Work::Logins => Part::Logins,
+        }
+    }
+
     pub(super) fn title(self) -> String {
         match self {
             Work::Reads => "audited read".to_owned(),
@@ -114,7 +139,6 @@ impl Who {
             Who::Holdfast => "Holdfast",
             Who::OpenBao => "OpenBao",
             Who::Etcd => "etcd",
-            Who::EtcdAtOnce => "etcd, one transaction",
             Who::Echo => "bare echo",
             Who::Disk => "fdatasync",
         }

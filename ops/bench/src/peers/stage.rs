@@ -7,7 +7,7 @@ use super::{
     etcd::Etcd,
     holdfast::Holdfast,
     openbao::OpenBao,
-    rows::{Row, Who},
+    rows::{Route, Row, Who},
 };
 use crate::{
     fault::Fault,
@@ -17,9 +17,9 @@ use crate::{
 };
 
 pub(super) struct Stage {
-    holdfast: Holdfast,
-    openbao: OpenBao,
-    etcd: Etcd,
+    pub(super) holdfast: Holdfast,
+    pub(super) openbao: OpenBao,
+    pub(super) etcd: Etcd,
     echo: Nodes,
     raw: RawFile,
     /// The processes of each.
@@ -61,13 +61,18 @@ impl Stage {
     }
 
     /// Has one of them do the work of a row for so long.
-    pub(super) async fn measure(&self, row: &Row, who: Who, length: Duration) -> Result<Slot<Who>, Fault> {
-        let active = if who == Who::OpenBao { self.openbao.active().await } else { 0 };
+    pub(super) async fn measure(&self, row: &Row, (who, route): (Who, Route), length: Duration) -> Result<Slot<Who>, Fault> {
+        let only = match (route, who) {
+            (Route::AllNodes, _) | (_, Who::Echo | Who::Disk) => None,
+            (Route::Leader, Who::Holdfast) => Some(self.holdfast.leader().await?),
+            (Route::Leader, Who::OpenBao) => Some(self.openbao.active().await),
+            (Route::Leader, Who::Etcd) => Some(self.etcd.leader().await?),
+        };
         let window = Window::after_warming(length);
         let workers = match who {
-            Who::Holdfast => self.holdfast.begin(row.work, row.in_flight, window),
-            Who::OpenBao => self.openbao.begin(row.work, row.in_flight, window, active),
-            Who::Etcd | Who::EtcdAtOnce => self.etcd.begin(who, row.work, row.in_flight, window),
+            Who::Holdfast => self.holdfast.begin(row.work, row.in_flight, window, only),
+            Who::OpenBao => self.openbao.begin(row.work, row.in_flight, window, only),
+            Who::Etcd => self.etcd.begin(row.work, row.in_flight, window, only),
             Who::Echo => measure::begin_calls(plan::Work::Echo, row.in_flight, &self.echo, "", window),
             Who::Disk => self.raw.begin(window),
         };
@@ -78,8 +83,7 @@ impl Stage {
         measure::finish(who, workers, nodes, window, &self.servers_of(who)).await
     }
 
-    fn servers_of(&self, who: Who) -> Servers {
-        let whose = if who == Who::EtcdAtOnce { Who::Etcd } else { who };
+    pub(super) fn servers_of(&self, whose: Who) -> Servers {
         let ids = |is_measured: bool| {
             let servers = self.servers.iter().filter(|(who, _)| (*who == whose) == is_measured);
             Some(servers.flat_map(|(_, ids)| ids).copied().collect())

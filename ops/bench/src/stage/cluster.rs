@@ -60,6 +60,14 @@ pub(crate) fn start_nodes(binary: &Path, kit: &Path, first: u64, setting: &str, 
     Ok(())
 }
 
+/// The server that an option names, or else [`binary`].
+pub(crate) async fn named_or_own(named: Option<&Path>) -> Result<PathBuf, Fault> {
+    match named {
+        Some(server) => Ok(server.to_owned()),
+        None => binary().await,
+    }
+}
+
 /// The server of the same build, beside this executable; made if it is not there.
 pub(crate) async fn binary() -> Result<PathBuf, Fault> {
     let own = std::env::current_exe().map_err(Fault::io("find", Path::new("this executable")))?;

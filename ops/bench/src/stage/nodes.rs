@@ -13,6 +13,7 @@ pub(crate) struct Nodes {
     nodes: Vec<Node>,
 }
 
+#[derive(Clone)]
 struct Node {
     name: String,
     /// For questions that are not measured.
@@ -63,6 +64,17 @@ impl Nodes {
             }
         }
         "nobody who answers".to_owned()
+    }
+
+    /// The position of the leader among these nodes.
+    pub(crate) async fn leader_position(&self) -> Result<usize, Fault> {
+        let leader = self.leader().await;
+        self.nodes.iter().position(|node| node.name == leader).ok_or_else(|| Fault::Unexpected(format!("the leader is {leader}")))
+    }
+
+    /// The nodes at some positions, with the same connections.
+    pub(crate) fn only(&self, is_wanted: impl Fn(usize) -> bool) -> Nodes {
+        Nodes { nodes: self.nodes.iter().enumerate().filter(|(at, _)| is_wanted(*at)).map(|(_, node)| node.clone()).collect() }
     }
 
     /// The nodes that the `worker`th of `workers` uses in turn, with a connection to each.

@@ -28,6 +28,11 @@ pub(crate) fn write_path(number: u64) -> String {
     format!("bench/write/{number:04}")
 }
 
+/// The path of a secret that only takes up space.
+pub(crate) fn filler_path(number: u64) -> String {
+    format!("bench/filler/{:04}/{:03}", number / 1000, number % 1000)
+}
+
 /// All paths.
 pub(crate) fn paths() -> impl Iterator<Item = String> {
     (0..SECRETS).flat_map(|number| [read_path(number), write_path(number)])

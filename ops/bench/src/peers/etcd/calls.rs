@@ -15,11 +15,11 @@ use crate::{
         calls::described,
         worker::{Caller, Outcome},
     },
-    peers::rows::{MANY_AT_ONCE, Who, Work, all_names},
+    peers::rows::{Work, all_names},
     plan::MANY,
     stage::{
         Dice, VALUE_BYTES, read_path,
-        seed::{self, READ_FOLDER, at_once},
+        seed::{self, READ_FOLDER},
         value, write_path,
     },
 };
@@ -28,14 +28,13 @@ use crate::{
 const RECORD_BYTES: usize = 96;
 
 pub(super) struct Job {
-    who: Who,
     work: Work,
     dice: Dice,
 }
 
 impl Job {
-    pub(super) fn new(who: Who, work: Work, worker: usize) -> Job {
-        Job { who, work, dice: Dice::of_worker(worker) }
+    pub(super) fn new(work: Work, worker: usize) -> Job {
+        Job { work, dice: Dice::of_worker(worker) }
     }
 
     async fn write(&mut self, connection: &Grpc<Channel>) -> Outcome {
@@ -51,14 +50,6 @@ impl Job {
         let asked = Instant::now();
         let answer = found(connection.clone(), request).await;
         (asked, answer.map(|()| count as u64))
-    }
-
-    /// Reads many secrets in a transaction each.
-    async fn read_each(&mut self, connection: &Grpc<Channel>) -> Outcome {
-        let requests: Vec<_> = (0..MANY).map(|_| self.reads(1)).collect();
-        let asked = Instant::now();
-        let answers: Vec<_> = requests.into_iter().map(|request| found(connection.clone(), request)).collect();
-        (asked, at_once(MANY_AT_ONCE, answers).await.map(|()| MANY as u64))
     }
 
     async fn list(&mut self, connection: &Grpc<Channel>) -> Outcome {
@@ -85,13 +76,12 @@ impl Caller for Job {
     type Connection = Grpc<Channel>;
 
     async fn call(&mut self, connection: &mut Grpc<Channel>) -> Outcome {
-        match (self.work, self.who) {
-            (Work::Reads, _) => self.read(connection, 1).await,
-            (Work::Writes, _) => self.write(connection).await,
-            (Work::Many, Who::EtcdAtOnce) => self.read(connection, MANY).await,
-            (Work::Many, _) => self.read_each(connection).await,
-            (Work::Lists, _) => self.list(connection).await,
-            (Work::Logins, _) => (Instant::now(), Err("etcd knows no machines".into())),
+        match self.work {
+            Work::Reads => self.read(connection, 1).await,
+            Work::Writes => self.write(connection).await,
+            Work::Many => self.read(connection, MANY).await,
+            Work::Lists => self.list(connection).await,
+            Work::Logins => (Instant::now(), Err("etcd knows no machines".into())),
         }
     }
 }

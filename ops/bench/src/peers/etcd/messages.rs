@@ -74,6 +74,16 @@ pub(super) struct StatusRequest {}
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct StatusResponse {
+    #[prost(message, optional, tag = "1")]
+    pub(super) header: Option<ResponseHeader>,
     #[prost(string, tag = "2")]
     pub(super) version: String,
+    #[prost(uint64, tag = "4")]
+    pub(super) leader: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(super) struct ResponseHeader {
+    #[prost(uint64, tag = "2")]
+    pub(super) member_id: u64,
 }

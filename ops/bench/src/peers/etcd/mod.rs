@@ -16,17 +16,14 @@ use self::{
     calls::{Job, ask, fresh_value, put},
     messages::{PutResponse, StatusRequest, StatusResponse},
 };
-use super::{
-    program,
-    rows::{Who, Work},
-};
+use super::{program, rows::Work};
 use crate::{
     fault::Fault,
     measure::{Window, tally::Tally, worker},
     stage::{
         CONNECTIONS, Certified, Dice, Ports, Processes, cluster,
         http::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES},
-        seed::{SOWN_AT_ONCE, at_once, paths},
+        seed::{SOWN_AT_ONCE, at_once, filler_path, paths},
         spread,
     },
 };
@@ -54,7 +51,7 @@ impl Etcd {
         let channels = addresses.iter().map(|(client, _)| connect(client, &certified.certificate));
         let channels = channels.collect::<Result<_, _>>().map_err(Fault::cluster("connect to etcd"))?;
         let mut etcd = Etcd { version: String::new(), channels };
-        let members = etcd.route(0, 1);
+        let members = etcd.route(0, 1, None);
         for (_, member) in &members {
             let ready = async || store(member.clone(), "ready", fresh_value(&mut Dice::new(0))).await;
             processes.answered("wait for etcd", ready).await?;
@@ -66,24 +63,42 @@ impl Etcd {
             async move { store(member, &path, value).await }
         });
         at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into etcd"))?;
-        let status: Result<StatusResponse, _> =
-            ask(members[0].1.clone(), "/etcdserverpb.Maintenance/Status", StatusRequest {}).await;
-        etcd.version = status.map_err(Fault::cluster("ask etcd for its version"))?.version;
+        etcd.version = status(members[0].1.clone()).await?.version;
         Ok(etcd)
     }
 
-    pub(super) fn begin(&self, who: Who, work: Work, in_flight: usize, window: Window) -> JoinSet<Tally> {
+    pub(super) async fn leader(&self) -> Result<usize, Fault> {
+        for (position, member) in self.route(0, 1, None) {
+            let status = status(member).await?;
+            if status.header.is_some_and(|header| header.member_id == status.leader) {
+                return Ok(position);
+            }
+        }
+        Err(Fault::Unexpected("etcd has no leader".into()))
+    }
+
+    /// Stores `count` more secrets.
+    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
+        let member = &Grpc::new(self.channels[self.leader().await?][0].clone());
+        let puts = (0..count)
+            .map(|number| async move { store(member.clone(), &filler_path(number), fresh_value(&mut Dice::new(number))).await });
+        at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into etcd"))
+    }
+
+    /// Calls go to all members, or `only` to one.
+    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
         worker::start(in_flight, self.channels.len(), window, |worker| {
-            (Job::new(who, work, worker), self.route(worker, in_flight))
+            (Job::new(work, worker), self.route(worker, in_flight, only))
         })
     }
 
-    fn route(&self, worker: usize, workers: usize) -> Vec<(usize, Grpc<Channel>)> {
+    fn route(&self, worker: usize, workers: usize, only: Option<usize>) -> Vec<(usize, Grpc<Channel>)> {
         let channel = |(node, turn): (usize, usize)| {
             let channels = &self.channels[node];
             (node, Grpc::new(channels[turn % channels.len()].clone()))
         };
-        spread(worker, workers, self.channels.len()).into_iter().map(channel).collect()
+        let places = only.map_or_else(|| spread(worker, workers, self.channels.len()), |only| vec![(only, worker)]);
+        places.into_iter().map(channel).collect()
     }
 }
 
@@ -97,6 +112,10 @@ fn connect(address: &str, certificate: &str) -> Result<Vec<Channel>, Error> {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .initial_stream_window_size(STREAM_WINDOW_BYTES);
     Ok((0..CONNECTIONS / cluster::NODES).map(|_| endpoint.connect_lazy()).collect())
+}
+
+async fn status(member: Grpc<Channel>) -> Result<StatusResponse, Fault> {
+    ask(member, "/etcdserverpb.Maintenance/Status", StatusRequest {}).await.map_err(Fault::cluster("ask etcd for its status"))
 }
 
 async fn store(member: Grpc<Channel>, key: &str, value: Bytes) -> Result<(), String> {

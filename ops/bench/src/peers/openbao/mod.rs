@@ -4,7 +4,12 @@ mod api;
 mod calls;
 mod servers;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+    time::Duration,
+};
 
 use reqwest::Client;
 use serde::Deserialize;
@@ -12,13 +17,13 @@ use tokio::task::JoinSet;
 
 use self::{
     api::Api,
-    calls::{Credentials, Job},
+    calls::{Credentials, Job, store},
 };
-use super::rows::Work;
+use super::{program, rows::Work};
 use crate::{
     fault::Fault,
     measure::{self, Servers, Window, tally::Tally, worker},
-    stage::{CONNECTIONS, Certified, Ports, Processes, cluster, http::Http, spread},
+    stage::{CONNECTIONS, Certified, Dice, Ports, Processes, cluster, http::Http, seed, spread},
 };
 
 /// How long each protocol is tried in a turn, and with how many reads under way.
@@ -35,6 +40,7 @@ pub(super) struct OpenBao {
     addresses: Vec<String>,
     clients: Vec<Client>,
     credentials: Arc<Credentials>,
+    directory: PathBuf,
 }
 
 #[derive(Deserialize)]
@@ -63,7 +69,14 @@ impl OpenBao {
         let credentials = servers::found(&first, addresses.len(), processes).await?;
         let status: SealStatus = first.read("sys/seal-status").await.map_err(Fault::cluster("ask OpenBao for its version"))?;
         let clients = Http::One.clients(&certified.certificate)?;
-        let mut openbao = OpenBao { version: status.version, http: Http::One, addresses, clients, credentials };
+        let mut openbao = OpenBao {
+            version: status.version,
+            http: Http::One,
+            addresses,
+            clients,
+            credentials,
+            directory: directory.to_owned(),
+        };
         openbao.choose(&certified.certificate).await?;
         Ok(openbao)
     }
@@ -80,7 +93,7 @@ impl OpenBao {
         for way in [0, 1, 1, 0] {
             (self.http, self.clients) = ways[way].clone();
             let window = Window::after_warming(TRIED);
-            let workers = self.begin(Work::Reads, TRIED_IN_FLIGHT, window, 0);
+            let workers = self.begin(Work::Reads, TRIED_IN_FLIGHT, window, None);
             let nobody = Servers { measured: None, waiting: None };
             let slot = measure::finish((), workers, self.addresses.len(), window, &nobody).await?;
             answered[way] += slot.tally.operations();
@@ -90,12 +103,33 @@ impl OpenBao {
         Ok(())
     }
 
-    /// Every server answers reads. What changes something is asked of the active one: the others would only pass it on.
-    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, active: usize) -> JoinSet<Tally> {
-        let nodes = match work {
-            Work::Writes | Work::Logins => vec![active],
-            Work::Reads | Work::Many | Work::Lists => (0..self.addresses.len()).collect(),
-        };
+    /// Stores `count` more secrets.
+    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
+        let api = Api::new(self.clients[0].clone(), &self.addresses[self.active().await]).with_token(&self.credentials.token);
+        let api = &api;
+        let puts = (0..count)
+            .map(|number| async move { store(api, &seed::filler_path(number), &seed::text(&mut Dice::new(number))).await });
+        seed::at_once(seed::SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into OpenBao"))
+    }
+
+    /// `bao kv get` at the active server.
+    pub(super) async fn get_command(&self, bao: &Path, path: &str) -> Result<Command, Fault> {
+        let mut command = program::command(bao, &self.directory.join("command"))?;
+        let token = self.credentials.token.to_str().map_err(Fault::cluster("take a token of OpenBao"))?;
+        command.env("BAO_ADDR", &self.addresses[self.active().await]).env("BAO_TOKEN", token).env("HOME", &self.directory);
+        command.env("BAO_CACERT", self.directory.join("certificate.pem")).args([
+            "kv",
+            "get",
+            "-mount=secret",
+            "-field=value",
+            path,
+        ]);
+        Ok(command)
+    }
+
+    /// Calls go to all servers, or `only` to one.
+    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+        let nodes: Vec<usize> = only.map_or_else(|| (0..self.addresses.len()).collect(), |only| vec![only]);
         worker::start(in_flight, self.addresses.len(), window, |worker| {
             let places = spread(worker, in_flight, nodes.len()).into_iter();
             let way = |(place, turn): (usize, usize)| {

@@ -1,0 +1,200 @@
+//! `ops-bench read-nodes`: the leader's CPU time per read with and without read nodes, and the capacity that follows.
+//!
+//! On one machine, more nodes only compete for the same cores. But if each node had its own, the node that spends the most CPU time per
+//! read of the whole cluster would set the limit.
+
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+    process::{Command, ExitCode},
+    time::Duration,
+};
+
+use chaos_rig::node_arguments;
+use clap::Args;
+use proto_client::{Client, ClientConfig, v1};
+use serde::Serialize;
+
+use crate::{
+    fault::Fault,
+    measure::{self, Servers, Window, paced::ENVIRONMENT},
+    outcome::{
+        report::write_table,
+        showing::show,
+        summary::{Figures, median, per_second},
+    },
+    plan::Work,
+    say,
+    stage::{CONNECTIONS, Nodes, Ports, Processes, cluster, seed},
+};
+
+/// A run.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ReadNodesPlan {
+    /// Numbers of read nodes; each gets a new cluster
+    #[arg(long, value_delimiter = ',', default_value = "0,2,4", value_parser = clap::value_parser!(u8).range(0..=32))]
+    read_nodes: Vec<u8>,
+    /// Seconds of reading per row, over all rounds
+    #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    seconds: u64,
+    /// Rounds that the seconds are divided into; the report shows their median
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=99))]
+    rounds: u32,
+    /// Concurrent reads per node that receives reads
+    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    in_flight: u16,
+    /// Cores per node that the projection assumes
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..))]
+    cores: u16,
+    /// Write the figures to this file as well
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Where the clusters store their data
+    #[arg(long, value_name = "DIRECTORY")]
+    directory: Option<PathBuf>,
+    /// Holdfast's server (default: the release build beside this program)
+    #[arg(long, value_name = "PROGRAM")]
+    server: Option<PathBuf>,
+    /// The first port that the servers listen on (default: free ports)
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+}
+
+/// CPU times are in microseconds per read of the whole cluster.
+#[derive(Serialize)]
+struct Row {
+    read_nodes: u8,
+    leader_serves: bool,
+    measured_per_second: f64,
+    leader_cpu_us: f64,
+    /// The mean of the other nodes, which all get the same share.
+    other_cpu_us: f64,
+    projected_per_second: f64,
+    errors: u64,
+}
+
+#[derive(Serialize)]
+struct Report {
+    cores_per_node: u16,
+    rows: Vec<Row>,
+}
+
+/// Runs it. Fails when a read fails.
+pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+    let server = cluster::named_or_own(plan.server.as_deref()).await?;
+    let (mut ports, mut rows) = (Ports::from(plan.port), Vec::new());
+    for &count in &plan.read_nodes {
+        say(&format!("starting three voters and {count} read nodes"));
+        let directory = processes.directory_in(plan.directory.as_deref())?;
+        let mut config = seed::caller(cluster::start_at(&mut ports, &server, &directory, processes).await?, 0).await?;
+        seed::sow(&config, ENVIRONMENT).await?;
+        let addresses = ports.addresses(count.into())?;
+        start_read_nodes(&server, &directory.join("kit"), &addresses, processes)?;
+        config.endpoints.extend(addresses.iter().map(|(client, _)| format!("https://{client}")));
+        wait_until_ready(&config, processes).await?;
+        let nodes = Nodes::of_cluster(&config, CONNECTIONS / cluster::NODES * config.endpoints.len()).await?;
+        for leader_serves in [true, false] {
+            rows.push(measure_row(plan, &nodes, &processes.servers(), (count, leader_serves)).await?);
+        }
+        processes.all_run()?;
+        std::mem::take(processes).clear().await;
+    }
+    let report = Report { cores_per_node: plan.cores, rows };
+    show(&report, Report::write, plan.json.as_deref())?;
+    Ok(if report.rows.iter().all(|row| row.errors == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn start_read_nodes(server: &Path, kit: &Path, addresses: &[(String, String)], processes: &mut Processes) -> Result<(), Fault> {
+    let made = Command::new(server).args(["kit", "--read-nodes", "--out"]).arg(kit).output().map_err(Fault::io("run", server))?;
+    if !made.status.success() {
+        return Err(Fault::Process { what: "holdfastd kit".into(), why: String::from_utf8_lossy(&made.stderr).into_owned() });
+    }
+    for (number, (client, peer)) in addresses.iter().enumerate() {
+        let own = [format!("node.data=data{number}"), format!("listen.client={client}"), format!("listen.peer={peer}")];
+        let shared = ["listen.health=", "log.level=warn", "scaling.token_file=../root-token"];
+        let mut command = Command::new(server);
+        command.arg("server").args(node_arguments(&kit.join("read-nodes"), own.iter().map(String::as_str).chain(shared)));
+        processes.start_server(format!("read node {number}"), command, &kit.with_file_name(format!("read-node{number}.log")))?;
+    }
+    Ok(())
+}
+
+async fn wait_until_ready(config: &ClientConfig, processes: &mut Processes) -> Result<(), Fault> {
+    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+    for (address, node) in client.each_node() {
+        let is_ready = async || {
+            let health = node.cluster().raw().health(v1::HealthRequest {}).await;
+            if health.is_ok_and(|health| health.get_ref().ready) { Ok(()) } else { Err(format!("{address} is not ready")) }
+        };
+        processes.answered("wait for the read nodes", is_ready).await?;
+    }
+    Ok(())
+}
+
+/// `process_ids` are in the order of `nodes`.
+async fn measure_row(
+    plan: &ReadNodesPlan,
+    nodes: &Nodes,
+    process_ids: &[u32],
+    (read_nodes, leader_serves): (u8, bool),
+) -> Result<Row, Fault> {
+    let machine_cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
+    let (mut rates, mut at_leader, mut at_others, mut errors) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    for _ in 0..plan.rounds {
+        let leader = nodes.leader_position().await?;
+        let serving = nodes.only(|node| leader_serves || node != leader);
+        let mut others = process_ids.to_vec();
+        let servers = Servers { measured: Some(vec![others.remove(leader)]), waiting: Some(others) };
+        let window = Window::after_warming(Duration::from_secs(plan.seconds) / plan.rounds);
+        let workers =
+            measure::begin_calls(Work::Reads, usize::from(plan.in_flight) * serving.len(), &serving, ENVIRONMENT, window);
+        let slot = measure::finish((), workers, serving.len(), window, &servers).await?;
+        if slot.tally.operations() == 0 || nodes.leader_position().await? != leader {
+            return Err(Fault::Unexpected(
+                "no read was answered in a round, or the leader changed: the machine is too busy".into(),
+            ));
+        }
+        let per_read_us = |seconds: f64| seconds * 1e6 / slot.tally.operations() as f64;
+        rates.push(per_second(&slot));
+        at_leader.extend(slot.spent.servers.map(per_read_us));
+        at_others
+            .extend(slot.spent.waiting.map(|share| per_read_us(share * machine_cores * slot.seconds) / (nodes.len() - 1) as f64));
+        errors += Figures::of(&[&slot]).errors;
+    }
+    let (leader_cpu_us, other_cpu_us) = (median(at_leader), median(at_others));
+    let projected_per_second = f64::from(plan.cores) * 1e6 / leader_cpu_us.max(other_cpu_us);
+    Ok(Row {
+        read_nodes,
+        leader_serves,
+        measured_per_second: median(rates),
+        leader_cpu_us,
+        other_cpu_us,
+        projected_per_second,
+        errors,
+    })
+}
+
+impl Report {
+    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let cells = |row: &Row| {
+            vec![
+                row.read_nodes.to_string(),
+                if row.leader_serves { "all nodes" } else { "all but the leader" }.to_owned(),
+                format!("{:.0}", row.measured_per_second),
+                format!("{:.1} µs", row.leader_cpu_us),
+                format!("{:.1} µs", row.other_cpu_us),
+                format!("{:.0}", row.projected_per_second),
+                row.errors.to_string(),
+            ]
+        };
+        let titles =
+            ["READ NODES", "READS GO TO", "READS/S HERE", "LEADER CPU", "CPU OF ANOTHER NODE", "PROJECTED READS/S", "ERRORS"];
+        write_table(out, &titles, self.rows.iter().map(cells))?;
+        writeln!(
+            out,
+            "\nCPU times are per read of the whole cluster. The projection is not a measurement: it divides {} cores",
+            self.cores_per_node
+        )?;
+        writeln!(out, "per node by the larger CPU time, and assumes that no disk, network or single thread sets a lower limit.")
+    }
+}
