@@ -32,7 +32,7 @@ async fn recorded(client: &Client, operation: &str, node: u64) -> Vec<String> {
     let query = v1::QueryRequest { operation: operation.into(), ..Default::default() };
     let records: Vec<v1::AuditRecord> = client.audit().query(query).await.unwrap().try_collect().await.unwrap();
     let mut principals: Vec<_> =
-        records.into_iter().filter(|one| one.subject == format!("node-{node}")).map(|one| one.principal).collect();
+        records.into_iter().filter(|one| one.subject == format!("node-{node}")).map(|one| one.actor).collect();
     principals.dedup();
     principals
 }
