@@ -174,12 +174,11 @@ impl Node {
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
         tasks::watch_logs(&config, &ambient, &replica, (acknowledged, engine.clone()), &mut others);
         node_services::tasks::start(Managed::new(&engine, &replica, &rotation, &config), &mut others, &stop_clients);
-        tasks::keep_time_and_places(greetings, &clock, &mut others, &stop_peers);
+        tasks::keep_time_and_places(&config, greetings, &clock, &mut others, &stop_peers);
         let features = tasks::start_features(&config, (&ambient, &local), &replica, &door, &mut others, &stop_peers);
         let health = parts::open_health((&config, &clock), &opened, (&door, &features), &replica, &certificates);
         let silence = Arc::<Silence>::default();
         tasks::start_managers(&ambient, &replica, &door, (&health, &silence), &mut others, &stop_peers);
-        tasks::watch_read_nodes(&config, &replica, &mut others, &stop_peers);
         tasks::keep_certificates(&certificates, &ambient, &door, &mut others, &stop_peers);
         mending::start(&config, &ambient, (&opened, &door), &replica, &mut others, &stop_peers);
         let saving = Arc::new(Saving::new(backups, engine, door.archive.place(), door.archive.clone()));

@@ -92,29 +92,18 @@ pub(super) fn save_by_itself(
     until(stop, tasks, snapshots::run(manager));
 }
 
-/// Tells the others where this node is, and goes by their time.
+/// Tells the others where this node is, goes by their time, and removes read nodes that have vanished.
 pub(super) fn keep_time_and_places(
+    config: &Config,
     greetings: Greetings,
     clock: &Arc<AgreedClock>,
     tasks: &mut JoinSet<Result<(), String>>,
     stop: &CancellationToken,
 ) {
     until(stop, tasks, leadership::step_aside_with_a_wrong_clock(greetings.replica().clone(), clock.clone()));
+    let timeout = Duration::from_millis(config.scaling.remove_after_ms);
+    until(stop, tasks, members::read_nodes::remove_silent(greetings.replica().clone(), timeout));
     until(stop, tasks, greetings.keep_up());
-}
-
-/// Removes read nodes that have vanished, while this node leads.
-pub(super) fn watch_read_nodes(
-    config: &Config,
-    replica: &Replica,
-    tasks: &mut JoinSet<Result<(), String>>,
-    stop: &CancellationToken,
-) {
-    until(
-        stop,
-        tasks,
-        members::read_nodes::remove_silent(replica.clone(), Duration::from_millis(config.scaling.remove_after_ms)),
-    );
 }
 
 /// Has people know before it hurts.

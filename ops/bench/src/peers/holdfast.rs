@@ -78,7 +78,7 @@ impl Holdfast {
     }
 
     /// `holdfast get`, by the program beside the server.
-    pub(super) fn get_command(&self, path: &str) -> Result<Command, Fault> {
+    pub(super) fn read_command(&self, path: &str) -> Result<Command, Fault> {
         let mut command = program::command(&self.server.with_file_name("holdfast"), &self.directory.join("command"))?;
         command.env("HOLDFAST_CONFIG", self.directory.join("kit/client.toml")).args(["get", "-e", ENVIRONMENT, path]);
         Ok(command)

@@ -113,7 +113,7 @@ impl OpenBao {
     }
 
     /// `bao kv get` at the active server.
-    pub(super) async fn get_command(&self, bao: &Path, path: &str) -> Result<Command, Fault> {
+    pub(super) async fn read_command(&self, bao: &Path, path: &str) -> Result<Command, Fault> {
         let mut command = program::command(bao, &self.directory.join("command"))?;
         let token = self.credentials.token.to_str().map_err(Fault::cluster("take a token of OpenBao"))?;
         command.env("BAO_ADDR", &self.addresses[self.active().await]).env("BAO_TOKEN", token).env("HOME", &self.directory);
