@@ -125,12 +125,6 @@ resource "vault_database_secret_backend_role" "database_defaults" {
   ]
 }
 
-# Its lease is still active when the connection is destroyed.
-data "vault_generic_secret" "database_credentials" {
-  namespace = vault_namespace.database.path
-  path      = "${vault_mount.database_team.path}/creds/${vault_database_secret_backend_role.database_defaults.name}"
-}
-
 resource "vault_database_secret_backend_static_role" "database_team" {
   namespace       = vault_namespace.database.path
   backend         = vault_mount.database_team.path
