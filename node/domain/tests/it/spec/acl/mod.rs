@@ -74,7 +74,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 #[test]
 fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
     let asked = given([]).when("root", put_acl(acl_policy("app", &[("secret/*", "read")])));
-    let world = asked.recording(["policy.put - app v1 done", "policy.enforce - app done"]).then_is_done();
+    let world = asked.recording(["policy.put - app done", "policy.enforce - app done"]).then_is_done();
     assert!(world.state.areas().acl.get("app").is_some());
     for change in [put_policy("app", Vec::new()), delete_policy("app")] {
         assert!(world.clone().when("root", change).then_is_done().state.areas().acl.get("app").is_none());
