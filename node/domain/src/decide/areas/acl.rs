@@ -11,7 +11,7 @@ use crate::identity::{IdentityCommand, IdentityEvent};
 use crate::ids::{Accessor, EnvironmentName, PolicyName};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::acl::{AclPolicy, AclRequest, Standing};
+use crate::policy::acl::{AclCapability, AclPolicy, AclRequest, Standing};
 use crate::policy::vault_settings::HOME;
 use crate::policy::{Asking, Capability, Rule};
 use crate::record::Digest;
@@ -67,7 +67,11 @@ pub(in crate::decide) fn check_command(desk: &Desk<'_>, command: &Command) -> Re
     let Some(Standing::Refused(why)) = desk.state.acl(desk.token, request).map(|acl| acl.standing(request)) else {
         return Ok(());
     };
-    let operation = request.operation.word();
+    // Whether a write needs `create` or `update` would tell the caller whether its target exists.
+    let operation = match request.operation {
+        AclCapability::Create | AclCapability::Update => "write",
+        other => other.word(),
+    };
     let (_, environment, subject) = describe_briefly(command);
     let denial = denied(desk, operation, (&environment, &subject), format!("{why} (Vault API: {operation} {})", request.path()));
     // A mistyped mount is recorded in `vault`, and must not raise the alert for crossing into another environment.

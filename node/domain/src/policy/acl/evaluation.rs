@@ -179,7 +179,11 @@ impl Acl<'_> {
             }
             Outcome::NotAllowed(Some(rule)) => {
                 let missing = if rule.capabilities.has(request.operation) { AclCapability::Sudo } else { request.operation };
-                format!("the most specific rule, {} in policy {}, lacks {}", rule.pattern, rule.policy, missing.word())
+                // A caller who may not write at all does not learn whether the target exists.
+                let writes = [AclCapability::Create, AclCapability::Update];
+                let lacks_both = writes.contains(&missing) && !writes.iter().any(|one| rule.capabilities.has(*one));
+                let missing = if lacks_both { "create and update" } else { missing.word() };
+                format!("the most specific rule, {} in policy {}, lacks {missing}", rule.pattern, rule.policy)
             }
         };
         if self.has_native_rules { Standing::NativeRules } else { Standing::Refused(why) }
@@ -214,10 +218,21 @@ impl Acl<'_> {
         self.has_native_rules
     }
 
-    /// Whether a rule allows anything on a path that starts with `prefix`.
+    /// Whether the token is shown the mount at `prefix`: a rule allows something at it or below it.
     #[must_use]
     pub fn reaches(&self, prefix: &str) -> bool {
-        self.below(prefix, AclCapabilities::allows_something).is_some()
+        let patterns = || self.entries.iter().map(|entry| &*entry.pattern);
+        let is_below = |one: &str| one.starts_with(prefix) || (pattern::has_plus(one) && pattern::may_match_below(one, prefix));
+        let is_denied = |one: &str| self.entries.iter().any(|entry| entry.pattern == one && entry.rule.capabilities.is_deny());
+        let allows_below = |entry: &Entry<'_>| {
+            entry.rule.capabilities.allows_something() && is_below(&entry.pattern) && !is_denied(&entry.pattern)
+        };
+        // Where no pattern has a `+`, OpenBao shows a mount for any glob that covers it, even one that denies.
+        let is_covered =
+            !patterns().any(pattern::has_plus) && patterns().any(|one| !pattern::is_exact(one) && pattern::matches(one, prefix));
+        is_covered
+            || self.lookup(prefix, true).is_some_and(|rule| rule.capabilities.allows_something())
+            || self.entries.iter().any(allows_below)
     }
 
     /// A rule with such capabilities that matches some path that starts with `prefix`.

@@ -6,7 +6,7 @@ fn split(pattern: &str) -> (&str, bool) {
     pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true))
 }
 
-fn has_plus(pattern: &str) -> bool {
+pub(super) fn has_plus(pattern: &str) -> bool {
     pattern == "+" || pattern.starts_with("+/") || pattern.contains("/+")
 }
 

@@ -95,5 +95,24 @@ fn a_refusal_is_recorded_and_names_the_rule() {
     let world = holding(&[("secret/data/*", "create update")], &[("secret/data/prod/*", "read")]);
     let asked = world.when("ana", at_v1(request_for("create", "secret/data/prod/db"), put("prod/db")));
     let asked = asked.by("ana").recording(["secret.put production prod/db denied"]);
-    asked.then_fails_with("the most specific rule, secret/data/prod/* in policy two, lacks create");
+    asked.then_fails_with("the most specific rule, secret/data/prod/* in policy two, lacks create and update");
+}
+
+#[test]
+fn a_refusal_does_not_tell_whether_the_target_exists() {
+    let world = holding(&[("secret/data/listed", "")], &[]);
+    for name in ["listed", "other"] {
+        let write = |operation| at_v1(request_for(operation, &format!("secret/data/{name}")), put(name));
+        let [new, existing] = ["create", "update"].map(|operation| world.clone().when("ana", write(operation)).rejection());
+        assert_eq!(new, existing);
+    }
+}
+
+#[test]
+fn a_mount_is_shown_only_if_a_merged_rule_allows_something_in_it() {
+    for (allowed, denied, is_shown) in [("*", "*", false), ("*", "kv/*", false), ("kv/a", "kv/a", false), ("+/a", "kv/*", true)] {
+        let world = holding(&[(allowed, "read")], &[(denied, "deny")]);
+        let token = world.state.token(&world.credential("ana")).unwrap();
+        assert_eq!(world.state.acl(token, &request_for("read", "kv/")).unwrap().reaches("kv/"), is_shown, "{allowed} {denied}");
+    }
 }
