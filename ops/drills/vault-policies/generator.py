@@ -70,7 +70,9 @@ def parameter_values(random: Random, request: Request) -> dict[str, list[Any]]:
         if random.random() < 0.8:
             constraints[name] = random.choice(choices)
     if not constraints or random.random() < 0.2:
-        constraints[random.choice(["*", "color"])] = []
+        name = random.choice(["*", "color"])
+        # Of two names that differ only in case, OpenBao keeps one at random. Holdfast rejects such a policy.
+        constraints = {other: values for other, values in constraints.items() if other.lower() != name} | {name: []}
     return constraints
 
 

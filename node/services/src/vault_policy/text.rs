@@ -172,10 +172,15 @@ fn lowercase_texts(name: &str, value: &Value) -> Result<Vec<String>, String> {
 
 fn parameters(name: &str, value: &Value) -> Result<BTreeMap<String, Vec<ParameterValue>>, String> {
     let wrong = || format!("{name} must be a map of lists, such as {{ \"ttl\" = [] }}");
-    let entries = each(value).map_err(|_| wrong())?.into_iter().flatten();
-    entries
-        .map(|(key, values)| Ok((key.to_lowercase(), values.as_array().ok_or_else(wrong)?.iter().map(parameter_value).collect())))
-        .collect()
+    let mut all = BTreeMap::new();
+    for (key, values) in each(value).map_err(|_| wrong())?.into_iter().flatten() {
+        let values: Vec<_> = values.as_array().ok_or_else(wrong)?.iter().map(parameter_value).collect();
+        // OpenBao keeps one of them at random.
+        if all.insert(key.to_lowercase(), values).is_some() {
+            return Err(format!("{name} names {key:?} twice: case makes no difference"));
+        }
+    }
+    Ok(all)
 }
 
 fn duration_ms(name: &str, value: &Value) -> Result<u64, String> {
@@ -186,6 +191,12 @@ fn duration_ms(name: &str, value: &Value) -> Result<u64, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_parameter_cannot_be_constrained_twice() {
+        let text = r#"path "a" { denied_parameters = { "Color" = [], "color" = ["red"] } }"#;
+        assert!(parse(text).unwrap_err().contains("twice"));
+    }
 
     #[test]
     fn both_forms_say_the_same() {
