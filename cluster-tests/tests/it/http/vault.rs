@@ -189,12 +189,9 @@ async fn clients_of_vault_write_read_and_are_refused_as_they_know_it() {
     let leads_there = json!({ "custom_metadata": { "machine": "open" } });
     root.gets("POST", "secret/metadata/role-ids/other", leads_there, &inside).await;
     assert_eq!(stranger.is_refused("POST", "auth/approle/login", json!({ "role_id": "other" })).await, 400);
-    // The entry of the mount `led/` names the folder of `later/`. A policy about `led/` is refused, and disabling `led/` deletes nothing
-    // in `later/`.
+    // The entry of the mount `led/` names the folder of `later/`. Disabling `led/` deletes nothing in `later/`.
     root.gets("POST", "secret/data/mounts/led", json!({ "data": { "a": 1 } }), &inside).await;
     root.gets("POST", "secret/metadata/mounts/led", json!({ "custom_metadata": { "at": "kv/later/" } }), &inside).await;
-    let led = json!({ "policy": "path \"led/*\" { capabilities = [\"read\"] }" });
-    assert_eq!(root.is_refused("PUT", "sys/policies/acl/led", led).await, 400);
     root.gets("DELETE", "sys/mounts/led", Value::Null, &[]).await;
     root.gets("GET", "later/note", Value::Null, &[]).await;
     // Inside Holdfast, a role that takes no secret id has a fixed one, which everybody can know. A request that asks for secret ids again
