@@ -3,9 +3,9 @@
 //! What is to be done follows from the state alone, so that a new leader goes on where the last one was. That a lease is over is recorded
 //! before its user is removed. Removing a user that is gone is no error, so that it may be done twice.
 
+use crate::changes::Changes;
 use crate::outgoing::Outgoing;
 use crate::rotation::outside::reach;
-use crate::tasks::changes::Changes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use node_core::clock::Clock;

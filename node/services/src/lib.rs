@@ -10,6 +10,7 @@
 
 pub mod api;
 pub mod authn;
+pub mod changes;
 pub mod connections;
 pub mod counted;
 pub mod files;

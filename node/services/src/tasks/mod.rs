@@ -1,7 +1,6 @@
 //! Background tasks of the built-in services. Most of them work only while this node leads.
 
 pub mod alerts;
-pub mod changes;
 pub mod concerns;
 mod keeping;
 pub mod periodic;

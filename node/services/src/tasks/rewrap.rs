@@ -3,7 +3,7 @@
 //! Where it stands follows from the state alone: a new leader goes on where the last one was.
 
 use super::Managed;
-use super::changes::Changes;
+use crate::changes::Changes;
 use node_core::engine::View;
 use node_core::fault;
 use node_core::seal::rotation::submit;
