@@ -29,7 +29,7 @@ pub(super) fn pattern_seeds() -> Vec<Vec<u8>> {
 
 pub(super) fn settings(bytes: &[u8]) {
     let text = text(bytes);
-    drop(url::Address::parse(text, 5432).map(|address| address.show("postgres")));
+    drop(url::Address::parse(&url::normalized(text.to_owned()), 5432).map(|address| address.show("postgres")));
     drop((url::unused_options(text, false), url::login_of(text), url::may_hold_password(text)));
     drop((url::normalized(text.to_owned()), parse_duration_ms(text), check_identity_template(text)));
 }
@@ -39,6 +39,7 @@ pub(super) fn setting_seeds() -> Vec<Vec<u8>> {
         "postgresql://{{username}}:{{password}}@db:5432/orders?sslmode=disable&x=1",
         "app:p%40ss@tcp(db:3306)/?tls=false",
         "host=db port=5432 user={{username}} password=x dbname=orders sslmode=disable",
+        "host=db port=5432 user={{username}} dbname=orders",
         "-1h30m0.5s",
         r#"{"groups": {{identity.entity.groups.names}}, "nbf": {{time.now.minus.1h}}, "a": {{identity.entity.aliases.x.name}}}"#,
     ];
