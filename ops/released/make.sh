@@ -40,7 +40,7 @@ once() { :; }
 until_gone() {
     local until=$((SECONDS + 60))
     while compgen -G "$1" > /dev/null; do
-        [ "$SECONDS" -lt "$until" ] || { echo "make: still there after a minute: $1" >&2; exit 1; }
+        [ "$SECONDS" -lt "$until" ] || { grep -hE 'WARN|ERROR' node?.log | tail >&2; echo "make: still there after a minute: $1" >&2; exit 1; }
         sleep 0.2
     done
 }
@@ -48,7 +48,7 @@ until_gone() {
 cd "$home"
 mkdir -p kept/logins expected
 "$bin/holdfastd" kit --out kit --port "$port" > /dev/null
-DAYS=36500 python3 "$here/../compat/logins.py" kept/logins pipelines vault
+DAYS=36500 python3 "$here/../compat/logins.py" kept/logins pipelines vault ci
 # Small files of log and journal: most of a large one would be empty.
 for node in 1 2 3; do
     sed -i -e 's|^segment_bytes = .*|segment_bytes = 262144|' -e 's|^entries_kept = .*|entries_kept = 1|' -e '/^\[backup\]/a to = "../../set"' \
@@ -66,6 +66,8 @@ for area in "${areas[@]}"; do
 done
 
 # So much is said of one secret that the first file of the journal is full, and leaves the nodes.
+# The retention of production would keep that file, so it is suspended meanwhile.
+holdfast audit retention unset -e production
 printf x | holdfast secret put much/said - -e changing
 until [ -e kit/node1/data/journal/0000000100000003.seg ]; do
     mapfile -t said < <(python3 -c 'import secrets
@@ -74,6 +76,7 @@ for number in range(16): print(f"--custom=entry-{number}={secrets.token_hex(255)
 done
 holdfast secret metadata much/said -e changing --custom entry=short > log
 until_gone 'kit/node*/data/journal/0000000100000001.seg'
+holdfast audit retention set 400d -e production
 
 # What is wrapped and opened again stands in the log alone. It fills the second file of that, too, and a snapshot lets go of both files.
 until [ "$(find kit -path '*/wal/0000000000000004.seg' | wc -l)" = 3 ]; do
