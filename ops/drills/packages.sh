@@ -61,7 +61,7 @@ unset "${!HOLDFAST_@}"
 export XDG_STATE_HOME=$home/state
 for way in "$@"; do
     say "$way"
-    cd "$(mktemp -d "$home/XXXX")"
+    cd "$(mktemp -d -p "$home")"
     try "$way"
 done
 say "Done: a cluster started and returned its secret for: $*"
