@@ -65,8 +65,8 @@ pub fn to_vault(path: &str) -> String {
     segments.collect::<Vec<_>>().join("/")
 }
 
-/// As [`to_vault`], but `None` for a path that [`to_holdfast`] never writes. Otherwise whoever may write that path could change what another
-/// path has under the same name.
+/// As [`to_vault`], but `None` for a path that [`to_holdfast`] never writes. Otherwise two paths would share a name, and write
+/// permission on one would cover the other.
 #[must_use]
 pub fn name_at(path: &str) -> Option<String> {
     Some(to_vault(path)).filter(|name| to_holdfast(name) == path)

@@ -262,7 +262,7 @@ impl Desk<'_> {
         if name.as_str() == ROOT {
             return Err(Rejection::invalid("the policy root cannot be changed"));
         }
-        // In Vault, whoever may write a policy may also hold it.
+        // In Vault, a caller may write a policy that their own token has.
         if self.delegation().is_some_and(|delegation| self.state.manages_policy(delegation.request, name.as_str())) {
             return Ok(());
         }

@@ -152,7 +152,7 @@ async fn a_denial_stays_at_its_path_when_that_leads_to_another_mount() {
         root.gets("POST", "sys/remount", json!({ "from": mount, "to": format!("{mount}-archive") }), &[]).await;
         root.gets("POST", &format!("sys/mounts/{mount}"), json!({ "type": "kv-v2" }), &[]).await;
     }
-    // Whoever looks after a mount can lead it to another folder of its name.
+    // The administrator of a mount can point it at another folder of its name.
     let elsewhere = json!({ "custom_metadata": { "at": "kv/led~2/", "version": "2" } });
     root.gets("POST", "secret/metadata/mounts/led", elsewhere, &inside).await;
     // Somebody who may write no policy makes the mount `left` anew, without versions: paths mean something else there.
@@ -214,8 +214,8 @@ async fn what_an_administrator_wrote_comes_into_force_by_his_rights_and_not_by_t
     assert_eq!(rules("later").await, of(&["true kv/later/pay/*", "true kv/soon/pay/*"]));
     assert_eq!(rules("soon").await, of(&["true kv/later/pay/*", "false kv/soon/*", "true kv/soon/pay/*"]));
 
-    // Ana holds the policy `no-pay`, and nobody may change a policy that he holds. So its denial does not reach the mount that she makes, and
-    // the policy `staff` gives nothing in that mount until somebody else brings the denial there.
+    // Ana holds the policy `no-pay`, and callers cannot change their own policies. So its deny rule does not cover the mount that she creates, and
+    // the policy `staff` grants nothing in that mount until another caller updates the deny rule.
     let write = async |name: &str, (path, word): (&str, &str)| {
         let text = format!("path {path:?} {{ capabilities = [{word:?}] }}");
         root.gets("PUT", &format!("sys/policies/acl/{name}"), json!({ "policy": text }), &[]).await;

@@ -238,7 +238,7 @@ async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<A
     let (caller, asked) = vault.door.receive_change(asked, Operation::PolicyPut);
     let put = AreaCommand::Acl(AclCommand::Put { policy: Arc::new(policy), summary });
     vault.door.submit(&caller, &asked, Ok(Command::Area(Box::new(put)))).await?;
-    // Translated policies that wait for a change of mounts or environments get it from whoever writes a policy next.
+    // Translations that a change of mounts or environments has outdated are updated by the next policy write.
     warnings.extend(put_again(vault, call, outdated(vault)).await);
     Ok(Answer::done(warnings))
 }
