@@ -71,39 +71,3 @@ pub fn to_vault(path: &str) -> String {
 pub fn name_at(path: &str) -> Option<String> {
     Some(to_vault(path)).filter(|name| to_holdfast(name) == path)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::ids::SecretPath;
-
-    #[test]
-    fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
-        let paths = [
-            "db/password",
-            "http://test.com",
-            "a b",
-            "~",
-            "~/~",
-            "a~b",
-            "a~20b",
-            "a~7E20b",
-            ".",
-            "a/../b",
-            "+",
-            "é/ü",
-            "100%",
-            "a//b",
-            "~20",
-        ];
-        let mut seen = std::collections::BTreeSet::new();
-        for path in paths {
-            let written = to_holdfast(path);
-            assert!(SecretPath::parse(&written).is_ok(), "{path} is {written}");
-            assert_eq!(name_at(&written).as_deref(), Some(path));
-            assert!(seen.insert(written));
-        }
-        assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "what fits stays as it is");
-        assert_eq!((to_vault("~74eam").as_str(), name_at("~74eam")), ("team", None), "a name has one path");
-    }
-}

@@ -15,3 +15,4 @@ mod operations;
 mod oracle;
 mod refusals;
 mod spec;
+mod vault_paths;

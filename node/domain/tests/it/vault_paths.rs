@@ -1,0 +1,34 @@
+//! The mapping between paths of the Vault API and native paths.
+
+use node_domain::ids::SecretPath;
+use node_domain::vault_paths::*;
+
+#[test]
+fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
+    let paths = [
+        "db/password",
+        "http://test.com",
+        "a b",
+        "~",
+        "~/~",
+        "a~b",
+        "a~20b",
+        "a~7E20b",
+        ".",
+        "a/../b",
+        "+",
+        "é/ü",
+        "100%",
+        "a//b",
+        "~20",
+    ];
+    let mut seen = std::collections::BTreeSet::new();
+    for path in paths {
+        let written = to_holdfast(path);
+        assert!(SecretPath::parse(&written).is_ok(), "{path} is {written}");
+        assert_eq!(name_at(&written).as_deref(), Some(path));
+        assert!(seen.insert(written));
+    }
+    assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "what fits stays as it is");
+    assert_eq!((to_vault("~74eam").as_str(), name_at("~74eam")), ("team", None), "a name has one path");
+}
