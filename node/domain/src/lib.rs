@@ -22,6 +22,7 @@ pub mod keeping;
 pub mod keys;
 pub mod limits;
 pub mod members;
+pub mod mount_names;
 pub mod operation;
 pub mod policy;
 pub mod quoting;

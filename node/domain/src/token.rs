@@ -2,6 +2,7 @@
 
 use crate::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp, TokenHash};
 use crate::limits;
+use crate::rejection::Rejection;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -166,4 +167,21 @@ impl TokenWish {
 #[must_use]
 pub fn is_within(networks: &[IpNet], address: Option<IpAddr>) -> bool {
     networks.is_empty() || address.is_some_and(|address| networks.iter().any(|network| network.contains(&address)))
+}
+
+/// A token that nobody holds. Its accessor is that of no text.
+pub(crate) fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
+    Ok(Token {
+        hash: [0; 32],
+        accessor: Accessor([0; 12]),
+        principal: PrincipalName::parse("somebody")?,
+        policies,
+        roles,
+        created: now,
+        created_by: PrincipalName::parse("somebody")?,
+        login: Login::Token,
+        mfa: false,
+        expires: None,
+        terms: Terms::default(),
+    })
 }

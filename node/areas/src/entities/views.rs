@@ -2,7 +2,7 @@
 
 use node_domain::State;
 use node_domain::areas::entities::{Alias, Entities, EntityId, Entry, Provider};
-use node_domain::identity::mount_names::APPROLE;
+use node_domain::mount_names::APPROLE;
 use proto::v1;
 use std::collections::BTreeMap;
 use uuid::Uuid;

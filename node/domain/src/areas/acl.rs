@@ -1,4 +1,4 @@
-//! Vault policies that are evaluated as Vault does ([`crate::policy::acl`]).
+//! Vault policies that are evaluated as Vault does (`state::acl`).
 //!
 //! Each has a native policy of the same name, which gives it its version and lets tokens and roles name it. Writing or deleting that policy
 //! removes the row here.

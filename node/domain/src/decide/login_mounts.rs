@@ -3,8 +3,8 @@
 use super::Desk;
 use crate::command::{TransactChange, TransactItem};
 use crate::folder::Folder;
-use crate::identity::mount_names::{BUILT_IN, USERPASS, name_in_mount, names_overlap};
 use crate::ids::{EnvironmentName, SecretPath};
+use crate::mount_names::{BUILT_IN, USERPASS, name_in_mount, names_overlap};
 use crate::policy::Capability;
 use crate::policy::vault_settings::{HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, OFF, is_mount};
 use crate::rejection::Rejection;

@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod areas;
+mod describe;
 mod founding;
 pub(crate) mod guard;
 pub(crate) mod identity;
@@ -24,9 +25,9 @@ mod vault_settings;
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;
-pub(crate) use question::holder;
 
-use crate::areas::Described;
+use describe::describe_briefly;
+
 use crate::command::{Command, Upkeep};
 use crate::event::Event;
 use crate::guard::GuardAnswer;
@@ -35,11 +36,11 @@ use crate::ids::{EnvironmentName, RequestId, Revision, SecretId, SecretPath, Sta
 use crate::keys::KeysAnswer;
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::acl::{AclRequest, Delegation};
+use crate::policy::acl::AclRequest;
 use crate::policy::{Asking, Capability};
-use crate::quoting::without_tokens;
 use crate::rejection::Rejection;
 use crate::secret::Version;
+use crate::state::acl::Delegation;
 use crate::state::{Permit, Receipt, State};
 use crate::token::Token;
 use serde::{Deserialize, Serialize};
@@ -412,91 +413,5 @@ impl Desk<'_> {
             _ => Answer::Done,
         };
         Ok((vec![Event::AnsweredAgain { operation, first: receipt.index, environment, subject }], answer))
-    }
-}
-
-/// As `describe`, and bounded: a request that does not parse, or asks for too much, may quote anything.
-fn describe_briefly(command: &Command) -> (Operation, String, String) {
-    let (operation, environment, subject) = describe(command);
-    let brief = |text, most| limits::cut(without_tokens(text), most);
-    (operation, brief(environment, limits::NAME_BYTES_MAX), brief(subject, limits::PATH_BYTES_MAX))
-}
-
-/// Operation, environment and subject of a command, for the record of a request that is not done.
-fn describe(command: &Command) -> (Operation, String, String) {
-    use Command as C;
-    let secret =
-        |operation, environment: &EnvironmentName, path: &SecretPath| (operation, environment.to_string(), path.to_string());
-    let system = |operation, subject: String| (operation, String::new(), subject);
-    match command {
-        C::Put { environment, path, patch: false, .. } => secret(Operation::SecretPut, environment, path),
-        C::Put { environment, path, patch: true, .. } => secret(Operation::SecretPatch, environment, path),
-        C::Read { environment, path, .. } => secret(Operation::SecretRead, environment, path),
-        C::ReadMany { environment, items } => {
-            (Operation::SecretRead, environment.to_string(), items.first().map(|(path, _)| path.to_string()).unwrap_or_default())
-        }
-        C::SetMetadata { environment, path, .. } => secret(Operation::SecretSetMetadata, environment, path),
-        C::List { environment, prefix } => (Operation::SecretList, environment.to_string(), prefix.clone()),
-        C::Search { environment, prefix } => (Operation::SecretSearch, environment.to_string(), prefix.clone()),
-        C::Watch { environment, prefix, .. } => (Operation::SecretWatch, environment.to_string(), prefix.clone()),
-        C::History { environment, path } => secret(Operation::SecretHistory, environment, path),
-        C::Rollback { environment, path, .. } => secret(Operation::SecretRollback, environment, path),
-        C::Delete { environment, path, .. } => secret(Operation::SecretDelete, environment, path),
-        C::Undelete { environment, path, .. } => secret(Operation::SecretUndelete, environment, path),
-        C::Destroy { environment, path, .. } => secret(Operation::SecretDestroy, environment, path),
-        C::Copy { environment, from, .. } => secret(Operation::SecretCopy, environment, from),
-        C::Move { environment, from, .. } => secret(Operation::SecretMove, environment, from),
-        C::Transact { environment, items } => (
-            Operation::SecretTransact,
-            environment.to_string(),
-            items.first().map(|item| item.path.to_string()).unwrap_or_default(),
-        ),
-        C::CatchUp => system(Operation::CatchUp, String::new()),
-        C::ListEnvironments => system(Operation::EnvironmentList, String::new()),
-        C::CreateEnvironment { name, .. } => (Operation::EnvironmentCreate, name.to_string(), String::new()),
-        C::CreateToken(wish) => system(Operation::TokenCreate, wish.principal.to_string()),
-        C::LookupSelf => system(Operation::TokenLookupSelf, String::new()),
-        C::ListTokens => system(Operation::TokenList, String::new()),
-        C::RevokeToken { accessor } => system(Operation::TokenRevoke, accessor.to_string()),
-        C::PutPolicy { name, .. } | C::AwaitPolicy { name } => system(Operation::PolicyPut, name.to_string()),
-        C::ReadPolicy { name } => system(Operation::PolicyRead, name.to_string()),
-        C::ListPolicies => system(Operation::PolicyList, String::new()),
-        C::DeletePolicy { name } => system(Operation::PolicyDelete, name.to_string()),
-        C::Audit { operation, subject } => system(*operation, subject.clone()),
-        C::AskReaders { environment, path } => secret(Operation::AuditReaders, environment, path),
-        C::Cluster { operation, node } => system(*operation, format!("node-{node}")),
-        C::Malformed { operation, environment, subject, .. } => (*operation, environment.clone(), subject.clone()),
-        C::Found(_) => system(Operation::Found, String::new()),
-        C::PutRole { name, .. } => system(Operation::RolePut, name.to_string()),
-        C::ReadRole { name } => system(Operation::RoleRead, name.to_string()),
-        C::ListRoles => system(Operation::RoleList, String::new()),
-        C::DeleteRole { name } => system(Operation::RoleDelete, name.to_string()),
-        C::TestPolicy(question) => {
-            let environment = question.environment.as_ref().map(ToString::to_string).unwrap_or_default();
-            (Operation::PolicyTest, environment, format!("{} {}", question.capability.word(), question.subject))
-        }
-        C::SimulatePolicy { name, .. } => system(Operation::PolicySimulate, name.to_string()),
-        C::Keys(command) => command.describe(),
-        C::Identity(command) => command.describe(),
-        C::Guard(command) => command.describe(),
-        C::Recovery(command) => command.describe(),
-        C::Area(command) => command.describe(),
-        C::Rotation(command) => command.describe(),
-        C::Login(command) => command.describe(),
-        C::Upkeep(upkeep) => describe_upkeep(upkeep),
-        C::Vault { command, .. } => describe(command),
-    }
-}
-
-fn describe_upkeep(upkeep: &Upkeep) -> (Operation, String, String) {
-    match upkeep {
-        Upkeep::Keys(upkeep) => upkeep.describe(),
-        Upkeep::Identity(upkeep) => upkeep.describe(),
-        Upkeep::Guard(upkeep) => upkeep.describe(),
-        Upkeep::Recovery(upkeep) => upkeep.describe(),
-        Upkeep::Repair(upkeep) => upkeep.describe(),
-        Upkeep::Members(upkeep) => upkeep.describe(),
-        Upkeep::Area(upkeep) => upkeep.describe(),
-        Upkeep::Rotation(upkeep) => upkeep.describe(),
     }
 }

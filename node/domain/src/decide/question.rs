@@ -1,13 +1,13 @@
 //! Questions about rights: would a request be allowed? Nothing is done.
 
 use super::{Context, Desk};
-use crate::ids::{Accessor, PolicyName, PrincipalName, RoleName, Stamp};
+use crate::ids::{PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::acl::AclRequest;
 use crate::policy::{Asking, Explanation, Question, Whom};
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Login, Terms, Token};
+use crate::token::{Token, holder};
 use std::sync::Arc;
 
 impl Question {
@@ -90,21 +90,4 @@ fn check_known(state: &State, policies: &[PolicyName], roles: &[RoleName]) -> Re
         Some(unknown) => Err(Rejection::not_found("role", unknown)),
         None => Ok(()),
     }
-}
-
-/// A token that nobody holds. Its accessor is that of no text.
-pub(crate) fn holder(policies: Vec<PolicyName>, roles: Vec<RoleName>, now: Stamp) -> Result<Token, Rejection> {
-    Ok(Token {
-        hash: [0; 32],
-        accessor: Accessor([0; 12]),
-        principal: PrincipalName::parse("somebody")?,
-        policies,
-        roles,
-        created: now,
-        created_by: PrincipalName::parse("somebody")?,
-        login: Login::Token,
-        mfa: false,
-        expires: None,
-        terms: Terms::default(),
-    })
 }

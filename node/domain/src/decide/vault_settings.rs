@@ -8,7 +8,6 @@ use crate::event::Cause;
 use crate::folder::Folder;
 use crate::identity::{Grants, IssuerKeys, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp};
-use crate::policy::acl::Delegation;
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, FOLDER, FORMER, Giving, HOME, MACHINE, MOUNTS, OFF, PKI, Place, ROLES_ELSEWHERE, SECRET, SSH,
     STATIC_ROLES, TEXTS, TRANSIT, USUAL, WRITERS, all_identities_of, folder_at, folders, giving_by, is_about_mount,
@@ -17,6 +16,7 @@ use crate::policy::vault_settings::{
 use crate::policy::{Asking, Capability, Policy};
 use crate::rejection::Rejection;
 use crate::secret::{About, AboutChange, Secret, VersionState};
+use crate::state::acl::Delegation;
 use crate::state::{Environment, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

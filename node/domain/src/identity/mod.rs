@@ -9,7 +9,6 @@ mod event;
 mod grants;
 mod login;
 mod login_source;
-pub mod mount_names;
 mod note;
 mod pipeline_login;
 mod rows;

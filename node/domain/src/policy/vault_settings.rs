@@ -9,9 +9,9 @@ use super::Capability::{
     Audit, Create, Delete, Destroy, Environments, Governance, Identities, Metadata, Policies, Promote, Read, Tokens, Update,
 };
 use super::{Capability, ROOT, Rule};
-use crate::identity::mount_names::short_start;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
 use crate::limits::CUSTOM_VALUE_BYTES_MAX;
+use crate::mount_names::short_start;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The environment that has these settings.

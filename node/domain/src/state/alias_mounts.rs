@@ -2,9 +2,9 @@
 
 use super::State;
 use crate::areas::entities::Provider;
-use crate::identity::mount_names::{BUILT_IN, name_in_mount};
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
 use crate::ids::PrincipalName;
+use crate::mount_names::{BUILT_IN, name_in_mount};
 use crate::policy::vault_settings::{LOGIN_TYPE, LOGINS, OFF, accessor};
 use crate::token::Login;
 

@@ -146,12 +146,7 @@ impl State {
             Event::Guard(event) => self.guard.fold(event, &at, &mut self.digest),
             Event::Recovery(event) => self.fold_recovery(event, &at),
             Event::Members(event) => self.fold_members(event, &at),
-            Event::Area(event) => {
-                if matches!(event, AreaEvent::Acl(_)) {
-                    (self.policies_changed, self.memo) = (seq, Memo::default());
-                }
-                self.areas.fold(event, &at, &mut self.digest)
-            }
+            Event::Area(event) => self.fold_area(event, &at),
             Event::Rotation(event) => {
                 if let RotationEvent::AllApprovalsSet { environment, promotions, .. } = event {
                     self.guard.settings.need_approvals(environment, *promotions, &mut self.digest);
@@ -164,6 +159,13 @@ impl State {
             | Event::Refused { .. }
             | Event::Repair(_) => Ok(()),
         }
+    }
+
+    fn fold_area(&mut self, event: &AreaEvent, at: &At<'_>) -> Result<(), &'static str> {
+        if matches!(event, AreaEvent::Acl(_)) {
+            (self.policies_changed, self.memo) = (at.seq, Memo::default());
+        }
+        self.areas.fold(event, at, &mut self.digest)
     }
 
     fn fold_founding(&mut self, cluster: crate::ids::ClusterId, stamp: Stamp) -> Result<(), &'static str> {

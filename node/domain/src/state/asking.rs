@@ -1,10 +1,10 @@
 //! Who may do what: the rules of a token, asked on the state.
 
-use super::{Permit, State};
+use super::acl::Extent;
+use super::{Permit, Sight, State};
 use crate::ids::{EnvironmentName, PolicyName, RoleName};
-use crate::policy::acl::Extent;
 use crate::policy::vault_settings::{Besides, CONNECTIONS, besides, besides_below};
-use crate::policy::{Asking, Capability, Explanation, Grants, Policy, Sight, Verdict};
+use crate::policy::{Asking, Capability, Explanation, Grants, Policy, Verdict};
 use crate::rejection::{ALSO_NEEDS, Rejection, SYSTEM};
 use crate::token::Token;
 use std::borrow::Cow;

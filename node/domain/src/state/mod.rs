@@ -1,11 +1,13 @@
 //! The state: what all records so far amount to. A persistent structure, so that a head, a view and a snapshot are O(1) clones.
 
+pub mod acl;
 mod alias_mounts;
 mod apply;
 mod asking;
 mod break_glass;
 mod entities;
 mod keys;
+mod listing;
 mod members;
 pub mod namespaces;
 mod pieces;
@@ -20,6 +22,7 @@ use apply::row;
 
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
+pub use listing::Sight;
 pub use pieces::{BadPieces, Piece};
 pub use receipts::{Receipt, Receipts};
 pub(crate) use vault_mounts::TokenLimits;

@@ -4,8 +4,8 @@
 
 use super::State;
 use crate::folder::Folder;
-use crate::identity::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::ids::{EnvironmentName, Stamp};
+use crate::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::operation::ACL_LEVEL;
 use crate::policy::vault_settings::{
     BUILT_IN_MOUNTS, DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, PKI, ROLES_ELSEWHERE,

@@ -1,6 +1,6 @@
 //! Describes a request for the token's Vault policies, and has the leader refuse it before anything else is done.
 //!
-//! The decision is the domain's ([`node_domain::policy::acl`]). The description travels with each command that the request leads to.
+//! The decision is the domain's ([`node_domain::state::acl`]). The description travels with each command that the request leads to.
 
 use super::answer::Refusal;
 use super::call::{Call, Verb};
@@ -14,10 +14,9 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::acl::AclCommand;
 use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Asking;
-use node_domain::policy::acl::{
-    AclCapability, AclRequest, Constraints, Delegation, ParameterValue, Scope, Spelling, SpellingKind, Standing,
-};
+use node_domain::policy::acl::{AclCapability, AclRequest, Constraints, ParameterValue, Scope, Spelling, SpellingKind};
 use node_domain::policy::vault_settings::{FOLDER, HOME};
+use node_domain::state::acl::{Delegation, Standing};
 use node_domain::token::Token;
 use node_services::vault_policy::parameter_value;
 use serde_json::Map;

@@ -16,6 +16,7 @@ pub(crate) mod listing;
 pub mod pki;
 pub(crate) mod policies;
 pub mod policy_rules;
+mod policy_upgrade;
 pub(crate) mod promotions;
 pub(crate) mod reading;
 pub(crate) mod restoring;

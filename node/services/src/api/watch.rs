@@ -8,7 +8,7 @@ use node_core::status::Refused;
 use node_domain::Event;
 use node_domain::folder::Folder;
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::Sight;
+use node_domain::state::Sight;
 use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;

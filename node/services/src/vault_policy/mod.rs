@@ -1,10 +1,9 @@
-//! Policies in Vault's language: their parser, and the upgrade of those that earlier releases translated.
+//! Policies in Vault's language, and their parser.
 
 pub mod duration;
 mod plain_hcl;
 pub mod syntax;
 mod text;
-mod upgrade;
 mod write_back;
 
 pub use text::{parameter_value, parse};

@@ -11,12 +11,13 @@ use crate::identity::{IdentityCommand, IdentityEvent};
 use crate::ids::{Accessor, EnvironmentName, PolicyName};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::acl::{AclCapability, AclPolicy, AclRequest, Standing};
+use crate::policy::acl::{AclCapability, AclPolicy, AclRequest};
 use crate::policy::vault_settings::HOME;
 use crate::policy::{Asking, Capability, Rule};
 use crate::record::Digest;
 use crate::rejection::{Rejection, SYSTEM};
 use crate::state::State;
+use crate::state::acl::Standing;
 use std::sync::Arc;
 
 pub(super) fn decide(desk: &Desk<'_>, command: &AclCommand) -> Decided {

@@ -1,7 +1,7 @@
 //! What a rule requires of a request's parameters and response wrapping.
 
 use super::rule::AclCapability;
-use crate::quoting::holds_token;
+use crate::token_text::holds_token;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ impl Constraints {
     }
 
     /// Adds the restrictions of another rule with the same pattern.
-    pub(super) fn merge(&mut self, other: &Constraints) {
+    pub(crate) fn merge(&mut self, other: &Constraints) {
         for (own, more) in [(&mut self.allowed, &other.allowed), (&mut self.denied, &other.denied)] {
             for (name, values) in more {
                 match own.get_mut(name) {
@@ -87,7 +87,7 @@ impl Constraints {
         self.wrapping_max_ms = shorter(self.wrapping_max_ms, other.wrapping_max_ms);
     }
 
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         if self.wrapping_max_ms > 0 && self.wrapping_max_ms < self.wrapping_min_ms {
             return Err("max_wrapping_ttl cannot be less than min_wrapping_ttl".to_owned());
         }
@@ -100,11 +100,11 @@ impl Constraints {
         self.values().any(|value| *value == ParameterValue::Other)
     }
 
-    pub(super) fn holds_token(&self) -> bool {
+    pub(crate) fn holds_token(&self) -> bool {
         self.names().any(|name| holds_token(name)) || self.values().any(ParameterValue::holds_token)
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.names().map(|name| name.len() + 8).chain(self.values().map(ParameterValue::bytes)).sum()
     }
 

@@ -27,7 +27,7 @@ const RULES: [(&str, &[AclCapability]); 16] = [
     ("identity/oidc/provider/+/authorize", &[Read, Update]),
 ];
 
-pub(super) static BUILT_IN: LazyLock<AclPolicy> = LazyLock::new(|| {
+pub(crate) static BUILT_IN: LazyLock<AclPolicy> = LazyLock::new(|| {
     let block = |(pattern, capabilities): (&str, &[AclCapability])| {
         let words: Vec<String> = capabilities.iter().map(|capability| format!("{:?}", capability.word())).collect();
         format!("path {pattern:?} {{\n  capabilities = [{}]\n}}\n", words.join(", "))

@@ -1,38 +1,15 @@
-//! Vault's ACL policies, evaluated as Vault and OpenBao evaluate them.
-//!
-//! # A request to the Vault API
-//!
-//! The node that takes the request describes it as an [`AclRequest`], which travels with every command that the request leads to.
-//!
-//! 1. The rules of all the token's Vault policies are merged, and the most specific pattern decides alone ([`Acl`]).
-//! 2. If it allows the request, the token has the capabilities that the request's commands need. Native deny rules and environment bindings
-//!    still apply, and whatever has native policies stays out of reach (`delegation`).
-//! 3. If it says `deny`, the request is refused. Otherwise the token's native policies decide, if it has any.
-//!
-//! # A request through gRPC or REST
-//!
-//! A capability on a path is granted only if the policies allow the same work through the Vault API (`routes`). System capabilities never are.
-//!
-//! The native rules that are stored under the name of a Vault policy only summarize it for reports. No decision uses them.
+//! Vault's ACL policies, and the requests that they decide about. `state::acl` evaluates them.
 
 mod constraints;
 mod default;
-mod delegation;
-mod evaluation;
-mod native;
-mod pattern;
+pub(crate) mod pattern;
 mod request;
-mod routes;
 mod rule;
-mod template;
-mod upgrade;
+pub(crate) mod template;
 
 pub use constraints::{Constraints, ParameterValue};
+pub(crate) use default::BUILT_IN;
 pub use default::{DEFAULT_POLICY, default_text};
-pub use delegation::Delegation;
-pub(crate) use delegation::Extent;
-pub use evaluation::{Acl, Standing};
 pub use request::{AclRequest, Scope, Spelling, SpellingKind};
 pub use rule::{AclCapabilities, AclCapability, AclPolicy, AclRule};
 pub use template::is_template;
-pub use upgrade::{Difference, StoredPolicy};

@@ -6,15 +6,15 @@ fn split(pattern: &str) -> (&str, bool) {
     pattern.strip_suffix('*').map_or((pattern, false), |stem| (stem, true))
 }
 
-pub(super) fn has_plus(pattern: &str) -> bool {
+pub(crate) fn has_plus(pattern: &str) -> bool {
     pattern == "+" || pattern.starts_with("+/") || pattern.contains("/+")
 }
 
-pub(super) fn is_exact(pattern: &str) -> bool {
+pub(crate) fn is_exact(pattern: &str) -> bool {
     !pattern.ends_with('*') && !has_plus(pattern)
 }
 
-pub(super) fn matches(pattern: &str, path: &str) -> bool {
+pub(crate) fn matches(pattern: &str, path: &str) -> bool {
     let (stem, is_open) = split(pattern);
     if !has_plus(stem) {
         return if is_open { path.starts_with(stem) } else { path == stem };
@@ -31,7 +31,7 @@ pub(super) fn matches(pattern: &str, path: &str) -> bool {
 }
 
 /// Whether some path that starts with `prefix` matches.
-pub(super) fn may_match_below(pattern: &str, prefix: &str) -> bool {
+pub(crate) fn may_match_below(pattern: &str, prefix: &str) -> bool {
     let (stem, is_open) = split(pattern);
     let (mut wanted, mut found) = (stem.split('/').peekable(), prefix.split('/').peekable());
     while let Some(name) = found.next() {
@@ -50,7 +50,7 @@ pub(super) fn may_match_below(pattern: &str, prefix: &str) -> bool {
 
 /// Of two patterns with wildcards that match a path, the one with the greater rank decides: a later first wildcard, then no final `*`, then
 /// fewer `+`, then the longer one, then the one that sorts last.
-pub(super) fn rank(pattern: &str) -> impl Ord + '_ {
+pub(crate) fn rank(pattern: &str) -> impl Ord + '_ {
     let (stem, is_open) = split(pattern);
     let first_wildcard = stem.find('+').filter(|_| has_plus(stem)).unwrap_or(stem.len());
     let pluses = stem.split('/').filter(|segment| *segment == "+").count();
@@ -58,7 +58,7 @@ pub(super) fn rank(pattern: &str) -> impl Ord + '_ {
 }
 
 /// A pattern for paths that both patterns match, if there are any.
-pub(super) fn overlap(one: &str, two: &str) -> Option<String> {
+pub(crate) fn overlap(one: &str, two: &str) -> Option<String> {
     let segments = [one, two].map(|pattern| pattern.split('/').collect::<Vec<_>>());
     let count = segments[0].len().max(segments[1].len());
     let narrowness = |segment: &&str| match *segment {
@@ -77,7 +77,7 @@ pub(super) fn overlap(one: &str, two: &str) -> Option<String> {
 }
 
 /// A path that the pattern matches and that a more specific pattern is unlikely to match.
-pub(super) fn sample(pattern: &str) -> String {
+pub(crate) fn sample(pattern: &str) -> String {
     const ANY: &str = "any-name";
     let (stem, is_open) = split(pattern);
     let segments: Vec<&str> = stem.split('/').map(|segment| if segment == "+" { ANY } else { segment }).collect();

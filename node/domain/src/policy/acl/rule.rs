@@ -4,8 +4,8 @@ use super::constraints::Constraints;
 use super::template;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
-use crate::quoting::holds_token;
 use crate::rejection::Rejection;
+use crate::token_text::holds_token;
 use serde::{Deserialize, Serialize};
 
 /// A policy that was written through the Vault API.
@@ -77,7 +77,7 @@ impl AclCapability {
         AclCapability::ALL[self as usize].1
     }
 
-    pub(super) fn is_listing(self) -> bool {
+    pub(crate) fn is_listing(self) -> bool {
         matches!(self, AclCapability::List | AclCapability::Scan)
     }
 }

@@ -1,21 +1,10 @@
 //! Templates in patterns, such as `{{identity.entity.name}}`.
 
-use crate::areas::entities::{Alias, Entities, EntityId, Entry};
-
 /// The alias metadata that follows from the subject of a Kubernetes login, `system:serviceaccount:NAMESPACE:NAME`.
-const OF_SERVICE_ACCOUNT: [&str; 2] = ["service_account_namespace", "service_account_name"];
-
-/// Why a pattern could not be filled in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unfilled {
-    /// The token has no entity, or the entity lacks a value. The rule does not apply.
-    Missing,
-    /// A value contains `*`, `+` or `/`, and would change what the pattern matches.
-    Wildcard,
-}
+pub(crate) const OF_SERVICE_ACCOUNT: [&str; 2] = ["service_account_namespace", "service_account_name"];
 
 #[derive(Clone, Copy)]
-enum Owner<'a> {
+pub(crate) enum Owner<'a> {
     Entity,
     /// The entity's alias at the mount with this accessor.
     Alias(&'a str),
@@ -24,7 +13,7 @@ enum Owner<'a> {
 }
 
 #[derive(Clone, Copy)]
-enum Field<'a> {
+pub(crate) enum Field<'a> {
     Id,
     Name,
     Metadata(&'a str),
@@ -38,35 +27,20 @@ pub fn is_template(pattern: &str) -> bool {
     pattern.contains("{{")
 }
 
-pub(super) fn check(pattern: &str) -> Result<(), String> {
+pub(crate) fn check(pattern: &str) -> Result<(), String> {
     if is_template(pattern) { parts(pattern).map(drop) } else { Ok(()) }
 }
 
-pub(super) fn is_never_filled(pattern: &str) -> bool {
+pub(crate) fn is_never_filled(pattern: &str) -> bool {
     let is_unknown = |field: &Field<'_>| matches!(field, Field::LoginMetadata(key) if !OF_SERVICE_ACCOUNT.contains(key));
     parts(pattern).is_ok_and(|(_, parts)| parts.iter().any(|(_, field, _)| is_unknown(field)))
 }
 
-/// The pattern with the values of this entity.
-pub(super) fn fill(pattern: &str, entities: &Entities, entity: Option<EntityId>) -> Result<String, Unfilled> {
-    let entity = entity.ok_or(Unfilled::Missing)?;
-    let (start, parts) = parts(pattern).map_err(|_| Unfilled::Missing)?;
-    let mut filled = start.to_owned();
-    for (owner, field, after) in parts {
-        let value = value(entities, entity, owner, field).filter(|value| !value.is_empty()).ok_or(Unfilled::Missing)?;
-        if value.contains(['*', '+', '/']) {
-            return Err(Unfilled::Wildcard);
-        }
-        filled.extend([value.as_str(), after]);
-    }
-    Ok(filled)
-}
-
 /// A template, with the text up to the next one.
-type Part<'a> = (Owner<'a>, Field<'a>, &'a str);
+pub(crate) type Part<'a> = (Owner<'a>, Field<'a>, &'a str);
 
 /// The text before the first template, and each template.
-fn parts(pattern: &str) -> Result<(&str, Vec<Part<'_>>), String> {
+pub(crate) fn parts(pattern: &str) -> Result<(&str, Vec<Part<'_>>), String> {
     let unbalanced = || "unbalanced templating characters".to_owned();
     let mut pieces = pattern.split("{{");
     let start = pieces.next().filter(|start| !start.contains("}}")).ok_or_else(unbalanced)?;
@@ -93,31 +67,4 @@ fn parameter(name: &str) -> Option<(Owner<'_>, Field<'_>)> {
         _ => return None,
     };
     Some((owner, field))
-}
-
-fn value(entities: &Entities, entity: EntityId, owner: Owner<'_>, field: Field<'_>) -> Option<String> {
-    let groups = || entities.groups_above(entity).into_iter().filter_map(|id| entities.entry(id));
-    let entry: &Entry = match owner {
-        Owner::Entity => entities.entry(entity)?,
-        Owner::Alias(mount) => entities.aliases_of(entity).find(|(_, alias)| alias.mount == mount)?.0,
-        Owner::GroupById(id) => groups().find(|group| uuid(group.id) == id)?,
-        Owner::GroupByName(name) => groups().find(|group| group.name() == name)?,
-    };
-    match field {
-        Field::Id => Some(uuid(entry.id)),
-        Field::Name => Some(entry.name().to_owned()),
-        Field::Metadata(key) => entry.metadata().get(key).cloned(),
-        Field::LoginMetadata(key) => service_account(entry.alias()?, key),
-    }
-}
-
-fn service_account(alias: &Alias, key: &str) -> Option<String> {
-    let at = OF_SERVICE_ACCOUNT.iter().position(|known| *known == key).filter(|_| alias.mount.starts_with("kubernetes_"))?;
-    let subject = alias.principals.first()?.as_str().splitn(3, '/').nth(2)?;
-    subject.strip_prefix("system:serviceaccount:")?.split(':').nth(at).map(str::to_owned)
-}
-
-fn uuid(id: EntityId) -> String {
-    let hex = format!("{:032x}", u128::from_be_bytes(id.0));
-    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }

@@ -21,12 +21,10 @@ use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
 use super::shelf::{Entry, entry};
 use known::Holder;
-use node_domain::identity::mount_names::{
-    BUILT_IN, hashed_name, identity_in_mount, is_hashed, name_in_mount, short_start, start_of_names,
-};
 use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
 use node_domain::limits;
+use node_domain::mount_names::{BUILT_IN, hashed_name, identity_in_mount, is_hashed, name_in_mount, short_start, start_of_names};
 use proto::v1;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

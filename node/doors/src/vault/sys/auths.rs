@@ -8,7 +8,7 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{LEASE_SECONDS, add_remembered, described};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{Entry, HOME, entry};
-use node_domain::identity::mount_names::{names_overlap, start_of_names};
+use node_domain::mount_names::{names_overlap, start_of_names};
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value, json};
 

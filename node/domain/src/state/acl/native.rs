@@ -2,10 +2,9 @@
 
 use super::delegation::{Extent, Target};
 use super::evaluation::{Acl, Matched, Outcome};
-use super::request::Spelling;
 use super::routes::{Mounted, Route};
-use super::rule::{AclCapabilities, AclCapability};
 use crate::ids::EnvironmentName;
+use crate::policy::acl::{AclCapabilities, AclCapability, Spelling};
 use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS};
 use crate::policy::{Asking, Capability, Grants, Verdict};
 use crate::state::State;

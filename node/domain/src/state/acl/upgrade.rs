@@ -3,17 +3,14 @@
 //! The comparison asks both states about a sample path for each rule and for each overlap of two rules, as each set of policies that somebody holds.
 
 use super::evaluation::Standing;
-use super::pattern;
-use super::request::{AclRequest, Scope};
 use super::routes::Route;
-use super::rule::{AclCapability, AclPolicy, AclRule};
-use crate::decide::holder;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
+use crate::policy::acl::{AclCapability, AclPolicy, AclRequest, AclRule, Scope, pattern};
 use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, ORPHANS, ORPHANS_APART, OWN_TOKENS, STATIC_ROLES, TEXTS};
 use crate::policy::{Asking, Capability, PathPattern, Policy};
 use crate::state::State;
-use crate::token::Token;
+use crate::token::{Token, holder};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Paths that stand for the system where a pattern such as `*` or `sys/*` reaches it.

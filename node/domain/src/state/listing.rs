@@ -1,11 +1,9 @@
 //! What a listing may show.
 
-use super::capability::Capability;
-use super::grants::Grants;
-use super::judge::Asking;
-use super::vault_settings::{HOME, MACHINES, ROLE_IDS, showing_role_id};
+use super::State;
 use crate::ids::EnvironmentName;
-use crate::state::State;
+use crate::policy::vault_settings::{HOME, MACHINES, ROLE_IDS, showing_role_id};
+use crate::policy::{Asking, Capability, Grants};
 use std::sync::Arc;
 
 /// With more rules than this, judging some paths one by one is quicker than looking for what decides about all of them.

@@ -1,12 +1,11 @@
 //! The merged Vault policies of a token, and which of their rules decides about a request.
 
-use super::constraints::Constraints;
-use super::default::{BUILT_IN, DEFAULT_POLICY};
-use super::pattern;
-use super::request::{AclRequest, Scope, Spelling, SpellingKind};
-use super::rule::{AclCapabilities, AclCapability, AclPolicy, AclRule};
-use super::template::{self, Unfilled};
+use super::templates::{self, Unfilled};
 use crate::ids::{EnvironmentName, PolicyName};
+use crate::policy::acl::{
+    AclCapabilities, AclCapability, AclPolicy, AclRequest, AclRule, BUILT_IN, Constraints, DEFAULT_POLICY, Scope, Spelling,
+    SpellingKind, is_template, pattern,
+};
 use crate::policy::vault_settings::HOME;
 use crate::policy::{Capabilities, Capability, Conditions, Grants, Ground, PathPattern, Policy, Rule};
 use crate::state::State;
@@ -104,8 +103,8 @@ impl State {
             let prefix = namespace.filter(|_| !is_relative).map(|namespace| self.namespace_prefix(namespace.as_str()));
             for rule in &policy.rules {
                 let mut entry = Entry { policy: &policy.name, pattern: Cow::Borrowed(&rule.pattern), rule, is_built_in };
-                if template::is_template(&rule.pattern) {
-                    match template::fill(&rule.pattern, &self.areas.entities, entity) {
+                if is_template(&rule.pattern) {
+                    match templates::fill(&rule.pattern, &self.areas.entities, entity) {
                         Ok(filled) => entry.pattern = filled.into(),
                         Err(Unfilled::Wildcard) if !is_built_in => {
                             acl.poisoned = Some(entry.matched());

@@ -1,16 +1,17 @@
 //! `Policies.CheckUpgrade` and `Policies.ConfirmUpgrade`.
 
-use super::parse;
 use crate::api::policies::PoliciesService;
 use crate::request::{Call, Caller, Reply};
+use crate::vault_policy::parse;
 use node_core::status::{Code, Refused};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::acl::AclCommand;
 use node_domain::ids::PolicyName;
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
-use node_domain::policy::acl::{AclPolicy, Difference, StoredPolicy};
+use node_domain::policy::acl::AclPolicy;
 use node_domain::policy::vault_settings::HOME;
+use node_domain::state::acl::{Difference, StoredPolicy};
 use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;

@@ -3,7 +3,6 @@
 //! Vault allows longer names than Holdfast. Where path and name do not fit together, the path is shortened first and then the name, each
 //! with a hash of the whole. Names that fit are never changed, because they are stored.
 
-use super::IdentityState;
 use crate::limits::IDENTITY_NAME_BYTES_MAX;
 
 /// The longest that [`short_start`] is.
@@ -71,16 +70,4 @@ pub fn names_overlap(one: &str, other: &str) -> bool {
     let starts = |path: &str| [start_of_names(path), short_start(path)];
     let others = starts(other);
     starts(one).iter().any(|one| others.iter().any(|other| one.starts_with(other) || other.starts_with(one)))
-}
-
-impl IdentityState {
-    /// Whether users or machines exist that would belong to a mount of this type at this path.
-    #[must_use]
-    pub fn has_names_of_mount(&self, kind: &str, path: &str) -> bool {
-        match kind {
-            USERPASS => self.users().any(|user| name_in_mount(path, user.name.as_str()).is_some()),
-            APPROLE => self.machines().any(|machine| name_in_mount(path, machine.name.as_str()).is_some()),
-            _ => false,
-        }
-    }
 }

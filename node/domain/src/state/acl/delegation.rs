@@ -3,12 +3,10 @@
 //! Vault lets an administrator of auth methods or policies grant any policy. Here that covers Vault policies only: native policies, and the
 //! logins and tokens that have them, stay with native administrators.
 
-use super::default::DEFAULT_POLICY;
 use super::evaluation::Standing;
-use super::request::{AclRequest, Scope};
-use super::rule::AclCapability;
 use crate::identity::{LoginSource, machine_principal, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName};
+use crate::policy::acl::{AclCapability, AclRequest, DEFAULT_POLICY, Scope};
 use crate::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS, HOME, STATIC_ROLES};
 use crate::policy::{Asking, Capability, Grants, ROOT, Verdict};
 use crate::secret::VersionState;

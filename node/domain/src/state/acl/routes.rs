@@ -1,10 +1,9 @@
 //! Which request to the Vault API does the same work as a capability on a path of an environment.
 
-use super::request::Spelling;
-use super::rule::AclCapability as Vault;
 use crate::folder::Folder;
 use crate::ids::EnvironmentName;
 use crate::policy::Capability;
+use crate::policy::acl::{AclCapability as Vault, Spelling};
 use crate::policy::vault_settings::{
     ADMINISTRATORS, CONNECTIONS, DATABASE, FOLDER, HOME, MOUNTS, OFF, PKI, Place, SECRET, SSH, STATIC_ROLES, TRANSIT,
 };

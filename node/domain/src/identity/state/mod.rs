@@ -1,5 +1,9 @@
 //! What all records so far amount to, as far as identities go.
 
+mod pieces;
+
+pub use pieces::IdentityPiece;
+
 use super::cubbyhole::{Cubbyholes, Kept};
 use super::rows::{certificate_principals, jwt_principals};
 use super::table::{Table, row};
@@ -8,10 +12,10 @@ use super::{
     WrappedOf,
 };
 use crate::ids::{Accessor, IdentityName, PrincipalName, SecretPath, Stamp, TokenHash};
+use crate::mount_names::{APPROLE, USERPASS, name_in_mount};
 use crate::record::{At, Digest};
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -69,25 +73,6 @@ impl Default for IdentityState {
             wrapped_bytes: 0,
         }
     }
-}
-
-/// One piece of it in a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs)]
-pub enum IdentityPiece {
-    User(Arc<User>),
-    Machine(Arc<Machine>),
-    SecretId(Arc<SecretId>),
-    Wrapped(Arc<Wrapped>),
-    CertRole(Arc<CertRole>),
-    Issuer(Arc<Issuer>),
-    /// Comes after what is wrapped.
-    WrappedOf(Arc<WrappedOf>),
-    /// Comes after the secret ids.
-    SecretIdTerms(Arc<SecretIdTerms>),
-    Kept(Arc<Kept>),
-    Note(Arc<TokenNote>),
-    GroupsClaim(Arc<GroupsClaim>),
 }
 
 impl IdentityState {
@@ -277,6 +262,16 @@ impl IdentityState {
         ended.filter_map(|(_, hash)| self.wrapped(hash))
     }
 
+    /// Whether users or machines exist that would belong to a mount of this type at this path.
+    #[must_use]
+    pub fn has_names_of_mount(&self, kind: &str, path: &str) -> bool {
+        match kind {
+            USERPASS => self.users().any(|user| name_in_mount(path, user.name.as_str()).is_some()),
+            APPROLE => self.machines().any(|machine| name_in_mount(path, machine.name.as_str()).is_some()),
+            _ => false,
+        }
+    }
+
     /// Folds an event. Those about tokens are folded where the tokens are.
     pub(crate) fn fold(&mut self, event: &IdentityEvent, at: &At<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         use IdentityEvent as E;
@@ -452,62 +447,5 @@ impl IdentityState {
         self.wrapped_by.insert(wrapped.accessor, wrapped.hash);
         self.wrapped_ends.insert((wrapped.expires, wrapped.hash));
         self.wrapped_bytes += wrapped.payload.len();
-    }
-
-    /// All pieces, lazily.
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = IdentityPiece> + '_ {
-        let users = self.users.values().cloned().map(IdentityPiece::User);
-        users
-            .chain(self.machines.values().cloned().map(IdentityPiece::Machine))
-            .chain(self.secret_ids.values().cloned().map(IdentityPiece::SecretId))
-            .chain(self.wrapped.values().cloned().map(IdentityPiece::Wrapped))
-            .chain(self.wrapped_of.values().cloned().map(IdentityPiece::WrappedOf))
-            .chain(self.cert_roles.values().cloned().map(IdentityPiece::CertRole))
-            .chain(self.issuers.values().cloned().map(IdentityPiece::Issuer))
-            .chain(self.secret_id_terms.values().cloned().map(IdentityPiece::SecretIdTerms))
-            .chain(self.cubbyholes.all().cloned().map(IdentityPiece::Kept))
-            .chain(self.notes.values().cloned().map(IdentityPiece::Note))
-            .chain(self.groups_claims.values().cloned().map(IdentityPiece::GroupsClaim))
-    }
-
-    /// Takes in one piece of a snapshot.
-    pub(crate) fn take(&mut self, piece: IdentityPiece) {
-        match piece {
-            IdentityPiece::User(user) => self.users.take(user.name.clone(), user),
-            IdentityPiece::Machine(machine) => {
-                self.role_ids.insert(machine.role_id, machine.name.clone());
-                self.machines.take(machine.name.clone(), machine);
-            }
-            IdentityPiece::SecretId(secret) => {
-                self.index_secret_id(&secret);
-                self.secret_ids.take(secret.hash, secret);
-            }
-            IdentityPiece::Wrapped(wrapped) => {
-                self.index_wrapped(&wrapped);
-                self.wrapped.take(wrapped.hash, wrapped);
-            }
-            IdentityPiece::WrappedOf(of) => self.wrapped_of.take(of.hash, of),
-            IdentityPiece::CertRole(role) => self.cert_roles.take(role.name.clone(), role),
-            IdentityPiece::Issuer(issuer) => self.issuers.take(issuer.name.clone(), issuer),
-            IdentityPiece::SecretIdTerms(terms) => self.secret_id_terms.take(terms.hash, terms),
-            IdentityPiece::Kept(kept) => self.cubbyholes.take(kept),
-            IdentityPiece::Note(note) => self.notes.take(note.token, note),
-            IdentityPiece::GroupsClaim(row) => self.groups_claims.take(row.issuer.clone(), row),
-        }
-    }
-
-    /// Adds all rows to a digest that is computed anew.
-    pub(crate) fn add_rows(&self, digest: &mut Digest) {
-        self.users.add_rows(digest);
-        self.machines.add_rows(digest);
-        self.secret_ids.add_rows(digest);
-        self.wrapped.add_rows(digest);
-        self.wrapped_of.add_rows(digest);
-        self.cert_roles.add_rows(digest);
-        self.issuers.add_rows(digest);
-        self.secret_id_terms.add_rows(digest);
-        self.cubbyholes.add_rows(digest);
-        self.notes.add_rows(digest);
-        self.groups_claims.add_rows(digest);
     }
 }
