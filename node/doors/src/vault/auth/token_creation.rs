@@ -91,22 +91,8 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     call.refuse_any(&["bound_cidrs", "token_bound_cidrs"], "Create the token with a token role that has token_bound_cidrs")?;
     let text = own_text(call, vault.door.authn.passwords.characters_min())?;
     let own = vault.recognize(call).await?;
-    let holds_root = own.policies.iter().any(|policy| policy == ROOT);
-    let is_alone = call.is_on("no_parent")?;
-    let needs_sudo = |what: &str| {
-        let why = format!("root or sudo privileges required to {what}");
-        Refusal::bad(&why).for_lack_of(crate::vault::answer::Denial::of_request("tokens", why))
-    };
-    let acl_sudo = vault.acl_sudo(call);
-    if text.is_some() && !holds_root && acl_sudo != Some(true) {
-        return Err(needs_sudo("specify token id"));
-    }
-    if is_alone && !holds_root && (acl_sudo == Some(false) || vault.check_may(call, "identities", HOME, ORPHANS).await.is_err()) {
-        return Err(needs_sudo("create orphan token"));
-    }
-    if acl_sudo == Some(false) && call.span_ms("period")?.is_some_and(|ms| ms > 0) {
-        return Err(needs_sudo("create periodic token"));
-    }
+    let (is_alone, acl_sudo) = (call.is_on("no_parent")?, vault.acl_sudo(call));
+    check_sudo(vault, call, &own, text.is_some()).await?;
     let principal = principal(vault, call, &own).await?;
     let role = match role {
         Some(name) => {
@@ -166,6 +152,27 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         envelope.warnings.extend(is_chosen.then(|| GUESSABLE.to_owned()));
     }
     Ok(answer)
+}
+
+/// Refuses the options that need `sudo` if the caller lacks it.
+async fn check_sudo(vault: &Vault, call: &Call, own: &v1::Token, has_id: bool) -> Result<(), Refusal> {
+    let holds_root = own.policies.iter().any(|policy| policy == ROOT);
+    let is_alone = call.is_on("no_parent")?;
+    let needs_sudo = |what: &str| {
+        let why = format!("root or sudo privileges required to {what}");
+        Refusal::bad(&why).for_lack_of(crate::vault::answer::Denial::of_request("tokens", why))
+    };
+    let acl_sudo = vault.acl_sudo(call);
+    if has_id && !holds_root && acl_sudo != Some(true) {
+        return Err(needs_sudo("specify token id"));
+    }
+    if is_alone && !holds_root && (acl_sudo == Some(false) || vault.check_may(call, "identities", HOME, ORPHANS).await.is_err()) {
+        return Err(needs_sudo("create orphan token"));
+    }
+    if acl_sudo == Some(false) && call.span_ms("period")?.is_some_and(|ms| ms > 0) {
+        return Err(needs_sudo("create periodic token"));
+    }
+    Ok(())
 }
 
 /// The policies of the new token. A request without any gives it all those of its maker.

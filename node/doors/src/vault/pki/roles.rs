@@ -120,7 +120,7 @@ pub(super) async fn write(desk: &Desk<'_>, name: &str, changes: bool) -> Result<
     Ok(Answer::data(written.store(request, shown(&put?.into_inner(), desk.user_ids(name))).await?))
 }
 
-fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
+fn check_supported(call: &Call) -> Result<(), Refusal> {
     for unknown in UNKNOWN {
         let means_nothing = |value: &Value| match value {
             Value::Bool(flag) => !flag,
@@ -149,6 +149,11 @@ fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
         }
         _ => return Err(Refusal::bad("cn_validations cannot be narrowed. Restrict common names with allowed_domains")),
     }
+    Ok(())
+}
+
+fn merged(call: &Call, old: v1::PkiRole) -> Result<v1::PkiRole, Refusal> {
+    check_supported(call)?;
     let flag = |name: &str, old: bool| Ok::<_, Refusal>(call.flag(name)?.unwrap_or(old));
     let ms = |name: &str, old: u64| Ok::<_, Refusal>(call.span_ms(name)?.unwrap_or(old));
     let kind = call.nonempty_text("key_type")?;

@@ -49,14 +49,6 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("health", "", Verb::Read) => seal::health_of_running(vault, call).await,
         ("seal-status" | "init" | "unseal" | "leader", "", _) => seal::of_running(call, area).await,
         ("mounts", _, Verb::Read) if path.starts_with("auth/") => auths::answer(vault, call, &path["auth/".len()..]).await,
-        ("remount", "", Verb::Write)
-            if call.sent("from").is_some_and(|from| from.as_str().is_some_and(|from| from.starts_with("auth/"))) =>
-        {
-            Err(Refusal::bad(
-                "an auth method cannot be moved, because the names of its users and roles contain its path: enable a new one (in \
-                 Terraform, set disable_remount = true)",
-            ))
-        }
         ("mounts", path, Verb::Write) if !path.trim_matches('/').ends_with("/tune") => {
             mounts::answer(vault, call, path).await?;
             Ok(Answer::done(policies::put_again(vault, call, policies::awaiting(vault)).await))
@@ -87,27 +79,11 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
         ("wrapping", ..) => wrapping::answer(vault, call, path).await,
         ("storage", ..) => raft::answer(call, path).await,
         ("namespaces", ..) => namespaces::answer(vault, call, path.trim_end_matches('/')).await,
-        ("key-status", "", Verb::Read) => {
-            let status = client!(call.asker(), keys_client::KeysClient).status(v1::KeyStatusRequest {}).await?;
-            let term = status.into_inner().root_version;
-            // The state does not say when the root key was made. Clients need a valid time, and this is Go's zero time.
-            Ok(Answer::open(serde_json::json!({ "term": term, "install_time": "0001-01-01T00:00:00Z", "encryptions": 0 })))
-        }
         // No node ever allows a request from another origin.
         ("config", "cors", Verb::Read) => {
             vault.recognize(call).await.map(|_| Answer::open(serde_json::json!({ "enabled": false })))
         }
-        ("generate-root", operation, _) => shares::answer(vault, call, false, operation).await,
-        ("rekey", operation, _) => shares::answer(vault, call, true, operation).await,
-        // As OpenBao names them, for those who show a token.
-        ("generate-root-token", operation, _) => shares::answer(vault, call, false, operation).await,
-        ("rotate", "root/init" | "root/update" | "root/verify" | "root/backup", _) => {
-            shares::answer(vault, call, true, path.trim_start_matches("root/")).await
-        }
-        ("rotate", "" | "keyring", Verb::Write) => {
-            client!(call.asker(), keys_client::KeysClient).rotate_root(v1::RotateRootRequest {}).await?;
-            Ok(Answer::Nothing)
-        }
+        ("key-status" | "generate-root" | "generate-root-token" | "rekey" | "rotate", ..) => keys(vault, call, area, path).await,
         ("leases", ..) => leases::answer(vault, call, path).await,
         ("tools", _, Verb::Write) => transit::tools(vault, call, path).await,
         // As they were called once.
@@ -122,6 +98,30 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
             vault.recognize(call).await?;
             let Refusal { code, errors, .. } = without_equal(area);
             Ok(Answer::Bare(code, serde_json::json!({ "errors": errors, "data": null })))
+        }
+        _ => Err(without_equal(area)),
+    }
+}
+
+/// The root key and the unseal keys.
+async fn keys(vault: &Vault, call: &Call, area: &str, path: &str) -> Result<Answer, Refusal> {
+    match (area, path, call.verb) {
+        ("key-status", "", Verb::Read) => {
+            let status = client!(call.asker(), keys_client::KeysClient).status(v1::KeyStatusRequest {}).await?;
+            let term = status.into_inner().root_version;
+            // The state does not say when the root key was made. Clients need a valid time, and this is Go's zero time.
+            Ok(Answer::open(serde_json::json!({ "term": term, "install_time": "0001-01-01T00:00:00Z", "encryptions": 0 })))
+        }
+        ("generate-root", operation, _) => shares::answer(vault, call, false, operation).await,
+        ("rekey", operation, _) => shares::answer(vault, call, true, operation).await,
+        // As OpenBao names them, for those who show a token.
+        ("generate-root-token", operation, _) => shares::answer(vault, call, false, operation).await,
+        ("rotate", "root/init" | "root/update" | "root/verify" | "root/backup", _) => {
+            shares::answer(vault, call, true, path.trim_start_matches("root/")).await
+        }
+        ("rotate", "" | "keyring", Verb::Write) => {
+            client!(call.asker(), keys_client::KeysClient).rotate_root(v1::RotateRootRequest {}).await?;
+            Ok(Answer::Nothing)
         }
         _ => Err(without_equal(area)),
     }

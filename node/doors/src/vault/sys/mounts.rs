@@ -116,19 +116,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
             }
         };
     }
-    let options = call.body.get("options").and_then(|options| options.get("version")).cloned().unwrap_or_default();
-    let version = options.as_str().map_or_else(|| options.to_string(), str::to_owned);
-    let version = match (kind.as_str(), version.as_str()) {
-        ("kv-v2", _) | ("kv", "2") => "2",
-        // Without a version in the request, answers name none either.
-        ("kv" | "generic", "" | "null") => "",
-        ("kv" | "generic", _) => "1",
-        (kind, version) if engine(kind).is_some() => match version {
-            "" | "null" => "",
-            _ => return Err(Refusal::bad(format!("secrets engine {kind:?} does not allow setting a version"))),
-        },
-        _ => return Err(Refusal::bad(format!("plugin not found in the catalog: {kind}"))),
-    };
+    let version = version_of(call, &kind)?;
     if let Some(mount) = known.get(&format!("{path}/")).filter(|mount| is_from_the_start(mount, &kind, version)) {
         if mount.engine().is_none() && path != "secret" {
             return Err(Refusal::bad(format!(
@@ -171,6 +159,24 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusa
     about.insert(FOLDER.to_owned(), folder.ok_or_else(|| Refusal::bad(why))?);
     vault.shelve(call, SHELF, path, tuned(call, about)?, "").await?;
     Ok(Answer::Nothing)
+}
+
+/// The version that a mount of this type is stored with.
+fn version_of(call: &Call, kind: &str) -> Result<&'static str, Refusal> {
+    let options = call.body.get("options").and_then(|options| options.get("version")).cloned().unwrap_or_default();
+    let version = options.as_str().map_or_else(|| options.to_string(), str::to_owned);
+    let version = match (kind, version.as_str()) {
+        ("kv-v2", _) | ("kv", "2") => "2",
+        // Without a version in the request, answers name none either.
+        ("kv" | "generic", "" | "null") => "",
+        ("kv" | "generic", _) => "1",
+        (kind, version) if engine(kind).is_some() => match version {
+            "" | "null" => "",
+            _ => return Err(Refusal::bad(format!("secrets engine {kind:?} does not allow setting a version"))),
+        },
+        _ => return Err(Refusal::bad(format!("plugin not found in the catalog: {kind}"))),
+    };
+    Ok(version)
 }
 
 /// Whether a client enables something that is there from the start, such as `secret/` or the engines of a namespace.
@@ -319,6 +325,12 @@ fn tuning(mount: &Mount) -> Value {
 
 /// Another path for a mount; its secrets stay where they are.
 pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
+    if call.sent("from").is_some_and(|from| from.as_str().is_some_and(|from| from.starts_with("auth/"))) {
+        return Err(Refusal::bad(
+            "an auth method cannot be moved, because the names of its users and roles contain its path: enable a new one (in \
+             Terraform, set disable_remount = true)",
+        ));
+    }
     let name = |field: &str| Ok::<_, Refusal>(call.text(field)?.unwrap_or_default().trim_matches('/').to_owned());
     let (from, to) = (name("from")?, name("to")?);
     let known = vault.mounts(call);

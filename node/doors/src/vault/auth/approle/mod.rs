@@ -231,14 +231,7 @@ async fn list(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, R
 async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
     let call = role.call;
     only_without_namespace(call)?;
-    let was_open = match secret_ids(role).await {
-        Ok(known) => {
-            let open = role.accessor(OPEN).to_string();
-            known.iter().any(|secret| secret.accessor == open)
-        }
-        Err(refusal) if refusal.code == StatusCode::NOT_FOUND => false,
-        Err(refusal) => return Err(refusal),
-    };
+    let was_open = needs_no_secret_id(role).await?;
     let known = role.known();
     // A new role takes nothing over from a deleted one of the same name.
     let mut settings = match known {
@@ -299,6 +292,15 @@ async fn write(role: &Role<'_>) -> Result<Answer, Refusal> {
         set_open(role, true).await?;
     }
     written(call)
+}
+
+async fn needs_no_secret_id(role: &Role<'_>) -> Result<bool, Refusal> {
+    let open = role.accessor(OPEN).to_string();
+    match secret_ids(role).await {
+        Ok(known) => Ok(known.iter().any(|secret| secret.accessor == open)),
+        Err(refusal) if refusal.code == StatusCode::NOT_FOUND => Ok(false),
+        Err(refusal) => Err(refusal),
+    }
 }
 
 /// Refuses grants that the service would refuse, before the settings of the role are written.
