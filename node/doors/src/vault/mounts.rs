@@ -283,7 +283,9 @@ impl Vault {
     /// `database/`, unless something is mounted over it. [`Vault::mounts`] leaves it out, because other mounts may be below it.
     pub(super) fn built_in_databases(&self, call: &Call) -> Option<Mount> {
         let environment = self.environment_of(call).filter(|name| name != HOME && self.mount_of(call, DATABASE).is_none())?;
-        Some(self.with_settings(Mount::of_databases(&environment)))
+        let mut mount = Mount::of_databases(&environment);
+        mount.about.insert("description".to_owned(), "databases of the environment".to_owned());
+        Some(self.with_settings(mount))
     }
 
     /// A built-in mount with the settings that clients have given it.

@@ -21,6 +21,8 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use tonic::{Code, Status};
 
+/// Marks a connection that was created without `allowed_roles`. Those of earlier releases lack the mark.
+const ROLES_OMITTED: &str = "allowed_roles_omitted";
 const KIND: &str = "config";
 
 const SETTINGS: &[Setting] = &[
@@ -126,8 +128,8 @@ fn shown(settings: Value, said: &Value) -> Value {
     let mut details: Map<String, Value> = settings.as_object().cloned().unwrap_or_default();
     details.extend(said.get("username").map(|user| ("username".to_owned(), user.clone())));
     let mut take = |name: &str| details.remove(name).unwrap_or_default();
-    // A connection that another API created has no list, and allows every role.
-    let unlisted = if said.is_null() { json!(["*"]) } else { json!([]) };
+    // A connection without a list allows every role. Terraform plans a change unless a list that it omitted reads as empty.
+    let unlisted = if said.get(ROLES_OMITTED).is_some() { json!([]) } else { json!(["*"]) };
     let mut shown = json!({
         "plugin_name": take("plugin_name"),
         "plugin_version": take("plugin_version"),
@@ -146,7 +148,10 @@ fn said_by(call: &Call, user: Option<&str>) -> Result<v1::Fields, Refusal> {
     Ok(v1::Fields { json: said.filter_map(|(name, value)| Some((name.to_owned(), value?.to_string()))).collect() })
 }
 
-async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, said: v1::Fields) -> Result<(), Refusal> {
+async fn keep_said(call: &Call, environment: &str, name: &str, is_new: bool, mut said: v1::Fields) -> Result<(), Refusal> {
+    if is_new && !said.json.contains_key("allowed_roles") {
+        said.json.insert(ROLES_OMITTED.to_owned(), true.to_string());
+    }
     if !is_new && said.json.is_empty() {
         return Ok(());
     }
