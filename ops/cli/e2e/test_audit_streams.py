@@ -85,7 +85,7 @@ class AuditStreams(Case):
     def test_a_vault_file_device_is_a_stream_that_survives_log_rotation(self):
         log = self.cluster.stream_directory / "vault.log"
         self.api.call("PUT", "/v1/sys/audit/file", {"type": "file", "options": {"file_path": str(log)}}, expect=204)
-        self.assertEqual(self.api.call("GET", "/v1/sys/audit")["data"]["file/"]["options"], {"file_path": "vault.log"})
+        self.assertEqual(self.api.call("GET", "/v1/sys/audit")["data"]["file/"]["options"], {"file_path": str(log)})
         self.fails(2, "already writes to vault.log", "holdfast audit stream put other --file vault.log")
         self.put("before", "x")
         until("the write is in the file", lambda: log.exists() and f"{self.app}/before" in log.read_text())

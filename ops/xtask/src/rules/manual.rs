@@ -71,11 +71,16 @@ fn lost_tests(workspace: &Workspace) -> Vec<Finding> {
         workspace.files.iter().filter(|path| path.ends_with(".py")).filter_map(|path| workspace.text_of(path)).collect();
     let in_rust = workspace.sources.iter().flat_map(|source| functions(&source.text, "fn "));
     let functions: HashSet<&str> = in_rust.chain(python.iter().flat_map(|text| functions(text, "def "))).collect();
+    // Some parameters of the Vault API have five words too.
+    let is_parameter = |name: &str| {
+        let quoted = format!("\"{name}\"");
+        workspace.product_sources().any(|source| source.path.starts_with("node/doors/") && source.text.contains(&quoted))
+    };
     let mut findings = Vec::new();
     for path in workspace.files.iter().filter(|path| path.starts_with(PAGES) && path.ends_with(".md")) {
         let text = workspace.text_of(path).unwrap_or_default();
         for (index, line) in text.lines().enumerate() {
-            let lost = tests_in(line).filter(|test| !functions.contains(test));
+            let lost = tests_in(line).filter(|test| !functions.contains(test) && !is_parameter(test));
             let advice = |test| format!("no test is called {test}: name the one that shows it now");
             findings.extend(lost.map(|test| Finding::new("manual", path, index + 1, advice(test))));
         }

@@ -155,7 +155,7 @@ mod tests {
             url("host=db port=6000 user={{username}} password={{password}} dbname=orders sslmode=disable"),
             "postgresql://{{username}}:{{password}}@db:6000/orders?sslmode=disable"
         );
-        let with_login = url("user=ana password=p@s:s%40 host=db");
+        let with_login = url("user=ana password=p@s:s%40 host=db"); // holdfast:allow
         assert!(may_hold_password(&with_login));
         assert_eq!(login_of(&with_login), Some(["ana".to_owned(), "p@s:s%40".to_owned()]));
         for other in
