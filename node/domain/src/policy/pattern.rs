@@ -54,7 +54,7 @@ impl PathPattern {
     }
 
     /// A pattern that is only shown, as this text.
-    pub(super) fn verbatim(text: &str) -> PathPattern {
+    pub(crate) fn verbatim(text: &str) -> PathPattern {
         PathPattern { stem: text.to_owned(), open: false, wild: false }
     }
 

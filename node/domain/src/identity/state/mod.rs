@@ -17,7 +17,6 @@ use crate::record::{At, Digest};
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The part of the state that is about identities. A persistent structure: a clone costs nothing.
 #[derive(Clone, Debug)]
