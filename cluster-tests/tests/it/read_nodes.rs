@@ -116,7 +116,13 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     cluster.signal(second, libc::SIGCONT);
     assert_eq!(cluster.wait_ended(second, READY), Some(1));
     cluster.start(second);
-    assert!(ready(&cluster, first).await != first_id && ready(&cluster, second).await != second_id);
+    let restarted_id = ready(&cluster, second).await;
+    assert!(ready(&cluster, first).await != first_id && restarted_id != second_id);
+
+    cluster.kill(second);
+    cluster.start(second);
+    ready(&cluster, second).await;
+    assert!(!is_member(&client, restarted_id).await, "a restart after a crash leaves no second member at that address");
 
     // The leader and two read nodes are three of five members, but not a quorum: no record is durable, so nothing is revealed.
     (1..3).for_each(|step| cluster.kill((leader + step) % 3));

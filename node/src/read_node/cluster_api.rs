@@ -37,7 +37,7 @@ impl ClusterApi {
         self.connect("").map(drop)
     }
 
-    /// Adds the node, unless an earlier attempt did.
+    /// Adds the node, unless an earlier attempt did. It replaces a read node that crashed at the same address.
     pub(super) async fn add(&self, id: u64, member: &Member) -> Result<(), String> {
         let (leader, status) = self.leader().await?;
         // An older release would add it as a learner, and then refuse its certificate.
@@ -47,10 +47,15 @@ impl ClusterApi {
         if find(&status, id).is_some() {
             return Ok(());
         }
+        let peer_address = advertised(&member.peer_address, &leader.address).await?;
+        // Until the leader removed it, it would block key rotation, and a crash loop would use up the limit on read nodes.
+        for crashed in read_nodes_at(&status, &peer_address) {
+            leader.send(Method::DELETE, &format!("/cluster/members/{crashed}"), None).await?;
+        }
         let body = json!({
             "node_id": id,
             "zone": member.zone,
-            "peer_address": advertised(&member.peer_address, &leader.address).await?,
+            "peer_address": peer_address,
             "client_address": advertised(&member.client_address, &leader.address).await?,
         });
         leader.send(Method::POST, "/cluster/members", Some(body)).await.map(drop)
@@ -142,6 +147,11 @@ fn find(status: &Value, id: u64) -> Option<&Value> {
     members(status).find(|member| member["node_id"] == id)
 }
 
+fn read_nodes_at(status: &Value, peer_address: &str) -> Vec<u64> {
+    let there = members(status).filter(|member| member["read_node"] == true && member["peer_address"] == peer_address);
+    there.filter_map(|member| member["node_id"].as_u64()).collect()
+}
+
 /// A node that listens on all interfaces is reached at the IP address from which it reaches the leader.
 async fn advertised(address: &str, leader: &str) -> Result<String, String> {
     match address.parse::<SocketAddr>() {
@@ -154,4 +164,20 @@ async fn source_address(leader: &str) -> Result<IpAddr, String> {
     let connected = tokio::time::timeout(CONNECT_TIMEOUT, tokio::net::TcpStream::connect(leader)).await;
     let local = connected.unwrap_or_else(|late| Err(late.into())).and_then(|stream| stream.local_addr());
     local.map(|local| local.ip().to_canonical()).map_err(|error| format!("{leader}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_node_replaces_only_read_nodes_at_its_own_address() {
+        let status = json!({ "members": [
+            { "node_id": 1, "read_node": false, "peer_address": "10.0.0.1:7200" },
+            { "node_id": 9_000_000_001_u64, "read_node": true, "peer_address": "10.0.0.2:7200" },
+            { "node_id": 9_000_000_002_u64, "read_node": true, "peer_address": "10.0.0.2:7201" },
+        ] });
+        assert_eq!(read_nodes_at(&status, "10.0.0.2:7200"), [9_000_000_001]);
+        assert!(read_nodes_at(&status, "10.0.0.1:7200").is_empty(), "a mistyped address must not remove a voter");
+    }
 }
