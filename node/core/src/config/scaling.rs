@@ -49,7 +49,8 @@ impl ScalingConfig {
         match (self.is_read_node(), self.token_file.is_some()) {
             (true, _) if node_id != 0 => wrong("node.id", "a read node chooses its own id: use 0, or remove scaling.join"),
             (true, false) => wrong("scaling.token_file", "a read node needs a token with the cluster capability"),
-            (false, _) if node_id == 0 => wrong("node.id", "node ids start at 1"),
+            (false, true) if node_id == 0 => wrong("scaling.join", "a read node needs the client addresses of voters"),
+            (false, false) if node_id == 0 => wrong("node.id", "node ids start at 1"),
             (false, _) if raft::is_read_node(node_id) => {
                 wrong("node.id", "ids of ten digits that start with 9 are reserved for read nodes")
             }
@@ -78,6 +79,7 @@ mod tests {
             (ordinary.clone(), 0, "node.id"),
             (ordinary.clone(), raft::READ_NODE_IDS.start, "node.id"),
             (ScalingConfig { token_file: None, ..read.clone() }, 0, "scaling.token_file"),
+            (ScalingConfig { join: None, ..read.clone() }, 0, "scaling.join"),
             (ScalingConfig { join: None, ..read.clone() }, 1, "scaling.token_file"),
             (ScalingConfig { join: Some("https://a.example:7100".into()), ..read.clone() }, 0, "scaling.join"),
             (ScalingConfig { remove_after_ms: 0, ..ordinary.clone() }, 1, "scaling.remove_after_ms"),

@@ -187,6 +187,7 @@ impl Conduit {
     /// What a node says that hears nobody who leads.
     fn alone(&self) -> String {
         match self.replica.voters().len() {
+            0 if raft::is_read_node(self.replica.id()) => "this read node has not joined its cluster yet; see its log".to_owned(),
             0 => "this node has not joined a cluster yet; start the first node of the kit, which initializes the cluster"
                 .to_owned(),
             voters => format!("this node reaches no majority of the {voters} voters; start those that are down"),
