@@ -39,7 +39,7 @@ async fn recorded(client: &Client, operation: &str, node: u64) -> Vec<String> {
 
 async fn token(client: &Client, principal: &str, capability: &str) -> String {
     let rule =
-        v1::Rule { environment: "*".into(), path: "*".into(), capabilities: vec![capability.into()], ..Default::default() };
+        v1::Rule { environment: "*".into(), path: "node-*".into(), capabilities: vec![capability.into()], ..Default::default() };
     let policy = v1::Policy { name: principal.into(), rules: vec![rule], ..Default::default() };
     client.policies().put(v1::PutPolicyRequest { policy: Some(policy) }).await.unwrap();
     let request = v1::CreateTokenRequest { principal: principal.into(), policies: vec![principal.into()], ..Default::default() };

@@ -84,3 +84,18 @@ impl Interceptor for AdmittedPeers {
         self.check(peer).map(|()| request)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::View;
+    use node_domain::State;
+
+    #[test]
+    fn a_read_node_may_not_call_the_raft_service() {
+        let published = Arc::new(Published::new(View { state: State::empty([7; 16]), chain: [0; 32] }));
+        let gate = AdmittedPeers::all_but_gone(&published);
+        assert!(gate.check(4).is_ok());
+        assert_eq!(gate.check(raft::READ_NODE_IDS.start).unwrap_err().code(), tonic::Code::PermissionDenied);
+    }
+}
