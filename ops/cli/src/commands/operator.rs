@@ -274,6 +274,12 @@ async fn seal(session: &Session, only: Option<String>) -> Result<(), Failure> {
             Err(failure) => failed.push((address.as_str(), failure)),
         }
     }
+    if only.is_none() {
+        // Listing the members needs a quorum and another capability, and sealing must work without either.
+        session
+            .out
+            .note("this seals only the configured addresses: if the cluster has read nodes, stop them, or they keep their keys");
+    }
     let summary = format!("{} of {} nodes are sealed", sealed.len(), nodes.len());
     let Some((address, failure)) = failed.into_iter().next() else {
         return session.out.done(&json!({ "sealed": sealed }), &summary);
