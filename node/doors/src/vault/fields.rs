@@ -45,6 +45,17 @@ impl Call {
         call
     }
 
+    /// The request to the path of one setting, such as `users/ana/password`. A Vault policy that allows this path does not allow the other
+    /// settings, so they are left out. Native rules always cover the whole user or role.
+    pub(super) fn limited_to(&self, names: &[&str]) -> Call {
+        let mut call = self.rewritten(self.body.clone());
+        if self.acl().is_some() {
+            call.body.retain(|name, _| names.contains(&name.as_str()));
+            call.query.retain(|name, _| names.contains(&name.as_str()));
+        }
+        call
+    }
+
     /// A field of the body, as it was sent.
     pub(super) fn raw(&self, name: &str) -> Option<&Value> {
         self.body.get(name).inspect(|_| self.mark_read(name))

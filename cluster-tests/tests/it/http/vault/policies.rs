@@ -12,6 +12,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     let root = Client::new(&desk.cluster, desk.cluster.root_token().expose());
     native_administrators_are_out_of_reach(&desk, &root).await;
     a_role_has_one_path(&root).await;
+    the_path_of_one_setting_changes_no_other(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -67,6 +68,33 @@ async fn a_role_has_one_path(root: &Client<'_>) {
         creator.post(&path, body.clone()).await;
         assert_eq!(creator.is_refused("POST", &path, body).await, 403, "{path} exists, so it needs update");
     }
+}
+
+async fn the_path_of_one_setting_changes_no_other(root: &Client<'_>) {
+    let (user, role) = ("auth/userpass/users/ben", "auth/approle/role/job");
+    root.post(user, json!({ "password": PASSWORD, "token_policies": "app" })).await;
+    root.post(role, json!({ "token_policies": "app" })).await;
+    let lines = [
+        ("auth/userpass/users/ben/*", "update"),
+        ("auth/approle/role/job/*", "update"),
+        ("auth/approle/role/job/policies", "deny"),
+    ];
+    let ben = holder(root, "", "self-service", &lines).await;
+    ben.post(&format!("{user}/password?policies=admin"), json!({ "password": PASSWORD, "token_policies": "admin" })).await;
+    ben.post(&format!("{user}/policies"), json!({ "password": "a password that is not set" })).await;
+    root.post("auth/userpass/login/ben", json!({ "password": PASSWORD })).await;
+    ben.post(&format!("{role}/token-ttl"), json!({ "token_ttl": 60, "token_policies": "admin" })).await;
+    for other in ["policies/any", "token_policies", "token-policies", "any"] {
+        assert_eq!(
+            ben.is_refused("POST", &format!("{role}/{other}"), json!({ "token_policies": "admin" })).await,
+            404,
+            "{other}"
+        );
+    }
+    for path in [user, role] {
+        assert_eq!(root.gets("GET", path, Value::Null, &[]).await["data"]["token_policies"], json!(["app"]), "{path}");
+    }
+    assert_eq!(root.gets("GET", role, Value::Null, &[]).await["data"]["token_ttl"], 60);
 }
 
 async fn a_periodic_token_needs_sudo(root: &Client<'_>) {

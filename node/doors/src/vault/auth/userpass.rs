@@ -46,7 +46,14 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
             let grants = found(client!(call.asker(), users_client::UsersClient).get(asked).await)?.grants.unwrap_or_default();
             Ok(Answer::data(shown(&grants, &vault.shelved(KEPT, &user).unwrap_or_default())))
         }
-        ("users", "" | "password" | "policies", Verb::Write) => write(vault, call, (user, name), part).await,
+        ("users", "" | "password" | "policies", Verb::Write) => {
+            let limited = match part {
+                "password" => Some(call.limited_to(&["password", "password_hash"])),
+                "policies" => Some(call.limited_to(&["policies", "token_policies"])),
+                _ => None,
+            };
+            write(vault, limited.as_ref().unwrap_or(call), (user, name), part).await
+        }
         ("users", "", Verb::Delete) => delete(vault, call, user).await,
         _ => Err(Refusal::unsupported_path()),
     }

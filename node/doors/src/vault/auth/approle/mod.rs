@@ -139,6 +139,8 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
         }
         ("role", "secret-id" | "secret-id-accessor", "lookup", Verb::Write) => find(&role, part).await,
         ("role", "secret-id" | "secret-id-accessor", "destroy", Verb::Write | Verb::Delete) => destroy(&role, part).await,
+        // A Vault policy decides on the path, so a setting must not have a second one.
+        ("role", ..) if call.acl().is_some() && (part.contains('_') || !more.is_empty()) => Err(Refusal::unsupported_path()),
         ("role", ..) => one_setting(&role, part).await,
         _ => Err(Refusal::unsupported_path()),
     }
@@ -430,8 +432,15 @@ async fn one_setting(role: &Role<'_>, setting: &str) -> Result<Answer, Refusal> 
             Ok(Answer::data(json!({ name: if has_no_networks { &Value::Null } else { value } })))
         }
         Verb::Write => {
+            let name = match unsaid(&field) {
+                Some((name, _)) => name,
+                None if role.call.acl().is_some() => return Err(Refusal::unsupported_path()),
+                None => field.as_str(),
+            };
+            let current = OLD_NAMES.into_iter().find(|(old, _)| *old == name).map_or(name, |(_, current)| current);
+            let call = role.call.limited_to(&[field.as_str(), current]);
             role.check().await?;
-            write(role).await
+            write(&Role { vault: role.vault, call: &call, name: role.name, machine: role.machine.clone() }).await
         }
         Verb::Delete => {
             let (name, value) = unsaid(&field).ok_or_else(Refusal::unsupported_path)?;
