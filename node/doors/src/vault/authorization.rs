@@ -98,9 +98,23 @@ impl Vault {
     /// Attaches the description to the request of a token with Vault policies. If this node would refuse it, the result is the request as it
     /// was sent, for [`Vault::appeal`].
     pub(super) fn attach_acl(&self, call: &mut Call) -> Option<Call> {
+        self.drop_final_slash(call);
         let (request, standing) = self.judged(call)?;
         call.set_acl(request);
         matches!(standing, Standing::Refused(_)).then(|| call.within(call.namespace.clone()))
+    }
+
+    /// Handlers ignore a final slash, and with it `role/ci/*` would match the role itself. It matters only in lists and in names of secrets.
+    fn drop_final_slash(&self, call: &mut Call) {
+        if call.verb == Verb::List || !call.path.ends_with('/') || self.token_with_acl(call).is_none() {
+            return;
+        }
+        let (request, led) = self.locate(call);
+        let is_config = self.mount_of(&led, &led.path).is_some_and(|(mount, rest)| mount.is_versioned && rest == "config/");
+        let is_secret = (request.scope == Scope::Secrets && !is_config) || call.path.starts_with("cubbyhole/");
+        if !is_secret {
+            call.path = call.path.trim_end_matches('/').to_owned();
+        }
     }
 
     /// As `attach_acl`, for a request whose body is not parsed yet. It only decides how large the body may be.
@@ -347,9 +361,18 @@ fn with_slash(path: &str, is_folder: bool) -> String {
     if is_folder && !path.ends_with('/') { format!("{path}/") } else { path.to_owned() }
 }
 
-/// The path as handlers take it, if that differs: without spare slashes, and with names in lower case.
+/// The path as handlers take it, if that differs: without spare slashes and spaces, with names in lower case, and with ids in their
+/// usual form.
 fn normalized(path: &str, is_listing: bool) -> Option<String> {
-    let segments: Vec<&str> = path.split('/').filter(|segment| !segment.is_empty()).collect();
+    let mut segments: Vec<String> =
+        path.split('/').map(str::trim).filter(|segment| !segment.is_empty()).map(str::to_owned).collect();
+    if let [area, _, key, id] = segments.as_mut_slice()
+        && area.as_str() == "identity"
+        && key.as_str() == "id"
+        && let Ok(parsed) = uuid::Uuid::try_parse(id.as_str())
+    {
+        *id = parsed.to_string();
+    }
     let mut plain = with_slash(&segments.join("/"), is_listing);
     let name = BEFORE_FOLDED_NAME.iter().filter_map(|marker| Some(plain.find(marker)? + marker.len())).min();
     if let Some(at) = name.filter(|_| is_of_server(path)) {
@@ -377,6 +400,11 @@ mod tests {
             ("auth/Team/users/Ana/password", Some("auth/Team/users/ana/password")),
             ("transit//keys/a", Some("transit/keys/a")),
             ("transit/keys/name/A", None),
+            ("auth/ldap/groups/Ops ", Some("auth/ldap/groups/ops")),
+            (
+                "identity/group/id/A6118720E4F847BC03A94D50B13AE7FA",
+                Some("identity/group/id/a6118720-e4f8-47bc-03a9-4d50b13ae7fa"),
+            ),
         ] {
             assert_eq!(normalized(path, false).as_deref(), plain, "{path}");
         }

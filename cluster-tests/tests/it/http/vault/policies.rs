@@ -13,6 +13,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     native_administrators_are_out_of_reach(&desk, &root).await;
     a_role_has_one_path(&root).await;
     the_path_of_one_setting_changes_no_other(&root).await;
+    a_final_slash_makes_no_difference(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -95,6 +96,20 @@ async fn the_path_of_one_setting_changes_no_other(root: &Client<'_>) {
         assert_eq!(root.gets("GET", path, Value::Null, &[]).await["data"]["token_policies"], json!(["app"]), "{path}");
     }
     assert_eq!(root.gets("GET", role, Value::Null, &[]).await["data"]["token_ttl"], 60);
+}
+
+async fn a_final_slash_makes_no_difference(root: &Client<'_>) {
+    root.post("sys/mounts/notes", json!({ "type": "kv-v2" })).await;
+    for path in
+        ["auth/approle/role/job", "auth/userpass/users/ben", "sys/policies/acl/app", "identity/group/name/ops", "notes/config"]
+    {
+        let below = holder(root, "", "below", &[(format!("{path}/*").as_str(), ALL)]).await;
+        for method in ["GET", "POST", "DELETE"] {
+            assert_eq!(below.is_refused(method, &format!("{path}/"), Value::Null).await, 403, "{method} {path}");
+        }
+    }
+    let exact = holder(root, "", "exact", &[("auth/approle/role/job", "read")]).await;
+    exact.gets("GET", "auth/approle/role/job/", Value::Null, &[]).await;
 }
 
 async fn a_periodic_token_needs_sudo(root: &Client<'_>) {
