@@ -176,7 +176,11 @@ impl Vault {
         let (token, view) = (self.token_with_acl(call)?, self.door.view());
         let mut request = self.describe(call)?;
         let acl = view.state.acl(&token, &request)?;
-        let is_met = |constraints: &Constraints| constraints.permit(request.operation, &parameters(call), call.wrap_ms);
+        // A secret consists of the body alone, so the query of a write cannot supply a required parameter.
+        let body_only = (call.verb != Verb::Read && !call.query.is_empty()).then(|| call.with_body(call.body.clone()));
+        let is_met = |constraints: &Constraints| {
+            body_only.iter().chain([call]).all(|sent| constraints.permit(request.operation, &parameters(sent), call.wrap_ms))
+        };
         request.satisfied = acl.constraints(&request).filter(is_met).unwrap_or_default();
         let standing = acl.standing(&request);
         Some((request, standing))

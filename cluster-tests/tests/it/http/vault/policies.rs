@@ -14,6 +14,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     a_role_has_one_path(&root).await;
     the_path_of_one_setting_changes_no_other(&root).await;
     a_final_slash_makes_no_difference(&root).await;
+    a_required_parameter_must_be_in_the_body(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -110,6 +111,15 @@ async fn a_final_slash_makes_no_difference(root: &Client<'_>) {
     }
     let exact = holder(root, "", "exact", &[("auth/approle/role/job", "read")]).await;
     exact.gets("GET", "auth/approle/role/job/", Value::Null, &[]).await;
+}
+
+async fn a_required_parameter_must_be_in_the_body(root: &Client<'_>) {
+    root.post("sys/mounts/owned", json!({ "type": "kv" })).await;
+    let writer = holder(root, "", "writer", &[("owned/*", "create")]).await;
+    let text = r#"path "owned/*" { capabilities = ["create"], required_parameters = ["owner"] }"#;
+    root.post("sys/policies/acl/writer", json!({ "policy": text })).await;
+    assert_eq!(writer.is_refused("POST", "owned/db?owner=ana", json!({ "a": "b" })).await, 403);
+    writer.post("owned/db", json!({ "owner": "ana" })).await;
 }
 
 async fn a_periodic_token_needs_sudo(root: &Client<'_>) {
