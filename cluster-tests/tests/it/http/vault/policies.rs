@@ -15,6 +15,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     the_path_of_one_setting_changes_no_other(&root).await;
     a_final_slash_makes_no_difference(&root).await;
     a_required_parameter_must_be_in_the_body(&root).await;
+    a_lease_is_revoked_only_at_its_own_path(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -120,6 +121,17 @@ async fn a_required_parameter_must_be_in_the_body(root: &Client<'_>) {
     root.post("sys/policies/acl/writer", json!({ "policy": text })).await;
     assert_eq!(writer.is_refused("POST", "owned/db?owner=ana", json!({ "a": "b" })).await, 403);
     writer.post("owned/db", json!({ "owner": "ana" })).await;
+}
+
+async fn a_lease_is_revoked_only_at_its_own_path(root: &Client<'_>) {
+    let revoker = holder(root, "", "revoker", &[("sys/leases/revoke/auth/*", "update")]).await;
+    let made = root.post("auth/token/create", json!({ "policies": ["exact"] })).await;
+    let (accessor, token) = (made["auth"]["accessor"].as_str().unwrap(), made["auth"]["client_token"].as_str().unwrap());
+    let client = Client::new(root.cluster, token);
+    for (path, code) in [("auth/approle/login", 200), ("auth/token/create", 403)] {
+        revoker.post(&format!("sys/leases/revoke/{path}/{accessor}"), Value::Null).await;
+        assert_eq!(client.ask("GET", "auth/token/lookup-self", Value::Null, &[]).await.code, code, "{path}");
+    }
 }
 
 async fn a_periodic_token_needs_sudo(root: &Client<'_>) {

@@ -47,7 +47,9 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
         }
         ("revoke", Verb::Write) => {
             let lease = lease(named)?;
-            match accessor(&lease) {
+            // A Vault policy may allow only the leases of one auth method.
+            let is_misnamed = call.acl().is_some() && !rest.is_empty() && !is_of_token(vault, call, &lease).await?;
+            match accessor(&lease).filter(|_| !is_misnamed) {
                 Some(accessor) => revoke(call, accessor.to_owned()).await,
                 None => vault.recognize(call).await.map(|_| Answer::Nothing),
             }
@@ -66,6 +68,16 @@ fn lease(named: String) -> Result<String, Refusal> {
 /// The accessor of the token that has this lease.
 fn accessor(lease: &str) -> Option<&str> {
     lease.starts_with("auth/").then(|| lease.rsplit('/').next())?
+}
+
+/// Whether a token has exactly this lease, and not only its accessor.
+async fn is_of_token(vault: &Vault, call: &Call, lease: &str) -> Result<bool, Refusal> {
+    let Some(accessor) = accessor(lease) else { return Ok(false) };
+    match find(call, accessor).await {
+        Ok(token) => Ok(format!("{}/{accessor}", path_of(&vault.logins(), &token)) == lease),
+        Err(status) if matches!(status.code(), tonic::Code::NotFound | tonic::Code::InvalidArgument) => Ok(false),
+        Err(status) => Err(status.into()),
+    }
 }
 
 /// Every lease, with the accessor of its token. A token without an end, such as the first, has none.
