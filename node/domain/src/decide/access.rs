@@ -66,7 +66,7 @@ impl Desk<'_> {
             terms,
         };
         let events = admit(self.state, self.context, token)?;
-        Ok((self.with_note(events, note, is_orphan)?, Answer::Done))
+        Ok((self.with_note(events, self.without_default(note), is_orphan)?, Answer::Done))
     }
 
     /// Refuses a token that the caller may not make.

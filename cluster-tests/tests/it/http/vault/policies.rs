@@ -16,6 +16,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     a_final_slash_makes_no_difference(&root).await;
     a_required_parameter_must_be_in_the_body(&root).await;
     a_lease_is_revoked_only_at_its_own_path(&root).await;
+    a_token_without_default_does_not_pass_it_on(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -131,6 +132,17 @@ async fn a_lease_is_revoked_only_at_its_own_path(root: &Client<'_>) {
     for (path, code) in [("auth/approle/login", 200), ("auth/token/create", 403)] {
         revoker.post(&format!("sys/leases/revoke/{path}/{accessor}"), Value::Null).await;
         assert_eq!(client.ask("GET", "auth/token/lookup-self", Value::Null, &[]).await.code, code, "{path}");
+    }
+}
+
+async fn a_token_without_default_does_not_pass_it_on(root: &Client<'_>) {
+    for (words, code) in [("update", 403), ("update sudo", 200)] {
+        holder(root, "", "parent", &[("auth/token/create", words)]).await;
+        let made = root.post("auth/token/create", json!({ "policies": ["parent"], "no_default_policy": true })).await;
+        let parent = Client::new(root.cluster, made["auth"]["client_token"].as_str().unwrap());
+        let made = parent.post("auth/token/create", json!({})).await;
+        let child = Client::new(root.cluster, made["auth"]["client_token"].as_str().unwrap());
+        assert_eq!(child.ask("GET", "auth/token/lookup-self", Value::Null, &[]).await.code, code, "{words}");
     }
 }
 

@@ -8,6 +8,7 @@ use crate::ids::{Accessor, EnvironmentName, PrincipalName};
 use crate::limits;
 use crate::operation::ENTITIES_LEVEL;
 use crate::policy::Capability;
+use crate::policy::acl::Scope;
 use crate::policy::vault_settings::{HOME, ORPHANS, ORPHANS_APART};
 use crate::quoting::holds_token;
 use crate::rejection::Rejection;
@@ -62,6 +63,21 @@ impl Desk<'_> {
         let makers = if is_orphan && !self.holds_root() { self.makers_to_note(self.token)? } else { Vec::new() };
         let note = note.or_else(|| (!makers.is_empty()).then(|| TokenNote::new(self.token.accessor)));
         Ok(noted(self.state, events, note.map(|note| TokenNote { makers, ..note })))
+    }
+
+    /// The note of a new token. A caller with Vault policies but without `default` passes it on only by `sudo` or by a token role.
+    pub(in crate::decide) fn without_default(&self, note: Option<TokenNote>) -> Option<TokenNote> {
+        let is_bare = self.state.identity.token_note(&self.token.accessor).is_some_and(|own| own.is_bare);
+        if !is_bare || !self.state.has_acl(self.token) || self.holds_root() {
+            return note;
+        }
+        let may_grant = self.delegation().is_some_and(|delegation| {
+            delegation.has_sudo || matches!(delegation.request.scope, Scope::NewToken { has_role_policies: true, .. })
+        });
+        if may_grant {
+            return note;
+        }
+        Some(TokenNote { is_bare: true, ..note.unwrap_or_else(|| TokenNote::new(self.token.accessor)) })
     }
 
     /// Everybody who leads to the tokens that `token` makes, for a note on one of these.
