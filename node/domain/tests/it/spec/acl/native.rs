@@ -59,6 +59,14 @@ fn deleting_a_secret_does_not_allow_undeleting_it() {
 }
 
 #[test]
+fn a_deny_on_revoking_the_own_token_applies_in_every_api() {
+    for (words, is_allowed) in [("update", true), ("deny", false)] {
+        let world = given([written("app", &[("auth/token/revoke-self", words)]), holds_token("ana", &["app"], 0)]);
+        assert_eq!(may(&world, "ana", revoke("ana")), is_allowed, "{words}");
+    }
+}
+
+#[test]
 fn a_deny_of_either_kind_overrides_a_policy_of_the_other() {
     let world = given([
         written("vault", &[("secret/data/app/*", "read"), ("secret/data/native/hidden", "deny")]),
