@@ -17,6 +17,7 @@ async fn vault_policies_decide_on_the_path_of_a_request() {
     a_required_parameter_must_be_in_the_body(&root).await;
     a_lease_is_revoked_only_at_its_own_path(&root).await;
     a_token_without_default_does_not_pass_it_on(&root).await;
+    a_token_role_allows_what_it_does_not_disallow(&root).await;
     a_periodic_token_needs_sudo(&root).await;
     a_namespace_has_its_own_administrator(&root).await;
     a_policy_can_be_read_and_written_back(&desk, &root).await;
@@ -143,6 +144,15 @@ async fn a_token_without_default_does_not_pass_it_on(root: &Client<'_>) {
         let made = parent.post("auth/token/create", json!({})).await;
         let child = Client::new(root.cluster, made["auth"]["client_token"].as_str().unwrap());
         assert_eq!(child.ask("GET", "auth/token/lookup-self", Value::Null, &[]).await.code, code, "{words}");
+    }
+}
+
+async fn a_token_role_allows_what_it_does_not_disallow(root: &Client<'_>) {
+    root.post("auth/token/roles/nomad", json!({ "disallowed_policies": "admin" })).await;
+    let scheduler = holder(root, "", "nomad", &[("auth/token/create/nomad", "update")]).await;
+    for (policy, code) in [("creator", 200), ("admin", 400), ("native", 403)] {
+        let answer = scheduler.ask("POST", "auth/token/create/nomad", json!({ "policies": [policy] }), &[]).await;
+        assert_eq!(answer.code, code, "{policy}");
     }
 }
 

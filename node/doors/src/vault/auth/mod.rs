@@ -223,7 +223,7 @@ pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
 
 /// Whether the token role says which policies its tokens may have.
 pub(super) fn role_names_policies(vault: &Vault, call: &Call, role: &str) -> bool {
-    token_roles::Role::of(vault, call, role).is_some_and(|role| role.has("allowed_policies") || role.has("allowed_policies_glob"))
+    token_roles::Role::of(vault, call, role).is_some_and(|role| role.limits_policies(call))
 }
 
 /// Who logs in under a name of a mount, as the journal calls him, where that can be known before he does.

@@ -111,7 +111,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
     let mut policies = policies(vault, call, &role, &own, note.as_ref())?;
     let is_held =
         |name: &String| name == DEFAULT || own.policies.contains(name) || Holder::of(vault, &own).policies.contains(name);
-    let has_role_policies = role.has("allowed_policies") || role.has("allowed_policies_glob");
+    let has_role_policies = role.limits_policies(call);
     if acl_sudo == Some(false) && !has_role_policies && own.roles.is_empty() && !policies.iter().all(is_held) {
         let why = "child policies must be subset of parent";
         return Err(Refusal::bad(why).for_lack_of(crate::vault::answer::Denial::of_request("grant", why)));

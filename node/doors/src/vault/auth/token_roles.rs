@@ -53,6 +53,15 @@ impl Role {
         self.0.contains_key(flag)
     }
 
+    /// Whether the role, and not the caller's own policies, limits the policies of its tokens. A role of the cluster cannot disallow those of
+    /// a namespace, because they have other names.
+    pub(super) fn limits_policies(&self, call: &Call) -> bool {
+        let is_own = self.0.get(NAMESPACE) == call.namespace.as_ref();
+        self.has("allowed_policies")
+            || self.has("allowed_policies_glob")
+            || (is_own && (self.has("disallowed_policies") || self.has("disallowed_policies_glob")))
+    }
+
     /// A number; none where it is 0.
     pub(super) fn number(&self, name: &str) -> Option<u64> {
         Some(number(&self.0, name)).filter(|number| *number > 0)
