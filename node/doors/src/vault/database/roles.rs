@@ -149,11 +149,16 @@ pub(super) async fn delete(vault: &Vault, call: &Call, environment: &str, name: 
 fn statements(call: &Call) -> Result<String, Refusal> {
     match call.field("creation_statements") {
         Some(Value::Array(texts)) => {
-            let texts: Vec<&str> = texts.iter().filter_map(Value::as_str).collect();
+            let texts: Vec<String> = texts.iter().filter_map(Value::as_str).map(without_comments).collect();
             Ok(texts.join(";"))
         }
-        _ => Ok(call.text("creation_statements")?.unwrap_or_default()),
+        _ => Ok(without_comments(&call.text("creation_statements")?.unwrap_or_default())),
     }
+}
+
+/// SQL in which each line that is only a comment is blank.
+fn without_comments(sql: &str) -> String {
+    sql.split('\n').map(|line| if line.trim_start().starts_with("--") { " " } else { line }).collect::<Vec<_>>().join("\n")
 }
 
 /// Words that may stand in the statement that makes the user: Holdfast does the same by itself.
@@ -235,6 +240,12 @@ mod tests {
         );
         assert_eq!(granted("GRANT a -- only\n TO \"{{name}}\""), None);
         assert_eq!(shown(all), all);
+    }
+
+    #[test]
+    fn lines_of_comments_are_skipped() {
+        let sql = "-- read only; no writes\n  -- GRANT writers TO \"{{name}}\";\nGRANT readers TO \"{{name}}\";";
+        assert_eq!(rights_of(&without_comments(sql)), Some("readers".into()));
     }
 
     #[test]
