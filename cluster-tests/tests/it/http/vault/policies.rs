@@ -103,9 +103,9 @@ async fn the_path_of_one_setting_changes_no_other(root: &Client<'_>) {
 }
 
 async fn a_final_slash_makes_no_difference(root: &Client<'_>) {
-    root.post("sys/mounts/notes", json!({ "type": "kv-v2" })).await;
+    root.post("sys/mounts/drafts", json!({ "type": "kv-v2" })).await;
     for path in
-        ["auth/approle/role/job", "auth/userpass/users/ben", "sys/policies/acl/app", "identity/group/name/ops", "notes/config"]
+        ["auth/approle/role/job", "auth/userpass/users/ben", "sys/policies/acl/app", "identity/group/name/ops", "drafts/config"]
     {
         let below = holder(root, "", "below", &[(format!("{path}/*").as_str(), ALL)]).await;
         for method in ["GET", "POST", "DELETE"] {
