@@ -34,7 +34,8 @@ fi
 sources=$(fingerprint)
 if [ "$(cat "$out/sources" 2> /dev/null)" != "$sources" ]; then
     rm -rf "$out/sources" "$work/training"
-    build -Ctarget-feature=+crt-static -p ops-cli -p ops-bench
+    # The CPU jitter entropy source of AWS-LC takes 35 ms of each process. ops/docs/audit/security.md says why the CLI is safe without it.
+    AWS_LC_SYS_NO_JITTER_ENTROPY=1 build -Ctarget-feature=+crt-static -p ops-cli -p ops-bench
     take "$out" holdfast ops-bench
     flag=''
     if [ -n "$profdata" ]; then
