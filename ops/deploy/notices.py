@@ -24,9 +24,9 @@ from its repository, and from the Rust package registry under the name and versi
 After the list, each license text is printed once, below the names of the crates that it applies to.
 
 The packaged program holdfast is also linked statically with the GNU C Library of the system that built it, without
-modification. That library is licensed under the GNU Lesser General Public License, version 2.1 or later. Its source
-code and license text are available from https://www.gnu.org/software/libc/. To link holdfast with another version
-of it, build Holdfast from its source code.
+modification. That library is licensed under the GNU Lesser General Public License, version 2.1 or later. That
+license is the last text below. The source code is available from https://www.gnu.org/software/libc/. To link
+holdfast with another version of it, build Holdfast from its source code.
 """
 
 
@@ -89,6 +89,7 @@ def notices(crates: list[Crate]) -> str:
         lines.extend(f"    {detail}" for detail in (crate.authors, crate.repository) if detail)
     for text, users in by_text.items():
         lines.extend(["", "=" * 80, *(f"{crate.name} {crate.version}" for crate in sorted(users)), "-" * 80, text])
+    lines.extend(["", "=" * 80, "GNU C Library", "-" * 80, (HERE / "licenses/LGPL-2.1").read_text(encoding="utf-8").strip("\n")])
     return "\n".join(lines) + "\n"
 
 
