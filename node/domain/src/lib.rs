@@ -25,6 +25,7 @@ pub mod members;
 pub mod mount_names;
 pub mod operation;
 pub mod policy;
+pub mod quantity;
 pub mod quoting;
 pub mod record;
 pub mod recovery;

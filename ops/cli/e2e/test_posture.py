@@ -146,7 +146,7 @@ class PlantedCluster(PostureCase):
         texts = {alert["subject"]: alert["text"] for alert in self.alerts("expiry")}
         self.assertIn("overdue/issued", texts["overdue in production: owner payments"])
         self.assertIn("--automatic on", texts["overdue in production: no owner"])
-        words = "1 secrets are expiring, 2 are overdue"
+        words = "1 secret is expiring, 2 are overdue"
         until("health has counted", lambda: words in self.attempt("holdfast cluster health -o json").stdout)
 
     def check_cycles(self, by_cycle):

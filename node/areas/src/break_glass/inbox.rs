@@ -6,6 +6,7 @@ use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, 
 use node_domain::guard::GuardCommand;
 use node_domain::operation::Operation;
 use node_domain::policy::Asking;
+use node_domain::quantity;
 use node_domain::rotation::RotationCommand;
 use node_domain::{Command, State};
 use node_services::request::{Call, Reply, ServiceContext, served};
@@ -46,7 +47,7 @@ fn of_incident(state: &State, asking: &Asking<'_>, incident: &Incident) -> Optio
     };
     let summary = match request.kind {
         RequestKind::Access => {
-            format!("emergency access with profile {} for {} seconds", request.profile.name, request.ttl_ms / 1000)
+            format!("emergency access with profile {} for {}", request.profile.name, quantity::duration(request.ttl_ms))
         }
         RequestKind::Drill => format!("drill of profile {}", request.profile.name),
         RequestKind::Root => "a root token from `operator root`".to_owned(),
@@ -111,5 +112,5 @@ fn emergency_rotations(state: &State, asking: &Asking<'_>, would_succeed: &dyn F
 }
 
 fn secrets(count: usize) -> String {
-    if count == 1 { "1 secret".to_owned() } else { format!("{count} secrets") }
+    quantity::count(count, "secret", "secrets")
 }

@@ -9,6 +9,7 @@ use node_core::status::Refused;
 use node_domain::areas::break_glass::{BreakGlassCommand, Incident, RequestKind, Signature, Status};
 use node_domain::ids::Accessor;
 use node_domain::operation::Operation;
+use node_domain::quantity;
 use node_domain::{Answer, Rejection, State};
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
@@ -95,8 +96,8 @@ impl BreakGlassService {
         }
         let lasts_ms = request.ends_at_ms.saturating_sub(request.activated_at_ms);
         let shortened = (lasts_ms < request.ttl_ms).then(|| {
-            let (lasts, asked) = (lasts_ms / 1000, request.ttl_ms / 1000);
-            format!("the grant lasts {lasts} seconds instead of {asked}, because your login or the TTL limit of tokens ends it earlier")
+            let (lasts, asked) = (quantity::duration(lasts_ms), quantity::duration(request.ttl_ms));
+            format!("the grant lasts {lasts} instead of {asked}, because your login or the TTL limit of tokens ends it earlier")
         });
         Ok(v1::ActivateBreakGlassResponse {
             token: text.to_string(),

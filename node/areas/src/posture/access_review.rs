@@ -7,6 +7,7 @@ use node_domain::areas::posture::limits::{DAY_MS, PERIOD_MS_MAX};
 use node_domain::ids::{PolicyName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Policy;
+use node_domain::quantity;
 use node_domain::review::{AccessReview, Holder, Requests};
 use node_domain::{Rejection, State};
 use node_services::api::convert;
@@ -120,8 +121,12 @@ fn warnings(
         (policy.updated > since)
             .then(|| "the policy was written during the period, so its holders may not have needed all of it yet".to_owned()),
         (counted_from > since).then(|| "this node's audit log does not reach back to the start of the period".to_owned()),
-        (unattributed > 0)
-            .then(|| format!("{unattributed} requests came from tokens that no longer exist, which may have had this policy")),
+        (unattributed > 0).then(|| {
+            format!(
+                "{} came from tokens that no longer exist, which may have had this policy",
+                quantity::count(unattributed, "request", "requests")
+            )
+        }),
     ];
     warnings.into_iter().flatten().collect()
 }

@@ -4,6 +4,7 @@ use super::timing::{Timing, Timings};
 use super::viewer::Viewer;
 use node_domain::areas::posture::{ExpiryStep, Stage};
 use node_domain::ids::EnvironmentName;
+use node_domain::quantity;
 use node_services::health::Indicator;
 use node_services::health::indicators::{pass, warn};
 
@@ -54,7 +55,12 @@ pub(super) fn indicator(counts: Option<Counts>) -> Indicator {
     let Some(Counts { expiring, overdue, pending_rotations, .. }) = counts else {
         return pass(INDICATOR, "the secrets have not been counted yet".to_owned());
     };
-    let words = format!("{expiring} secrets are expiring, {overdue} are overdue, and {pending_rotations} rotations are pending");
+    let words = format!(
+        "{} expiring, {} overdue, and {} pending",
+        quantity::count(expiring, "secret is", "secrets are"),
+        quantity::count(overdue, "is", "are"),
+        quantity::count(pending_rotations, "rotation is", "rotations are")
+    );
     let indicator = match overdue {
         0 => pass(INDICATOR, words),
         _ => warn(INDICATOR, format!("{words}: holdfast posture --kind overdue lists them")),

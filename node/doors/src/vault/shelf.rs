@@ -199,7 +199,7 @@ impl Vault {
         if self.has_environment(HOME) {
             return Ok(());
         }
-        let description = "what clients of Vault keep beside the secrets of other environments".to_owned();
+        let description = "internal: the mounts, roles and settings of the Vault API".to_owned();
         let asked = v1::CreateEnvironmentRequest { name: HOME.to_owned(), description };
         let made = client!(call.asker(), environments_client::EnvironmentsClient).create(asked).await;
         done_or(made, Code::AlreadyExists)

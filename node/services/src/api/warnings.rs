@@ -1,5 +1,6 @@
 //! Warnings for results that differ from the request.
 
+use node_domain::quantity::duration;
 use proto::v1;
 
 /// A lifetime is measured a moment after it was granted, and not always by the same clock.
@@ -46,12 +47,4 @@ pub(super) fn with_certificate(
     let lifetime = (now_ms, issued.certificate.as_ref().map_or(0, |certificate| certificate.ends_at_ms));
     issued.warnings.extend(shorter_lifetime(asked_ms, lifetime, "the maximum TTL of its role or mount"));
     issued
-}
-
-/// `1d 2h 30s`, rounded to seconds.
-fn duration(ms: u64) -> String {
-    let seconds = ms.saturating_add(500) / 1000;
-    let parts = [(seconds / 86_400, 'd'), (seconds / 3600 % 24, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];
-    let parts: Vec<String> = parts.iter().filter(|(count, _)| *count > 0).map(|(count, unit)| format!("{count}{unit}")).collect();
-    if parts.is_empty() { "0s".to_owned() } else { parts.join(" ") }
 }

@@ -4,6 +4,7 @@ use super::Indicator;
 use super::indicators::{pass, warn};
 use node_domain::State;
 use node_domain::ids::Stamp;
+use node_domain::quantity;
 use node_domain::token::{Login, Token};
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -54,7 +55,11 @@ impl RootTokens {
         if count == 0 {
             return pass("root-token", "no root token is overdue to be revoked".to_owned());
         }
-        let ends = if made == 0 { String::new() } else { format!("; {made} child tokens will be revoked with it") };
+        let ends = if made == 0 {
+            String::new()
+        } else {
+            format!("; {} will be revoked with it", quantity::count(made, "child token", "child tokens"))
+        };
         let why = format!(
             "a root token that never expires is still active; revoke it once users are set up (holdfast token revoke \
              --self){ends}; holdfast operator root generates a new one when needed"

@@ -4,7 +4,7 @@ use super::Indicator;
 use super::indicators::{fail, pass, warn};
 use crate::rotation::Pulse;
 use node_domain::ids::Stamp;
-use node_domain::{State, limits};
+use node_domain::{State, limits, quantity};
 use std::time::Duration;
 
 /// The leader looks several times a second. After so long it has stopped, or hangs.
@@ -48,20 +48,19 @@ impl Rotations {
             return fail("rotation", words).with(late as f64, "secrets late");
         }
         let words = if late > 0 {
-            format!("{late} secrets are a day or more overdue for rotation: holdfast rotate status shows why")
+            let late = quantity::count(late, "secret is", "secrets are");
+            format!("{late} a day or more overdue for rotation: holdfast rotate status shows why")
         } else if lingering > 0 {
-            format!(
-                "{lingering} old values could not be revoked and may still log in: holdfast rotate status --state ending shows \
-                 why"
-            )
+            let lingering = quantity::count(lingering, "old value", "old values");
+            format!("{lingering} could not be revoked and may still log in: holdfast rotate status --state ending shows why")
         } else if failing > 0 {
-            format!("{failing} secrets could not be rotated and will be retried")
+            format!("{} could not be rotated and will be retried", quantity::count(failing, "secret", "secrets"))
         } else if paused > 0 {
-            format!(
-                "{paused} connections are paused since the cluster was restored from a snapshot: run holdfast connection check"
-            )
+            let paused = quantity::count(paused, "connection is", "connections are");
+            format!("{paused} paused since the cluster was restored from a snapshot: run holdfast connection check")
         } else {
-            return pass("rotation", format!("secrets are rotated on schedule; {waiting} are queued")).with(0.0, "secrets late");
+            let waiting = quantity::count(waiting, "is", "are");
+            return pass("rotation", format!("secrets are rotated on schedule; {waiting} queued")).with(0.0, "secrets late");
         };
         warn("rotation", words).with(late as f64, "secrets late")
     }
@@ -80,6 +79,7 @@ mod tests {
         assert_eq!(grade(Rotations { paused: 1, ..Rotations::default() }), Grade::Warn);
         assert_eq!(grade(Rotations { lingering: 1, ..Rotations::default() }), Grade::Warn);
         assert!(Rotations { late: 3, failing: 4, ..Rotations::default() }.indicator().says.starts_with("3 secrets"));
+        assert!(Rotations { late: 1, ..Rotations::default() }.indicator().says.starts_with("1 secret is a day"));
         assert_eq!(grade(Rotations { silence: Some(STOPPED * 2), ..Rotations::default() }), Grade::Fail);
     }
 }

@@ -120,8 +120,9 @@ impl Day {
             named.push("…");
         }
         let which = if named.is_empty() { String::new() } else { format!(": {}", named.join(", ")) };
+        let (noun, verb) = if *changed == 1 { ("secret", "was") } else { ("secrets", "were") };
         Some(format!(
-            "{changed} secrets of {environment} were rotated in the last day, and {} will be in the next{which} (holdfast \
+            "{changed} {noun} of {environment} {verb} rotated in the last day, and {} will be in the next{which} (holdfast \
              rotate status -e {environment} --next 1d)",
             due.len()
         ))

@@ -52,6 +52,7 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, token: &Token, surv
     let found = |kind, severity, what: String| {
         let children = match state.children_count(&accessor) {
             0 => String::new(),
+            1 => "; its child token is revoked with it".to_owned(),
             count => format!("; its {count} child tokens are revoked with it"),
         };
         let (detail, fix) = (format!("token {accessor} {what}{children}"), format!("holdfast token revoke {accessor}"));

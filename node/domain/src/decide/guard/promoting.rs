@@ -9,6 +9,7 @@ use crate::ids::EnvironmentName;
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
+use crate::quantity;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
 use crate::secret::AboutChange;
@@ -142,9 +143,9 @@ impl Desk<'_> {
         let applied = GuardEvent::PromotionApplied { promotion: id, to: plan.to.clone(), versions: versions.clone() };
         events.push(Event::Guard(applied));
         let text = format!(
-            "{} applied promotion {id}: {} secrets from {} to {}",
+            "{} applied promotion {id}: {} from {} to {}",
             self.token.principal,
-            versions.iter().filter(|version| **version > 0).count(),
+            quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets"),
             plan.from,
             plan.to
         );

@@ -10,6 +10,7 @@ use crate::ids::{EnvironmentName, PrincipalName, RequestId, SecretPath};
 use crate::limits;
 use crate::operation::EMERGENCIES_LEVEL;
 use crate::policy::{Asking, Capability};
+use crate::quantity;
 use crate::rejection::Rejection;
 use crate::rotation::{Emergency, RotationEvent};
 use crate::state::State;
@@ -69,9 +70,9 @@ impl Desk<'_> {
         };
         let Emergency { id, asked_by, .. } = &emergency;
         let text = format!(
-            "{asked_by} requested an emergency rotation of {} secrets in {environment}; a second person can approve it with \
+            "{asked_by} requested an emergency rotation of {} in {environment}; a second person can approve it with \
              `holdfast rotate approve {id} -e {environment}`: {reason}",
-            emergency.paths.len()
+            quantity::count(emergency.paths.len(), "secret", "secrets")
         );
         let subject = format!("emergency {id} in {environment}");
         let alert = notice::alert(self.state, AlertKind::Rotation, Severity::Critical, &subject, text);
@@ -149,9 +150,8 @@ impl Desk<'_> {
 
     /// The alert that secrets change at once.
     pub(super) fn tell_of_emergency(&self, environment: &EnvironmentName, versions: &[u64], reason: &str) -> Option<Event> {
-        let count = versions.iter().filter(|version| **version > 0).count();
-        let text =
-            format!("{} started an emergency rotation of {count} secrets in {environment}: {reason}", self.token.principal);
+        let secrets = quantity::count(versions.iter().filter(|version| **version > 0).count(), "secret", "secrets");
+        let text = format!("{} started an emergency rotation of {secrets} in {environment}: {reason}", self.token.principal);
         notice::alert(self.state, AlertKind::Rotation, Severity::Critical, &format!("emergency in {environment}"), text)
     }
 
