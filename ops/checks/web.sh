@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the web UI: types, lint, that ops/web/dist is what the sources build, and browser tests against a real cluster.
+# Checks the web UI: types, lint, that ops/web/dist is what the sources build and passes the secret scan, and browser tests against a real cluster.
 # Usage: ops/checks/web.sh                 the checks and the quick browser tests
 #        ops/checks/web.sh --all           the checks and all browser tests (also needs slapd and redis-server)
 #        ops/checks/web.sh --only PATTERN  only the browser tests whose name matches
@@ -41,5 +41,7 @@ if [ "${1:-}" != --only ]; then
         echo "ops/web/dist is out of date. Run 'npm run build' in ops/web, and commit the result." >&2
         exit 1
     fi
+    # Minified code can look like an assigned password, as `{Password:e=>…}` does. Rewrite the source: a baseline entry lasts one build.
+    "$HOLDFAST_BIN/holdfast" scan --quiet dist
 fi
 node --test-reporter=spec --test-name-pattern="$pattern" tests/run.js | grep --line-buffered -v 'test name does not match pattern'

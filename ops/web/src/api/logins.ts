@@ -1,5 +1,5 @@
 // The ways to obtain a token. LDAP and OIDC are configured and served through the Vault API.
-import { api, call, request } from "./client";
+import { api, ApiError, call, request } from "./client";
 import { logIn } from "./session";
 
 const PENDING_SSO = "holdfast.sso";
@@ -7,6 +7,14 @@ const PENDING_SSO = "holdfast.sso";
 async function vault<T>(method: string, path: string, body?: unknown): Promise<T> {
   return (await request(method, path, { body, isLogin: true })).json() as Promise<T>;
 }
+
+/** The Vault API refuses a login in Vault's words, such as "the token is missing", which mean nothing on a login page. */
+const explainRefusal =
+  (advice: string) =>
+  (error: unknown): never => {
+    if (!(error instanceof ApiError) || ![400, 403, 404].includes(error.status)) throw error;
+    throw new Error(`${advice}${error.status === 400 ? ` The server said: ${error.message}` : ""}`, { cause: error });
+  };
 
 /** A mount may be nested, such as `corp/ldap`. */
 const mountPath = (mount: string) =>
@@ -22,7 +30,13 @@ export async function withPassword(user: string, password: string, code: string)
 }
 
 export async function withLdap(mount: string, user: string, password: string): Promise<void> {
-  const { auth } = await vault<{ auth: { client_token: string } }>("POST", mountPath(mount) + api`/login/${user}`, { password });
+  const { auth } = await vault<{ auth: { client_token: string } }>("POST", mountPath(mount) + api`/login/${user}`, {
+    password,
+  }).catch(
+    explainRefusal(
+      `The LDAP login failed. Check the user name and password, and that LDAP is set up at the mount path ${mount}.`,
+    ),
+  );
   await logIn(auth.client_token, { isOwned: true });
 }
 
@@ -39,7 +53,9 @@ export async function withLink(link: string): Promise<void> {
 export async function startSso(mount: string, role: string): Promise<void> {
   const [nonce, redirect] = [crypto.randomUUID(), location.origin + location.pathname];
   const body = { role, redirect_uri: redirect, client_nonce: nonce };
-  const { data } = await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body);
+  const { data } = await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body).catch(
+    explainRefusal(`Single sign-on could not start. Check the role, and that OIDC is set up at the mount path ${mount}.`),
+  );
   if (!/^https?:\/\//.test(data.auth_url))
     throw new Error(`Single sign-on is not set up: add ${redirect} to the role's allowed_redirect_uris.`);
   sessionStorage.setItem(PENDING_SSO, JSON.stringify({ mount, nonce, page: location.hash }));

@@ -3,11 +3,16 @@
 import { api, get } from "./client";
 import type { Environment, Policy, Role, Rule, Token } from "./types";
 
+/** The internal environment in which the cluster stores the mounts, roles and settings of the Vault API. It is no stage. */
+export const VAULT_ENVIRONMENT = "vault";
+
 export interface Viewer {
   token: Token;
   environments: Environment[];
   /** Whether some rule allows the capability: in an environment, or else in the system scope. */
   may(capability: string, environment?: string): boolean;
+  /** Whether a listing of the environment is sure to be complete. The cluster leaves out the paths that the caller may not list. */
+  listsAll(environment: string): boolean;
 }
 
 async function rulesOf(token: Token): Promise<Rule[] | "all"> {
@@ -19,11 +24,12 @@ async function rulesOf(token: Token): Promise<Rule[] | "all"> {
   ]);
   if (names.has("root")) return "all";
   const policies = await Promise.all([...names].map((name) => get<Policy>(api`/policies/${name}`).catch(() => null)));
-  return policies.flatMap((policy) => policy?.rules ?? []).filter((rule) => !rule.deny);
+  return policies.flatMap((policy) => policy?.rules ?? []);
 }
 
 /** The usual stages come first, in the order in which values are promoted. */
 function stage(environment: Environment): number {
+  if (environment.name === VAULT_ENVIRONMENT) return 4;
   const index = ["development", "staging", "production"].indexOf(environment.name);
   return index < 0 ? 3 : index;
 }
@@ -31,8 +37,15 @@ function stage(environment: Environment): number {
 export async function loadViewer(): Promise<Viewer> {
   const [token, list] = await Promise.all([get<Token>("/tokens/self"), get<{ environments: Environment[] }>("/environments")]);
   const rules = await rulesOf(token);
+  const about = (capability: string, environment: string) =>
+    rules === "all"
+      ? []
+      : rules.filter((rule) => rule.capabilities.includes(capability) && ["*", environment].includes(rule.environment));
   const may = (capability: string, environment = "*") =>
-    rules === "all" ||
-    rules.some((rule) => rule.capabilities.includes(capability) && ["*", environment].includes(rule.environment));
-  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may };
+    rules === "all" || about(capability, environment).some(({ deny }) => !deny);
+  function listsAll(environment: string) {
+    const listing = about("list", environment);
+    return rules === "all" || (listing.some(({ path }) => path === "*") && !listing.some(({ deny }) => deny));
+  }
+  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, listsAll };
 }

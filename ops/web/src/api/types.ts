@@ -66,6 +66,7 @@ export interface Machine {
 }
 export interface Role {
   name: string;
+  updated_at?: string;
   description: string;
   policies: string[];
 }

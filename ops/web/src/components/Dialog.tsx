@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { asError, useAction, useRevealed } from "../lib/hooks";
 import { createStore } from "../lib/store";
 import { formValues, type FormValues } from "./Form";
@@ -22,7 +22,24 @@ export function DialogHost() {
   return dialog && <div key={dialog.key}>{dialog.content}</div>;
 }
 
-export function Dialog({ title, environment, children }: { title: string; environment?: string; children: ComponentChildren }) {
+const scrollIntoView = (element: HTMLElement | null) => element?.scrollIntoView({ block: "nearest" });
+
+interface DialogProps {
+  title: string;
+  environment?: string;
+  /** What closing the dialog would lose. Escape then warns once, instead of closing. */
+  loses?: string;
+  children: ComponentChildren;
+}
+
+export function Dialog({ title, environment, loses, children }: DialogProps) {
+  const [isWarned, setWarned] = useState(false);
+  function onCancel(event: Event) {
+    // A file input sends this event too, when its picker is dismissed.
+    if (event.target !== event.currentTarget || !loses || isWarned) return;
+    event.preventDefault();
+    setWarned(true);
+  }
   const [id, element, key] = [useId(), useRef<HTMLDialogElement>(null), useRef(opened).current];
   useLayoutEffect(() => {
     const [dialog, opener] = [element.current, document.activeElement];
@@ -33,11 +50,22 @@ export function Dialog({ title, environment, children }: { title: string; enviro
     };
   }, []);
   return (
-    <dialog ref={element} aria-labelledby={id} onClose={() => current.get()?.key === key && closeDialog()}>
+    <dialog
+      ref={element}
+      aria-labelledby={id}
+      onCancel={onCancel}
+      onInput={() => setWarned(false)}
+      onClose={() => current.get()?.key === key && closeDialog()}
+    >
       <ProductionStrip environment={environment} />
       <div class="dialog-body">
         <h2 id={id}>{title}</h2>
         {children}
+        {isWarned && (
+          <p class="notice warn" role="alert" ref={scrollIntoView}>
+            Press Escape again to close this dialog and lose {loses}.
+          </p>
+        )}
       </div>
     </dialog>
   );
@@ -56,6 +84,7 @@ interface FormDialogProps {
 export function FormDialog({ title, submit, environment, isDangerous, onSubmit, children }: FormDialogProps) {
   const action = useAction();
   const key = useRef(opened).current;
+  const [isEdited, setEdited] = useState(false);
   async function send(form: HTMLFormElement) {
     const confirmation = await onSubmit(formValues(form));
     if (confirmation === undefined) return;
@@ -63,9 +92,10 @@ export function FormDialog({ title, submit, environment, isDangerous, onSubmit, 
     toast(confirmation);
   }
   return (
-    <Dialog title={title} environment={environment}>
+    <Dialog title={title} environment={environment} loses={isEdited ? "what you entered" : undefined}>
       <form
         class="stack"
+        onInput={() => setEdited(true)}
         onSubmit={(event) => {
           event.preventDefault();
           const form = event.currentTarget;
@@ -169,7 +199,7 @@ export function CredentialDialog({
 }) {
   const [shown, setShown] = useRevealed<string>();
   return (
-    <Dialog title={title}>
+    <Dialog title={title} loses="the credential">
       <p>Copy it now. It cannot be shown again after you close this dialog.</p>
       {warnings.map((warning) => (
         <p class="notice warn" key={warning}>

@@ -1,26 +1,38 @@
+import { VAULT_ENVIRONMENT } from "../api/permissions";
 import { useViewer } from "../api/session";
 import { isProduction } from "../lib/format";
 import { href } from "../lib/router";
 
-/** The environment that the route names, or else the first one that the user may list. */
+/** The environment that the route names, or else the first one that the user may list, or read. */
 export function useEnvironment(named: string | undefined): string {
   const { environments, may } = useViewer();
-  return named ?? (environments.find(({ name }) => may("list", name)) ?? environments[0])?.name ?? "development";
+  const firstWith = (capability: string) => environments.find(({ name }) => may(capability, name));
+  return named ?? (firstWith("list") ?? firstWith("read") ?? environments[0])?.name ?? "development";
 }
 
 export function EnvironmentSwitch({ page, current }: { page: string; current: string }) {
+  const { environments, may } = useViewer();
+  const stages = environments.filter(({ name }) => name !== VAULT_ENVIRONMENT);
+  const offersVault = stages.length < environments.length && current !== VAULT_ENVIRONMENT && may("list", VAULT_ENVIRONMENT);
   return (
-    <nav class="choice" aria-label="Environment">
-      {useViewer().environments.map(({ name }) => (
-        <a
-          key={name}
-          href={href(`${page}/${name}`)}
-          class={isProduction(name) ? "is-production" : ""}
-          aria-current={name === current ? "page" : undefined}
-        >
-          {name}
+    <div class="spread">
+      <nav class="choice" aria-label="Environment">
+        {stages.map(({ name }) => (
+          <a
+            key={name}
+            href={href(`${page}/${name}`)}
+            class={isProduction(name) ? "is-production" : ""}
+            aria-current={name === current ? "page" : undefined}
+          >
+            {name}
+          </a>
+        ))}
+      </nav>
+      {offersVault && (
+        <a class="muted" href={href(`${page}/${VAULT_ENVIRONMENT}`)}>
+          Vault API data
         </a>
-      ))}
-    </nav>
+      )}
+    </div>
   );
 }

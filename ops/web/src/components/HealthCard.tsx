@@ -1,5 +1,6 @@
 import { get } from "../api/client";
 import type { Health } from "../api/types";
+import { count } from "../lib/format";
 import { useQuery } from "../lib/hooks";
 import { Card } from "./Layout";
 import { Loaded } from "./Problem";
@@ -47,7 +48,7 @@ export function HealthCard() {
             <Indicators indicators={indicators.slice(0, shown)} />
             {indicators.length > shown && (
               <details>
-                <summary>{indicators.length - shown} more checks pass</summary>
+                <summary>{count(indicators.length - shown, "more check passes", "more checks pass")}</summary>
                 <Indicators indicators={indicators.slice(shown)} />
               </details>
             )}

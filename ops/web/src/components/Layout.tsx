@@ -1,6 +1,7 @@
 // The frame of a page and its blocks.
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
+import { VAULT_ENVIRONMENT } from "../api/permissions";
 import { isProduction, number } from "../lib/format";
 import { Icon, type IconName } from "./Icon";
 import { Command, type Tone } from "./Text";
@@ -39,6 +40,11 @@ export function Page({ title, summary, command, environment, crumbs, actions, ch
           </div>
           <div class="actions">{actions}</div>
         </header>
+        {environment === VAULT_ENVIRONMENT && (
+          <Notice tone="info" title="vault is an internal environment">
+            <p>It stores the mounts, roles and settings of the Vault API. Change them with a Vault client.</p>
+          </Notice>
+        )}
         {children}
         <footer class="page-footer">
           <span class="muted">In a terminal</span>

@@ -4,6 +4,7 @@ import { ApiError, refresh } from "../api/client";
 import { useViewer } from "../api/session";
 import type { Query } from "../lib/hooks";
 import { Empty, Notice } from "./Layout";
+import { Message } from "./Text";
 
 function explain(error: Error): [title: string, advice?: string] {
   if (!(error instanceof ApiError)) return ["That did not work"];
@@ -29,8 +30,14 @@ export function Problem({ error, children }: { error?: Error; children?: Compone
   const hint = error instanceof ApiError ? error.problem.hint : undefined;
   return (
     <Notice tone="bad" title={title}>
-      <p>{error.message}</p>
-      {(hint ?? advice) && <p>{hint ?? advice}</p>}
+      <p>
+        <Message text={error.message} />
+      </p>
+      {(hint ?? advice) && (
+        <p>
+          <Message text={hint ?? advice ?? ""} />
+        </p>
+      )}
       {children}
     </Notice>
   );

@@ -33,7 +33,8 @@ export function parseDuration(text: string): number {
 export function relative(time: string): string {
   const ms = Date.parse(time) - Date.now();
   if (Math.abs(ms) < 60_000) return ms > 5000 ? "in under a minute" : "just now";
-  const [unit, size] = UNITS.find(([, size]) => Math.abs(ms) >= size) ?? UNITS[3];
+  // An amount that rounds up to the next unit takes that unit: 1h, not 60m.
+  const [unit, size] = UNITS.find(([, size], index) => Math.abs(ms) >= size - (UNITS[index + 1]?.[1] ?? 0) / 2) ?? UNITS[3];
   const amount = `${Math.round(Math.abs(ms) / size)}${unit}`;
   return ms > 0 ? `in ${amount}` : `${amount} ago`;
 }

@@ -1,4 +1,5 @@
 // Sentences for the warnings that the API returns as a code or a count.
+import { count } from "./format";
 
 const OF_WRITE: Record<string, string> = {
   "rotation-in-progress": "The secret is being rotated: Holdfast will set the password of this value in the database.",
@@ -13,6 +14,6 @@ export function writeWarning(code: string | undefined): string {
 }
 
 /** What revoking a token means for its leases; empty if it had none. */
-export function endedLeases(count: number | undefined): string {
-  return count ? `Its leases end with it: the database users of ${count} are removed.` : "";
+export function endedLeases(leases: number | undefined): string {
+  return leases ? `This also revokes ${count(leases, "lease and its database user", "leases and their database users")}.` : "";
 }

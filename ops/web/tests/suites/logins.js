@@ -179,3 +179,16 @@ scenario("identity: a provider's group is mapped to a role's policies, which a s
   await admin.sees("staff at company");
   await admin.isAccessibleText();
 });
+
+scenario("a login method that is not set up says so", async (open) => {
+  const tab = await open(null);
+  await tab.go("");
+  await tab.click("LDAP");
+  await tab.fill({ "User name": "ana", Password: cluster.password, "Mount path": "nowhere" });
+  await tab.click("Log in");
+  await tab.sees("that LDAP is set up at the mount path nowhere");
+  await tab.click("SSO");
+  await tab.fill({ "Mount path": "nowhere" });
+  await tab.click("Continue to your provider");
+  await tab.sees("that OIDC is set up at the mount path nowhere");
+});

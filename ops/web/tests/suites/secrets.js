@@ -164,3 +164,58 @@ scenario("a user without a permission is told so, and browsing causes no denial"
   await tab.click("Reveal");
   await tab.sees("Permission denied");
 });
+
+scenario("a user opens a secret that they may read but not list, and the comparison does not call it missing", async (open) => {
+  const rule = (environment, path, ...capabilities) => ({ environment, path, capabilities });
+  const reads = rule("production", "payments/*", "read");
+  const policies = {
+    "reads-only": [reads],
+    "lists-some": [reads, rule("production", "orders/*", "list"), rule("staging", "*", "list")],
+  };
+  let tab;
+  for (const [name, rules] of Object.entries(policies)) {
+    await cluster.api(`PUT /policies/${name}`, { rules });
+    tab = await open(null);
+    await tab.logIn({ Token: (await cluster.api("POST /tokens", { principal: name, policies: [name], ttl_ms: 600_000 })).token });
+    await tab.go(name === "reads-only" ? "secrets" : "secrets/production");
+    await tab.click("Open by path");
+    await tab.submit("Open", { Path: "payments/api-key" });
+    await tab.click("Reveal");
+    await tab.sees(await cluster.read("production", "payments/api-key"));
+  }
+  await tab.go("compare");
+  assert.match(await tab.page.getByRole("row", { name: /^payments\/api-key/ }).innerText(), /not visible$/);
+});
+
+scenario("a field that changes only its type is a change, and binary data is not copied as JSON", async (open) => {
+  for (const port of [5432, "5432"]) await cluster.put("development", "shop/port", { port });
+  await cluster.put("development", "shop/binary", { $base64: "AP8=" });
+  const tab = await open();
+  await tab.go("secrets/development/shop/port?tab=versions");
+  await tab.click("Compare versions");
+  await tab.click("Reveal the changes");
+  await tab.page.getByRole("row", { name: 'port changed 5432 "5432"' }).waitFor();
+  await tab.go("secrets/development/shop/binary");
+  await tab.click("Copy");
+  await tab.sees("This value is binary");
+});
+
+scenario("the environment vault is no stage, and its page says what it holds", async (open) => {
+  await cluster.api("POST /v1/sys/mounts/creates-vault", { type: "transit" });
+  const tab = await open();
+  await tab.go("");
+  assert.doesNotMatch(await tab.page.locator(".tiles").innerText(), /vault/);
+  await tab.go("secrets");
+  assert.doesNotMatch(await tab.page.getByRole("navigation", { name: "Environment" }).innerText(), /vault/);
+  await tab.click("Vault API data");
+  await tab.sees("vault is an internal environment");
+  await tab.isAccessibleText();
+});
+
+scenario("the list of secrets and the comparison fit on a phone", async (open) => {
+  const tab = await open("developer", { viewport: { width: 390, height: 800 } });
+  for (const route of ["secrets/production", "compare"]) {
+    await tab.go(route);
+    assert(await tab.page.locator(".virtual").evaluate((table) => table.scrollWidth <= table.clientWidth + 4), route);
+  }
+});

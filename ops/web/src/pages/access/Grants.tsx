@@ -1,6 +1,7 @@
 // What users, machines, tokens and roles have in common.
-import { api, change } from "../../api/client";
+import { api, change, get } from "../../api/client";
 import type { Grants } from "../../api/types";
+import { checkSameFields } from "../../api/unchanged";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { href } from "../../lib/router";
@@ -46,11 +47,13 @@ export function GrantList({ policies, roles = [] }: { policies: string[]; roles?
 }
 
 /** The API replaces all grants, so the limits that this form lacks are sent back as they are. */
-export function EditGrants({ collection, name, grants }: { collection: string; name: string; grants: Grants }) {
-  const submit = (form: FormValues) =>
-    change("PUT", api`/${collection}/${name}/grants`, { ...grants, ...grantsOf(form) }).then(
-      () => `Changed the access of ${name}.`,
-    );
+export function EditGrants({ collection, name, grants }: { collection: "users" | "machines"; name: string; grants: Grants }) {
+  async function submit(form: FormValues) {
+    const list = await get<Record<string, { name: string; grants: Grants }[]>>(`/${collection}`);
+    checkSameFields(collection.slice(0, -1), name, list[collection]?.find((item) => item.name === name)?.grants, grants);
+    await change("PUT", api`/${collection}/${name}/grants`, { ...grants, ...grantsOf(form) });
+    return `Changed the access of ${name}.`;
+  }
   return (
     <DialogButton label="Edit" about={name}>
       <FormDialog title={`Access of ${name}`} submit="Save" onSubmit={submit}>

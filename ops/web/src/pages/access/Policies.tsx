@@ -1,6 +1,7 @@
-import { api, change } from "../../api/client";
+import { api, change, get } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { Policy, Role } from "../../api/types";
+import { checkUnchanged } from "../../api/unchanged";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
@@ -20,9 +21,10 @@ function unusedName(form: FormValues, existing: { name: string }[]): string {
   return form.text("name");
 }
 
-function RoleDialog({ role, roles }: { role?: Role; roles: Role[] }) {
+function RoleDialog({ role }: { role?: Role }) {
   async function submit(form: FormValues) {
-    const name = role?.name ?? unusedName(form, roles);
+    const name = role?.name ?? form.text("name");
+    checkUnchanged("role", name, (await get<{ roles: Role[] }>("/roles")).roles, role);
     await change("PUT", api`/roles/${name}`, { description: form.text("description"), policies: form.list("policies") });
     return `Saved the role ${name}.`;
   }
@@ -50,7 +52,7 @@ export function Roles() {
           title="Roles"
           actions={
             <DialogButton label="New role" icon="plus" kind="primary">
-              <RoleDialog roles={roles} />
+              <RoleDialog />
             </DialogButton>
           }
         >
@@ -73,7 +75,7 @@ export function Roles() {
               Actions: (role) => (
                 <>
                   <DialogButton label="Edit" about={role.name}>
-                    <RoleDialog role={role} roles={roles} />
+                    <RoleDialog role={role} />
                   </DialogButton>
                   <DeleteButton
                     collection="roles"

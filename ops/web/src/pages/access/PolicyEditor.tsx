@@ -1,4 +1,4 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { api, ApiError, change, get } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { Policy, Rule } from "../../api/types";
@@ -9,6 +9,7 @@ import { toast } from "../../components/Toast";
 import { shell } from "../../lib/format";
 import { useAction, useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
+import { draftKey, drafts } from "./drafts";
 import { PolicyImpact, PolicyTest } from "./PolicyTest";
 import { RuleEditor } from "./RuleEditor";
 import { VaultPolicy } from "./VaultPolicy";
@@ -16,6 +17,8 @@ import { VaultPolicy } from "./VaultPolicy";
 let rowsCreated = 0;
 const row = (rule: Rule) => ({ key: rowsCreated++, rule });
 const newRule = (): Rule => ({ environment: "development", path: "*", capabilities: ["read", "list"], deny: false });
+
+const rulesToEdit = ({ version, rules }: Policy): Rule[] => (version > 0 ? rules : [newRule()]);
 
 /** The saved policy, or version 0 if there is none. */
 async function load(name: string): Promise<Policy> {
@@ -29,11 +32,17 @@ async function load(name: string): Promise<Policy> {
 
 function Editor({ initial }: { initial: Policy }) {
   const { name } = initial;
-  const [saved, setSaved] = useState(initial);
-  const [rows, setRows] = useState(() => (initial.version > 0 ? initial.rules : [newRule()]).map(row));
+  const viewer = useViewer();
+  const draft = draftKey(viewer.token.principal, name);
+  const [saved, setSaved] = useState(drafts.get(draft)?.saved ?? initial);
+  const [rows, setRows] = useState(() => (drafts.get(draft)?.rules ?? rulesToEdit(initial)).map(row));
   const [hasConflict, setConflict] = useState(false);
-  const [action, viewer, rules] = [useAction(), useViewer(), rows.map(({ rule }) => rule)];
+  const [action, rules] = [useAction(), rows.map(({ rule }) => rule)];
   const isEdited = JSON.stringify(rules) !== JSON.stringify(saved.rules);
+  useLayoutEffect(() => {
+    if (isEdited) drafts.set(draft, { saved, rules });
+    else drafts.delete(draft);
+  });
   useEffect(() => {
     const warn = (event: Event) => isEdited && event.preventDefault();
     addEventListener("beforeunload", warn);
@@ -49,6 +58,12 @@ function Editor({ initial }: { initial: Policy }) {
     setRows(policy.rules.map(row));
     navigate(href(`access/policies/${name}`), { replace: true });
     toast(`Saved ${name} as v${policy.version}.`);
+  }
+  async function discard() {
+    const current = await load(name);
+    setConflict(false);
+    setSaved(current);
+    setRows(rulesToEdit(current).map(row));
   }
   return (
     <div class="two-columns">
@@ -81,6 +96,11 @@ function Editor({ initial }: { initial: Policy }) {
           </button>
           <div class="actions">
             <span class="muted">{isEdited ? "Unsaved changes" : `Version ${saved.version}`}</span>
+            {isEdited && saved.version > 0 && (
+              <button type="button" onClick={() => action.run(discard)}>
+                Discard
+              </button>
+            )}
             <button type="button" class="primary" disabled={!isEdited} aria-busy={action.isBusy} onClick={() => action.run(save)}>
               Save policy
             </button>

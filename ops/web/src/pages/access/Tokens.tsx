@@ -72,7 +72,7 @@ export function Tokens() {
                   </small>
                 </>
               ),
-              Login: ({ login }) => login,
+              Login: ({ login }) => (login === "founding" ? "initial setup" : login),
               Access: (token) => <GrantList {...token} />,
               Expires: ({ expires_at }) => <Time at={expires_at} />,
               "Last used": ({ last_used_at }) => <Time at={last_used_at} />,

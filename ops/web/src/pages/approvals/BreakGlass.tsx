@@ -4,7 +4,7 @@ import type { BreakGlassRequest } from "../../api/types";
 import { Card, Facts, Notice, Page } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Badge, Countdown, Tags, Time } from "../../components/Text";
-import { duration, shell } from "../../lib/format";
+import { count, duration, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { BreakGlassActions } from "./BreakGlassActions";
 import { BreakGlassReport } from "./BreakGlassReport";
@@ -69,7 +69,7 @@ function Progress({
 
 function Approvers({ approvers, approvals, approvals_needed }: BreakGlassRequest) {
   return (
-    <Card title={`${approvals.filter(({ valid }) => valid).length} of ${approvals_needed} approvals`}>
+    <Card title={`${approvals.filter(({ valid }) => valid).length} of ${count(approvals_needed, "approval")}`}>
       <ul class="rows">
         {approvers.map((name) => {
           const approval = approvals.find(({ approver }) => approver === name);

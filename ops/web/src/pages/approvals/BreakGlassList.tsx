@@ -7,7 +7,7 @@ import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
-import { duration } from "../../lib/format";
+import { count, duration } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
 
@@ -21,8 +21,8 @@ function RequestDialog({ name, policies, approvals, ttl_ms_max }: BreakGlassProf
   return (
     <FormDialog title={`Request emergency access: ${name}`} submit="Request" isDangerous onSubmit={submit}>
       <p>
-        After {approvals} approvals you get the policies <Tags items={policies} />. Everything you do is reviewed, and the secrets
-        that you read must be rotated.
+        After {count(approvals, "approval")} you get the policies <Tags items={policies} />. Everything you do is reviewed, and
+        the secrets that you read must be rotated.
       </p>
       <Field label="Reason" name="reason" required hint="The approvers and the incident report show it." />
       <Field label="Duration" name="ttl" initial={duration(ttl_ms_max)} hint={`At most ${duration(ttl_ms_max)}.`} />
@@ -31,10 +31,12 @@ function RequestDialog({ name, policies, approvals, ttl_ms_max }: BreakGlassProf
   );
 }
 
-function ProfileDialog({ taken }: { taken: string[] }) {
+function ProfileDialog() {
   async function submit(form: FormValues) {
     const name = form.text("name");
-    if (taken.includes(name)) throw new Error(`The profile ${name} exists. Change it on the command line.`);
+    const { profiles } = await getAsSelf<{ profiles: BreakGlassProfile[] }>("/break-glass/profiles");
+    if (profiles.some((profile) => profile.name === name))
+      throw new Error(`The profile ${name} exists. Change it on the command line.`);
     const approvers = form.list("approvers").map((approver) => ({ name: approver }));
     const body = {
       description: form.text("description"),
@@ -66,7 +68,7 @@ function Profiles() {
   const query = useQuery<{ profiles: BreakGlassProfile[] }>("/break-glass/profiles", getAsSelf);
   const add = (
     <DialogButton label="New profile" icon="plus">
-      <ProfileDialog taken={query.data?.profiles.map(({ name }) => name) ?? []} />
+      <ProfileDialog />
     </DialogButton>
   );
   return (

@@ -104,7 +104,7 @@ export function BreakGlassReport({ id, pollMs }: { id: number; pollMs: number })
           </Card>
           <Actions title="Changes" actions={report.changes} none="Nothing was changed." />
           <Actions title="Other requests" actions={report.other_actions} none="There were none." />
-          {report.omitted > 0 && <p class="notice warn">{report.omitted} more records are only in the audit log.</p>}
+          {report.omitted > 0 && <p class="notice warn">The audit log has {report.omitted} more.</p>}
         </>
       )}
     </Loaded>

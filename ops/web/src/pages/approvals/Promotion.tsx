@@ -1,4 +1,5 @@
 import { api, change } from "../../api/client";
+import { VAULT_ENVIRONMENT } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Promotion, PromotionItem } from "../../api/types";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
@@ -12,7 +13,9 @@ import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
 
 export function PlanDialog() {
-  const names = useViewer().environments.map(({ name }) => name);
+  const names = useViewer()
+    .environments.map(({ name }) => name)
+    .filter((name) => name !== VAULT_ENVIRONMENT);
   async function submit(form: FormValues) {
     const paths = form
       .raw("paths")

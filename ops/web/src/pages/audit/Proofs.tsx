@@ -3,7 +3,7 @@ import { ActionButton } from "../../components/Dialog";
 import { Card, Empty, Facts } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Tags, Time } from "../../components/Text";
-import { number, shell } from "../../lib/format";
+import { count, number, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { download } from "../../lib/values";
 import { AuditPage } from "./AuditPage";
@@ -53,7 +53,7 @@ function CheckpointFacts({ text, first_seq, last_seq, root, signers, voters, sig
 function LatestCheckpoint() {
   const query = useQuery<Checkpoint>("/audit/checkpoint");
   const create = () =>
-    change<Checkpoint>("POST", "/audit/checkpoints").then(({ last_seq }) => `Signed ${number(last_seq)} records.`);
+    change<Checkpoint>("POST", "/audit/checkpoints").then(({ last_seq }) => `Signed ${count(last_seq, "record")}.`);
   return (
     <Card title="Latest checkpoint" actions={<ActionButton label="Sign a checkpoint now" run={create} />}>
       {query.error instanceof ApiError && query.error.status === 404 ? (

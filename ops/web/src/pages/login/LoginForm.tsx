@@ -8,12 +8,12 @@ import { useAction } from "../../lib/hooks";
 const METHODS = ["Password", "Token", "LDAP", "SSO"] as const;
 type Method = (typeof METHODS)[number];
 
-const SUBMIT: Record<Method, (form: FormValues) => Promise<void>> = {
-  Password: (form) => withPassword(form.text("user"), form.raw("password"), form.raw("code").replaceAll(/\s/g, "")),
-  Token: (form) => logIn(form.text("token"), { isOwned: false }),
-  LDAP: (form) => withLdap(form.text("mount"), form.text("user"), form.raw("password")),
-  SSO: (form) => startSso(form.text("mount"), form.text("role")),
-};
+function logInWith(method: Method, form: FormValues): Promise<void> {
+  if (method === "Token") return logIn(form.text("token"), { isOwned: false });
+  if (method === "LDAP") return withLdap(form.text("mount"), form.text("user"), form.raw("password"));
+  if (method === "SSO") return startSso(form.text("mount"), form.text("role"));
+  return withPassword(form.text("user"), form.raw("password"), form.raw("code").replaceAll(/\s/g, ""));
+}
 
 export function LoginForm({ notice }: { notice?: string }) {
   const [method, setMethod] = useState<Method>("Password");
@@ -21,7 +21,7 @@ export function LoginForm({ notice }: { notice?: string }) {
   function submit(event: SubmitEvent & { currentTarget: HTMLFormElement }) {
     event.preventDefault();
     const form = formValues(event.currentTarget);
-    void action.run(() => SUBMIT[method](form));
+    void action.run(() => logInWith(method, form));
   }
   return (
     <div class="card stack">

@@ -1,5 +1,5 @@
 import type { AuditRecord } from "../../api/types";
-import { duration, number } from "../../lib/format";
+import { count, duration, number } from "../../lib/format";
 
 const BARS = 36;
 const HEIGHT = 100;
@@ -9,6 +9,8 @@ const seriesOf = (record: AuditRecord): number => (record.outcome !== "done" ? 2
 const sum = (values: number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** The newest audit records, as stacked bars over the time that they span. */
+const seriesName = (series: number, amount: number) => (amount === 1 ? SERIES[series]?.replace(/s$/, "") : SERIES[series]);
+
 export function ActivityChart({ records }: { records: AuditRecord[] }) {
   const times = records.map((record) => Date.parse(record.stamp));
   const end = Math.max(...times, 0);
@@ -19,13 +21,14 @@ export function ActivityChart({ records }: { records: AuditRecord[] }) {
     bar[seriesOf(record)] = (bar[seriesOf(record)] ?? 0) + 1;
   }
   const scale = HEIGHT / Math.max(1, ...bars.map(sum));
+  const totals = SERIES.map((_, series) => sum(bars.map((bar) => bar[series] ?? 0)));
   return (
     <figure class="chart">
       <svg
         viewBox={`0 0 ${BARS * 10} ${HEIGHT}`}
         preserveAspectRatio="none"
         role="img"
-        aria-label={`${records.length} records in ${duration(span)}`}
+        aria-label={`${count(records.length, "record")} in ${duration(span)}`}
       >
         {bars.map((bar, index) =>
           bar.map((value, series) => (
@@ -37,7 +40,7 @@ export function ActivityChart({ records }: { records: AuditRecord[] }) {
               y={HEIGHT - sum(bar.slice(0, series + 1)) * scale}
               height={value * scale}
             >
-              <title>{`${value} ${SERIES[series]}`}</title>
+              <title>{`${value} ${seriesName(series, value)}`}</title>
             </rect>
           )),
         )}
@@ -47,10 +50,10 @@ export function ActivityChart({ records }: { records: AuditRecord[] }) {
         <span>now</span>
       </div>
       <figcaption>
-        {SERIES.map((name, series) => (
-          <span key={name}>
+        {totals.map((total, series) => (
+          <span key={series}>
             <i class={`series-${series}`} />
-            <strong>{number(sum(bars.map((bar) => bar[series] ?? 0)))}</strong> {name}
+            <strong>{number(total)}</strong> {seriesName(series, total)}
           </span>
         ))}
       </figcaption>

@@ -1,4 +1,5 @@
 import { collect } from "../../api/client";
+import { VAULT_ENVIRONMENT } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { AuditRecord } from "../../api/types";
 import { HealthCard } from "../../components/HealthCard";
@@ -18,6 +19,7 @@ export function Overview() {
     <Page title="Overview" summary={`Logged in as ${token.principal}`} command="holdfast cluster health">
       <div class="tiles">
         {environments
+          .filter(({ name }) => name !== VAULT_ENVIRONMENT)
           .map((environment) => counts?.find(({ name }) => name === environment.name) ?? environment)
           .map(({ name, secrets }) => (
             <a key={name} href={href(`secrets/${name}`)} class={`tile ${isProduction(name) ? "is-production" : ""}`}>

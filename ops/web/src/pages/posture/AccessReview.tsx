@@ -6,7 +6,7 @@ import { Choice } from "../../components/Form";
 import { Card, Empty, Notice } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { count, dateTime, number, parseDuration, sentence } from "../../lib/format";
+import { count, dateTime, parseDuration, sentence } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { PolicyImpact } from "../access/PolicyTest";
@@ -122,7 +122,7 @@ function Principals({ principals, omitted }: Review) {
             unused.length > 0 ? <RuleLines rules={unused.map(({ rule }) => rule)} /> : <span class="muted">nothing</span>,
         }}
       />
-      {omitted > 0 && <p class="muted footnote">{number(omitted)} more principals and proposals are not listed.</p>}
+      {omitted > 0 && <p class="muted footnote">{count(omitted, "more entry is", "more entries are")} not listed.</p>}
     </Card>
   );
 }

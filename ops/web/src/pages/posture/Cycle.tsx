@@ -4,7 +4,7 @@ import { Card, Empty, Facts, Notice, Page } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge, Tags, Time } from "../../components/Text";
-import { count, number, shell } from "../../lib/format";
+import { count, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import type { Counts } from "./Findings";
 
@@ -107,7 +107,7 @@ function Tasks({ tasks, omitted_tasks }: Cycle) {
           ),
         }}
       />
-      {omitted_tasks > 0 && <p class="muted footnote">{number(omitted_tasks)} more are left for later cycles.</p>}
+      {omitted_tasks > 0 && <p class="muted footnote">{count(omitted_tasks, "more is", "more are")} left for later cycles.</p>}
     </Card>
   );
 }

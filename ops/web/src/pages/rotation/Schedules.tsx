@@ -4,7 +4,7 @@ import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { duration } from "../../lib/format";
+import { count, duration } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { queryString } from "../../lib/router";
 
@@ -26,7 +26,7 @@ const targetOf = ({ path, folder, type }: Schedule) => path || folder || `type $
 function when({ every, every_ms, cron, before_expiry_days, after_read_ms }: Schedule): string {
   if (every_ms) return `every ${duration(every_ms)}`;
   if (after_read_ms !== undefined) return `${duration(after_read_ms)} after a read`;
-  return every ?? cron ?? `${before_expiry_days} days before expiry`;
+  return every ?? cron ?? `${count(before_expiry_days ?? 0, "day")} before expiry`;
 }
 
 export function ScheduleDialog({ environment, target }: { environment: string; target?: string }) {

@@ -1,4 +1,4 @@
-import { api, change } from "../../api/client";
+import { api, ApiError, change } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { History, Secret } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
@@ -128,8 +128,10 @@ function Tab({ environment, path, tab, history }: Place & { tab: string; history
 
 export function SecretPage({ environment, path, tab }: Place & { tab: string }) {
   // A user may be allowed to read a value without being allowed to list its history.
-  const mayList = useViewer().may("list", environment);
-  const history = useQuery<History>(mayList ? api`/environments/${environment}/history/${path}` : null);
+  const { may } = useViewer();
+  const history = useQuery<History>(may("list", environment) ? api`/environments/${environment}/history/${path}` : null);
+  const isListDenied = history.error instanceof ApiError && history.error.status === 403;
+  const mayList = may("list", environment) && !(isListDenied && may("read", environment));
   const secret = history.data?.secret;
   const copies = useCopies(environment, path, secret !== undefined);
   const isPulled = copies.data?.some(({ direction }) => direction === "pull");
@@ -196,6 +198,7 @@ export function SecretPage({ environment, path, tab }: Place & { tab: string }) 
       ) : (
         <Requires capability="read" environment={environment}>
           <ValueCard environment={environment} path={path} />
+          <p class="muted">Its details and versions are hidden, because you may not list this path.</p>
         </Requires>
       )}
     </Page>

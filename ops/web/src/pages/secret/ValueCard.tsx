@@ -51,7 +51,12 @@ export function ValueCard({ environment, path, version }: { environment: string;
   }
   async function textToCopy() {
     let text: string | undefined;
-    await action.run(async () => (text = asText(value ?? (await read()))));
+    await action.run(async () => {
+      const current = value ?? (await read());
+      if (isBinary(current))
+        throw new Error("This value is binary, so it cannot be copied as text. Choose Reveal, then Download.");
+      text = asText(current);
+    });
     return text;
   }
   if (version && version.state !== "live") {

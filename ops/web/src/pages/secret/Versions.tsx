@@ -8,7 +8,7 @@ import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
 import { bytes } from "../../lib/format";
 import { useAction, useRevealed } from "../../lib/hooks";
-import { fieldsOf } from "../../lib/values";
+import { asText, type Value } from "../../lib/values";
 import { writeWarning } from "../../lib/warnings";
 
 interface Difference {
@@ -20,20 +20,23 @@ interface Difference {
 const kindOf = ({ before, after }: Difference) =>
   before === after ? "same" : before === undefined ? "added" : after === undefined ? "removed" : "changed";
 
+function differencesOf(from: Value, to: Value): Difference[] {
+  const fields = (value: Value) => new Map(typeof value === "string" ? [["", value]] : Object.entries(value));
+  const [before, after] = [fields(from), fields(to)];
+  return Array.from(new Set([...before.keys(), ...after.keys()]), (field) => {
+    const [older, newer] = [before.get(field), after.get(field)];
+    // As text, 5432 and "5432" would look the same.
+    const show = older !== undefined && newer !== undefined && typeof older !== typeof newer ? JSON.stringify : asText;
+    return { field, before: older === undefined ? undefined : show(older), after: newer === undefined ? undefined : show(newer) };
+  });
+}
+
 function DiffDialog({ environment, path, versions }: { environment: string; path: string; versions: string[] }) {
   const [differences, setDifferences] = useRevealed<Difference[]>();
   const action = useAction();
   async function compare(element: HTMLFormElement) {
-    const read = async (name: string) =>
-      fieldsOf(await readValue(environment, path, Number(formValues(element).text(name).slice(1))));
-    const [before, after] = await Promise.all([read("from"), read("to")]);
-    setDifferences(
-      Array.from(new Set([...before.keys(), ...after.keys()]), (field) => ({
-        field,
-        before: before.get(field),
-        after: after.get(field),
-      })),
-    );
+    const read = (name: string) => readValue(environment, path, Number(formValues(element).text(name).slice(1)));
+    setDifferences(differencesOf(...(await Promise.all([read("from"), read("to")]))));
   }
   const side = (difference: Difference, text?: string) =>
     kindOf(difference) === "same" ? <span class="muted">not shown</span> : <code translate={false}>{text}</code>;

@@ -8,6 +8,7 @@ import { Card } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge } from "../../components/Text";
+import { count } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { Reason } from "../access/PolicyTest";
 
@@ -85,7 +86,7 @@ export function WhoMayRead({ environment, path }: { environment: string; path: s
               }}
             />
             <p class="muted footnote">
-              {untested > 0 && <strong>{untested} more were not tested. </strong>}
+              {untested > 0 && <strong>{count(untested, "more was", "more were")} not tested. </strong>}
               This covers the identities that you may list, as of now. It leaves out rules that depend on an address and external
               logins that hold no token.
             </p>

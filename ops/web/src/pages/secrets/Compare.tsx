@@ -1,5 +1,6 @@
 // Which secrets exist in which environment. It reads no values; a promotion's plan compares those.
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { VAULT_ENVIRONMENT } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Secret } from "../../api/types";
 import { DialogButton } from "../../components/Dialog";
@@ -49,7 +50,11 @@ function useMatrix(environments: string[]): Matrix | undefined {
 }
 
 function Cell({ environment, secret, listing }: { environment: string; secret?: Secret; listing?: Listing }) {
-  if (!secret) return listing?.state === "complete" ? <Badge tone="warn">missing</Badge> : <Badge>unknown</Badge>;
+  const { listsAll } = useViewer();
+  if (!secret) {
+    if (listing?.state !== "complete") return <Badge>unknown</Badge>;
+    return listsAll(environment) ? <Badge tone="warn">missing</Badge> : <Badge>not visible</Badge>;
+  }
   return (
     <>
       <a
@@ -67,8 +72,9 @@ function Cell({ environment, secret, listing }: { environment: string; secret?: 
 
 export function Compare() {
   const viewer = useViewer();
-  // `vault` holds the settings of the Vault API, and is no stage.
-  const environments = viewer.environments.map(({ name }) => name).filter((name) => name !== "vault" && viewer.may("list", name));
+  const environments = viewer.environments
+    .map(({ name }) => name)
+    .filter((name) => name !== VAULT_ENVIRONMENT && viewer.may("list", name));
   const matrix = useMatrix(environments);
   const [search, setSearch] = useState("");
   const [onlyMissing, setOnlyMissing] = useState(false);

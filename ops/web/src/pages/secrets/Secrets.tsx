@@ -1,4 +1,5 @@
 import { useMemo, useState } from "preact/hooks";
+import { useViewer } from "../../api/session";
 import type { Secret } from "../../api/types";
 import { DialogButton } from "../../components/Dialog";
 import { EnvironmentSwitch, useEnvironment } from "../../components/Environments";
@@ -13,6 +14,7 @@ import { WriteDialog } from "../secret/WriteDialog";
 import { FolderTree } from "./FolderTree";
 import { ImportDialog } from "./ImportDialog";
 import { matcher, useListing } from "./listing";
+import { OpenDialog } from "./OpenDialog";
 
 function Name({ environment, secret }: { environment: string; secret: Secret }) {
   const split = secret.path.lastIndexOf("/") + 1;
@@ -89,8 +91,14 @@ function Browser({ environment, folder }: { environment: string; folder: string 
 
 export function Secrets({ named, folder }: { named?: string; folder: string }) {
   const environment = useEnvironment(named);
+  const { may, listsAll } = useViewer();
   const actions = (
     <>
+      {may("read", environment) && !listsAll(environment) && (
+        <DialogButton label="Open by path">
+          <OpenDialog environment={environment} />
+        </DialogButton>
+      )}
       <DialogButton label="Import">
         <ImportDialog environment={environment} folder={folder} />
       </DialogButton>
