@@ -8,7 +8,7 @@ use crate::command::{Command, Selection};
 use crate::decide::{Context, Decided, Desk, describe_briefly, is_of_answer};
 use crate::event::Event;
 use crate::identity::{IdentityCommand, IdentityEvent};
-use crate::ids::{Accessor, EnvironmentName, PolicyName};
+use crate::ids::{Accessor, EnvironmentName, PolicyName, SecretPath};
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::acl::{AclCapability, AclPolicy, AclRequest};
@@ -84,21 +84,37 @@ pub(in crate::decide) fn check_command(desk: &Desk<'_>, command: &Command) -> Re
 
 /// Checks what Vault tells apart by path, and Holdfast covers by one capability or by none.
 fn check_native(desk: &Desk<'_>, command: &Command) -> Result<(), Rejection> {
-    let of_secret = |environment: &EnvironmentName, path: &str, part: &str| {
-        if desk.state.may_write_part(&desk.asking(), (environment, path), part) {
-            return Ok(());
-        }
-        let why = format!("no Vault policy of the token allows update on the secret's path below {part}/");
-        Err(desk.sharpened(environment, path, denied(desk, "delete", (environment.as_str(), path), why)))
-    };
+    let of_secret =
+        |capability: Capability, environment: &EnvironmentName, path: &SecretPath, (operation, part): (AclCapability, &str)| {
+            let path = path.as_str();
+            if desk.state.may_use_part(&desk.asking(), capability, (environment, path), (operation, part)) {
+                return Ok(());
+            }
+            let why = format!("no Vault policy of the token allows {} on the secret's path below {part}/", operation.word());
+            Err(desk.sharpened(environment, path, denied(desk, capability.word(), (environment.as_str(), path), why)))
+        };
     let of_token = |path: &str| match desk.state.denies_own_token(desk.token, path) {
         true => Err(denied(desk, "tokens", ("", &desk.token.accessor.to_string()), format!("a Vault policy denies {path}"))),
         false => Ok(()),
     };
     match command {
-        Command::Undelete { environment, path, .. } => of_secret(environment, path.as_str(), "undelete"),
+        Command::Undelete { environment, path, .. } => {
+            of_secret(Capability::Delete, environment, path, (AclCapability::Update, "undelete"))
+        }
         Command::Delete { environment, path, versions } if *versions != Selection::Newest => {
-            of_secret(environment, path.as_str(), "delete")
+            of_secret(Capability::Delete, environment, path, (AclCapability::Update, "delete"))
+        }
+        // Vault's clients do these two by reading a version and writing a new one.
+        Command::Rollback { environment, path, .. } => {
+            of_secret(Capability::Update, environment, path, (AclCapability::Read, "data"))
+        }
+        Command::Put { environment, path, patch: true, .. } => {
+            of_secret(Capability::Update, environment, path, (AclCapability::Read, "data"))
+                .or_else(|_| of_secret(Capability::Update, environment, path, (AclCapability::Patch, "data")))
+        }
+        // A move leaves no version behind.
+        Command::Move { environment, from, .. } => {
+            of_secret(Capability::Delete, environment, from, (AclCapability::Delete, "metadata"))
         }
         Command::LookupSelf => of_token("auth/token/lookup-self"),
         Command::RevokeToken { accessor } if *accessor == desk.token.accessor => of_token("auth/token/revoke-self"),

@@ -36,17 +36,24 @@ impl State {
         }
     }
 
-    /// Whether the caller may also make the request to `part` of a secret, such as `undelete`. One capability covers several of these.
-    pub(crate) fn may_write_part(&self, asking: &Asking<'_>, (environment, path): (&EnvironmentName, &str), part: &str) -> bool {
+    /// Whether the caller may also make this request to `part` of a secret, such as `undelete`. `capability` covers several such requests.
+    pub(crate) fn may_use_part(
+        &self,
+        asking: &Asking<'_>,
+        capability: Capability,
+        (environment, path): (&EnvironmentName, &str),
+        (operation, part): (AclCapability, &str),
+    ) -> bool {
         let grants = self.grants_of(asking.token);
         let (Some(acl), Some(found)) =
             (self.acl_with(asking.token, &grants, None, false), self.mounted_secret(environment, path))
         else {
             return true;
         };
-        match acl.judge(Capability::Delete, &[Route { grants: found.is_versioned, ..found.secret(part, AclCapability::Update) }])
-        {
-            Verdict::NoRule => grants.judge(Capability::Delete, Some(environment), path, &asking.circumstances()).is_allowed(),
+        // Version 1 has no parts: there, `update` means writing the secret.
+        let exists = found.is_versioned || operation != AclCapability::Update;
+        match acl.judge(capability, &[Route { grants: exists, ..found.secret(part, operation) }]) {
+            Verdict::NoRule => grants.judge(capability, Some(environment), path, &asking.circumstances()).is_allowed(),
             verdict => verdict.is_allowed(),
         }
     }

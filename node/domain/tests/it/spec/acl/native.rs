@@ -59,6 +59,18 @@ fn deleting_a_secret_does_not_allow_undeleting_it() {
 }
 
 #[test]
+fn a_patch_a_rollback_and_a_move_need_what_they_need_in_vault() {
+    let allowed = |lines: Lines<'_>| {
+        let world = given([added("db", 1), added("db", 2), written("app", lines), holds_token("ana", &["app"], 0)]);
+        [patch("db"), rollback("db", 1), rename("db", "other")].map(|command| may(&world, "ana", command))
+    };
+    assert_eq!(allowed(&[("secret/data/*", "update")]), [false, false, false]);
+    assert_eq!(allowed(&[("secret/data/*", "update patch")]), [true, false, false]);
+    assert_eq!(allowed(&[("secret/data/*", "create read update delete")]), [true, true, false]);
+    assert_eq!(allowed(&[("secret/data/*", "create read update delete"), ("secret/metadata/*", "delete")]), [true, true, true]);
+}
+
+#[test]
 fn a_deny_on_revoking_the_own_token_applies_in_every_api() {
     for (words, is_allowed) in [("update", true), ("deny", false)] {
         let world = given([written("app", &[("auth/token/revoke-self", words)]), holds_token("ana", &["app"], 0)]);
