@@ -13,6 +13,7 @@ mod model;
 mod names;
 mod operations;
 mod oracle;
+mod quantity;
 mod refusals;
 mod spec;
 mod vault_paths;
