@@ -48,7 +48,7 @@ timed='binary_id(cluster-tests::it) & (
     test(asking::) | test(guard::whoever_asks_too_much) | test(http::a_stranger_with_half_a_request) | test(http::prompt::)
     | test(http::whoever_knows_one_node) | test(identity::clocks::) | test(maintenance::a_leader_whose_disk_hangs) | test(memory::)
     | test(older_disk::) | test(strangers::) | test(surroundings::a_client_goes_on) | test(surroundings::the_clone_of_a_member)
-)'
+) | (binary_id(raft::it) & (test(a_slow_follower_holds_nobody_up) | test(a_host_that_holds_connections_without_a_proof_keeps_no_node_out)))'
 
 # Programs and tests are built together: apart, each would get other features of its dependencies.
 phase_build() { cargo build --workspace --bins --tests --examples --keep-going; }
