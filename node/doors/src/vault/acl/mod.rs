@@ -7,7 +7,7 @@
 //! from a wider one becomes a denial, and what could only be said by an exception from that is refused. One capability of Holdfast can
 //! allow more than one of Vault: who may list names sees when versions were written, and who may hide versions brings them back. No
 //! translation lets anybody read or write a value that its text does not. What it gives besides its text, and what of the text gives nothing
-//! here, is told ([`warnings`]).
+//! here, is told ([`warnings()`]).
 
 #[cfg(test)]
 mod agreement_tests;
@@ -18,8 +18,10 @@ mod patterns;
 mod reach;
 mod regions;
 mod system;
+mod warnings;
 
 pub(super) use lines::{Lines, lines, parse};
+pub(super) use warnings::warnings;
 
 use super::mounts::{DATABASE, Mount, OF_SECRETS, Place};
 use super::paths::to_holdfast;
@@ -29,9 +31,9 @@ use node_domain::policy::Rule;
 use node_services::api::policy_rules;
 use patterns::below;
 use proto::v1;
-use regions::{besides, of_mount, rule, says};
+use regions::{of_mount, rule};
 use std::collections::{BTreeMap, BTreeSet};
-use system::{allows_everything, of_system, of_tokens, system_rule, without_effect};
+use system::{allows_everything, of_system, of_tokens, system_rule};
 
 /// Stands for the first segment of any path.
 pub(super) const ANYWHERE: &str = "+";
@@ -145,69 +147,6 @@ fn goes_on(pattern: &str, mounts: &BTreeMap<String, Mount>) -> bool {
     let is_wild = |rest: &str| rest.split('/').next().unwrap_or_default().ends_with(['+', '*']);
     let is_in = |mount: &Mount| pattern.strip_prefix(&mount.path).is_some_and(|rest| mount.is_made() || !is_wild(rest));
     pattern.contains(['+', '*']) && !is_of_system(pattern) && !mounts.values().any(is_in)
-}
-
-/// Warnings for whoever writes a valid policy: what it allows beyond its text, and which of its paths have no effect.
-pub(super) fn warnings(lines: &Lines, mounts: &BTreeMap<String, Mount>, is_of_cluster: bool) -> Vec<String> {
-    if allows_everything(lines) {
-        return Vec::new();
-    }
-    let in_force = rules(lines, mounts, is_of_cluster).ok().filter(|_| is_of_cluster);
-    let closed = in_force.map(|rules| namespaces::closed_engines(lines, mounts, &rules)).unwrap_or_default();
-    let mut told = without_effect(lines, is_of_cluster);
-    let awaited = lines.iter().filter(|(pattern, _)| !is_about_something(pattern, mounts));
-    told.extend(awaited.map(|(pattern, words)| {
-        let what = if words.contains("deny") {
-            "denies nothing until something is mounted there"
-        } else {
-            "grants nothing until something is mounted there"
-        };
-        format!("path {pattern:?} {what}")
-    }));
-    let idle = lines.iter().filter(|line| is_about_something(line.0, mounts) && denies_nothing(*line, mounts, is_of_cluster));
-    told.extend(idle.map(|(pattern, _)| format!("path {pattern:?} denies nothing: Holdfast checks no permission on this path")));
-    if is_of_cluster {
-        told.extend(namespaces::without_effect(lines, mounts));
-        told.extend(namespaces::closed_folders(&closed));
-    }
-    told.extend(mounts.values().filter(|mount| mount.is_versioned).flat_map(|mount| besides_text(lines, mount)));
-    let databases = mounts.values().filter(|mount| mount.engine() == Some(DATABASE) && can_give(lines, mount));
-    let databases: Vec<&Mount> = databases.collect();
-    told.extend(databases.iter().filter_map(|mount| administrators(lines, mount)));
-    let of_secrets = mounts.values().filter(|mount| mount.engine().is_none()).map(|mount| (mount.clone(), table(mount)));
-    let of_databases = databases.iter().copied().flat_map(keys::parts);
-    let (whole, named): (Vec<_>, Vec<_>) = of_secrets.chain(of_databases).partition(|(mount, _)| mount.place.folder.is_empty());
-    let rules = |meant: &[(Mount, keys::Table)]| -> Vec<v1::Rule> {
-        meant.iter().flat_map(|(mount, table)| of_mount(lines, mount, table).unwrap_or_default()).collect()
-    };
-    told.extend(reach::warnings(&rules(&whole), &[rules(&named), closed].concat()));
-    told
-}
-
-/// Whether a line is a denial that becomes no rule. Those of the system are told of by themselves.
-fn denies_nothing((pattern, words): (&String, &BTreeSet<String>), mounts: &BTreeMap<String, Mount>, is_of_cluster: bool) -> bool {
-    let alone = || Lines::from([(pattern.clone(), words.clone())]);
-    let denies = || rules(&alone(), mounts, is_of_cluster).is_ok_and(|rules| rules.iter().any(|rule| rule.deny));
-    words.contains("deny") && !is_of_system(pattern) && !denies()
-}
-
-/// Warnings where the policy allows one part of a right, and Holdfast gives the whole right.
-fn besides_text(lines: &Lines, mount: &Mount) -> BTreeSet<String> {
-    let listed = folders(lines, mount).into_iter().map(|names| ("metadata/", "read", names));
-    let listed = listed.filter(|(operation, word, names)| !says(lines, mount, (*operation, *word), names));
-    let along = besides(lines, mount, table(mount)).into_iter().chain(listed);
-    let told = along.map(|(operation, word, region)| {
-        let (start, what) = keys::comes_along(operation, word);
-        format!("\"{}{start}{region}\": {what}", mount.path)
-    });
-    told.collect()
-}
-
-/// A warning where the policy allows to change connections of a mount of databases.
-fn administrators(lines: &Lines, mount: &Mount) -> Option<String> {
-    let start = format!("{}config/", mount.path);
-    let changes = lines.iter().any(|(pattern, words)| words.contains("update") && below(pattern, &start).is_some());
-    changes.then(|| format!("\"{start}\": permission to change a connection also allows reading its admin password"))
 }
 
 /// Patterns for the names in a folder, for each folder that the policy allows to list by its exact path.
