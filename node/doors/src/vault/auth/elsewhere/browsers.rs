@@ -1,6 +1,6 @@
 //! Logins in a browser (OpenID Connect): where somebody is to go, and who he is when he comes back.
 
-use super::issuers::CLIENT_SECRET;
+use super::config_validation::CLIENT_SECRET;
 use super::{MOUNTS, ROLES, logins, naming, role_names, secrets};
 use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};

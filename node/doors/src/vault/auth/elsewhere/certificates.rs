@@ -1,6 +1,6 @@
 //! Roles of client certificates. Nodes let those certificates in that lead to an authority of `tls.client_ca`; a role says which of them log in.
 
-use super::issuers::as_lists;
+use super::responses::as_lists;
 use crate::vault::Vault;
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;

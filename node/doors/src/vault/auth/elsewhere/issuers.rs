@@ -1,126 +1,32 @@
 //! Roles of signed tokens: what clients say of a mount (whose tokens) and of a role (which of them) together is an issuer of Holdfast.
 
 use super::keys::key_set;
-use crate::vault::Vault;
 use crate::vault::answer::Refusal;
 use crate::vault::call::Call;
-use crate::vault::identity::{are_own, own_keys};
 use node_domain::identity::{ANY_ISSUER, Issuer, NO_AUDIENCE, NONCE, OF_BROWSER, OWN_KEYS, say_nothing};
-use node_services::authn::browsers::{FOUND as FOUND_PLACES, places};
+use node_services::authn::browsers::FOUND as FOUND_PLACES;
 use node_services::authn::claims::{any_of, as_patterns, bound};
-use node_services::authn::jwt_rules::ca_pem;
-use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
 use proto::v1;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Whose tokens service accounts have where nothing else is said.
 const KUBERNETES: &str = "https://kubernetes.default.svc.cluster.local";
 /// Where the key set of an issuer was found. It is kept with what was said of the mount, and shown: whoever has its key logs in as anybody.
-const FOUND: &str = "found_jwks_url";
+pub(super) const FOUND: &str = "found_jwks_url";
 /// Who signs with these keys, where nobody said whose tokens the mount takes. It is kept and shown in the same way.
-const FOUND_ISSUER: &str = "found_issuer";
+pub(super) const FOUND_ISSUER: &str = "found_issuer";
 /// Why a role is refused for its audiences.
 const NEEDS_AUDIENCE: &str =
     "bound_audiences has to name an audience: Holdfast rejects tokens that may be meant for another service";
-/// Why a mount is refused for where its keys are.
-const ONE_SOURCE: &str = "exactly one of 'jwks_url', 'jwt_validation_pubkeys' or 'oidc_discovery_url' must be set";
-/// The secret by which the issuer knows this cluster as its client. It is kept apart ([`super::secrets`]).
-pub(super) const CLIENT_SECRET: &str = "oidc_client_secret";
-/// Settings that are not kept with the others: secrets, and what this node finds out itself.
-const NOT_KEPT: [&str; 6] = [CLIENT_SECRET, "token_reviewer_jwt", REVIEWER_SET, FOUND, FOUND_ISSUER, FOUND_PLACES];
-
-/// What was said of a mount, where all of it can be used.
-pub(super) async fn checked(vault: &Vault, kind: &str, call: &Call) -> Result<Map<String, Value>, Refusal> {
-    let mut said: Map<String, Value> =
-        call.body.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), value.clone())).collect();
-    let has_secret = call.nonempty_text(CLIENT_SECRET)?.is_some();
-    said.retain(|name, _| !NOT_KEPT.contains(&name.as_str()));
-    if kind == "kubernetes" && !super::kubernetes::reviewer(call)?.is_empty() {
-        said.insert(REVIEWER_SET.to_owned(), true.into());
-    }
-    let call = &call.with_body(said.clone());
-    if kind == "kubernetes" {
-        call.is_on("disable_iss_validation")?;
-        call.nonempty_text("kubernetes_host")?.ok_or_else(|| Refusal::bad("no host provided"))?;
-        let has_authority = call.nonempty_text("kubernetes_ca_cert")?.is_some();
-        if call.is_on("disable_local_ca_jwt")? && !has_authority {
-            return Err(Refusal::bad("kubernetes_ca_cert must be given when disable_local_ca_jwt is true"));
-        }
-        return keys(call).map(|_| said);
-    }
-    let is_client = is_client(call, has_secret)?;
-    if let Some(url) = call.nonempty_text("oidc_discovery_url")? {
-        let wrong = |why: String| Refusal::bad(format!("error checking oidc discovery URL: {why}"));
-        let (told, found) = configuration(vault, &url, ca_pem(&call.body)).await.map_err(wrong)?;
-        if is_client {
-            said.insert(FOUND_PLACES.to_owned(), places(&url, &told).map_err(wrong)?.into());
-        }
-        // Tokens have the name of the issuer as it writes that itself.
-        if let Some(named) = told.get("issuer").filter(|named| **named != url) {
-            said.insert(FOUND_ISSUER.to_owned(), named.clone());
-        }
-        let found = if are_own(vault, call, &found) { OWN_KEYS.to_owned() } else { found };
-        said.insert(FOUND.to_owned(), found.into());
-        return Ok(said);
-    }
-    let keys = keys(call)?.ok_or_else(|| Refusal::bad(ONE_SOURCE))?;
-    if !is_here(&keys) && call.nonempty_text("bound_issuer")?.is_none() {
-        let found = publisher(vault, &call.text("jwks_url")?.unwrap_or_default(), ca_pem(&call.body)).await;
-        let missing = || Refusal::bad("bound_issuer is missing: Holdfast requires it to verify the issuer of a token");
-        said.insert(FOUND_ISSUER.to_owned(), found.ok_or_else(missing)?.into());
-    }
-    if matches!(&keys, v1::issuer::Keys::JwksUrl(url) if are_own(vault, call, url)) {
-        said.insert(FOUND.to_owned(), OWN_KEYS.into());
-    }
-    Ok(said)
-}
-
-/// Whether this cluster is a client of the issuer, so that people can log in in a browser.
-fn is_client(call: &Call, has_secret: bool) -> Result<bool, Refusal> {
-    let has_name = call.nonempty_text("oidc_client_id")?.is_some();
-    if has_name != has_secret {
-        return Err(Refusal::bad("both 'oidc_client_id' and 'oidc_client_secret' must be set for OIDC"));
-    }
-    if has_name && call.nonempty_text("oidc_discovery_url")?.is_none() {
-        return Err(Refusal::bad("'oidc_discovery_url' must be set for OIDC"));
-    }
-    if has_name && keys(call)?.is_some() {
-        return Err(Refusal::bad(ONE_SOURCE));
-    }
-    if call.texts("oidc_response_types")?.is_some_and(|types| types.iter().any(|kind| kind != "code")) {
-        return Err(Refusal::bad("oidc_response_types has to be code: other types would expose a token in the browser's URL"));
-    }
-    // An issuer answers in the address, whatever is said here.
-    match call.text("oidc_response_mode")?.as_deref() {
-        None | Some("" | "query" | "form_post") => Ok(has_name),
-        Some(mode) => Err(Refusal::bad(format!("invalid response_mode: {mode:?}"))),
-    }
-}
-
-/// What an issuer says of itself, and where its key set is (OpenID Connect Discovery). This cluster takes no request to know that of itself, and
-/// people do not log in there.
-async fn configuration(vault: &Vault, issuer: &str, ca_pem: &str) -> Result<(Map<String, Value>, String), String> {
-    match own_keys(vault, issuer) {
-        Some(own) => Ok((Map::new(), own)),
-        None => vault.door.authn.key_sets.configuration(issuer, ca_pem).await,
-    }
-}
-
-/// The issuer that says of itself that its key set is at this address (OpenID Connect Discovery).
-async fn publisher(vault: &Vault, jwks_url: &str, ca_pem: &str) -> Option<String> {
-    let (issuer, _) = jwks_url.split_once("/.well-known/")?;
-    let (_, found) = configuration(vault, issuer, ca_pem).await.ok()?;
-    (found == jwks_url).then(|| issuer.to_owned())
-}
 
 /// Whether a mount has the public keys themselves, and no address of them. Then whoever has one of the private keys is its issuer.
-fn is_here(keys: &v1::issuer::Keys) -> bool {
+pub(super) fn is_here(keys: &v1::issuer::Keys) -> bool {
     matches!(keys, v1::issuer::Keys::Jwks(_))
 }
 
 /// Where the keys of a mount's issuer are.
-fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
+pub(super) fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
     let given = |name: &str| mount.nonempty_text(name);
     for name in ["jwt_validation_pubkeys", "pem_keys"] {
         let pems: Vec<String> = match mount.body.get(name) {
@@ -322,105 +228,10 @@ fn bound_claims(role: &Call) -> Result<BTreeMap<String, String>, Refusal> {
     Ok(claims)
 }
 
-/// Turns settings that were written as one text with commas into lists, and trims the items.
-pub(super) fn as_lists(said: &mut Map<String, Value>, names: &[&str]) {
-    for (_, value) in said.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
-        let items: Vec<&str> = match &*value {
-            Value::String(text) => text.split(',').collect(),
-            Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
-            _ => continue,
-        };
-        *value = items.into_iter().map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect();
-    }
-}
-
-/// What was said of a mount, as clients are shown it.
-pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
-    as_lists(&mut said, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
-    let usual: &[(&str, Value)] = &match kind {
-        "kubernetes" => vec![
-            ("kubernetes_ca_cert", json!("")),
-            ("pem_keys", json!([])),
-            ("issuer", json!("")),
-            ("disable_iss_validation", json!(!checks_issuer(&said))),
-            ("disable_local_ca_jwt", json!(false)),
-            (REVIEWER_SET, json!(false)),
-        ],
-        "cert" => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
-        _ => vec![
-            ("bound_issuer", json!("")),
-            ("default_role", json!("")),
-            ("jwks_ca_pem", json!("")),
-            ("jwks_url", json!("")),
-            ("jwt_supported_algs", json!([])),
-            ("jwt_validation_pubkeys", json!([])),
-            ("namespace_in_state", json!(true)),
-            ("oidc_client_id", json!("")),
-            ("oidc_discovery_ca_pem", json!("")),
-            ("oidc_discovery_url", json!("")),
-            ("oidc_response_mode", json!("")),
-            ("oidc_response_types", json!([])),
-            ("provider_config", json!({})),
-        ],
-    };
-    let mut shown: Map<String, Value> = usual.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-    shown.extend(said);
-    shown.into()
-}
-
-/// What was said of a role, and what holds where nothing was.
-pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String, Value> {
-    let usual: Vec<(&str, Value)> = match kind {
-        "kubernetes" => {
-            vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
-        }
-        _ => vec![
-            ("allowed_redirect_uris", Value::Null),
-            ("bound_audiences", Value::Null),
-            ("bound_claims", Value::Null),
-            ("bound_claims_type", json!("string")),
-            ("bound_subject", json!("")),
-            ("callback_mode", json!("client")),
-            ("claim_mappings", Value::Null),
-            ("clock_skew_leeway", json!(0)),
-            ("expiration_leeway", json!(0)),
-            ("groups_claim", json!("")),
-            ("max_age", json!(0)),
-            ("not_before_leeway", json!(0)),
-            ("oauth2_metadata", Value::Null),
-            ("oidc_disable_confirmation", json!(false)),
-            ("oidc_scopes", Value::Null),
-            ("role_type", json!("oidc")),
-            ("user_claim", json!("")),
-            ("user_claim_json_pointer", json!(false)),
-            ("verbose_oidc_logging", json!(false)),
-        ],
-    };
-    let lists = [
-        "bound_service_account_names",
-        "bound_service_account_namespaces",
-        "bound_audiences",
-        "allowed_redirect_uris",
-        "oidc_scopes",
-    ];
-    as_lists(&mut said, &lists);
-    let mut shown: Map<String, Value> = usual.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    for (name, value) in said
-        .into_iter()
-        .filter(|(name, _)| !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period"].contains(&name.as_str()))
-    {
-        let value = match value.as_str() {
-            Some(text) if name == "bound_claims" => serde_json::from_str(text).unwrap_or(value),
-            _ => value,
-        };
-        shown.insert(name, value);
-    }
-    shown
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     async fn put(role: Value) -> Result<v1::Issuer, Refusal> {
         put_at(json!({ "bound_issuer": "https://ci.example.org", "jwks_url": "https://ci.example.org/keys" }), role).await
@@ -530,27 +341,6 @@ mod tests {
             json!({ "oauth2_metadata": "access_token" }),
         ] {
             assert_eq!(put_for_browser(&mount, wrong.clone()).await.unwrap_err().code, 400, "{wrong}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_client_is_named_with_its_secret_and_with_its_issuer() {
-        let url = "https://idp.example.org";
-        let found = async |said: Value, has_secret| is_client(&Call::writing(said).await, has_secret);
-        assert!(!found(json!({ "oidc_discovery_url": url }), false).await.unwrap());
-        let whole = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", "oidc_response_mode": "form_post" });
-        assert!(found(whole.clone(), true).await.unwrap());
-        assert!(found(whole, false).await.is_err());
-        for more in [
-            json!({}),
-            json!({ "jwks_url": url }),
-            json!({ "oidc_discovery_url": url, "jwks_url": url }),
-            json!({ "oidc_discovery_url": url, "oidc_response_types": "id_token" }),
-            json!({ "oidc_discovery_url": url, "oidc_response_mode": "fragment" }),
-        ] {
-            let mut said = json!({ "oidc_client_id": "holdfast" });
-            said.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            assert!(found(said, true).await.is_err(), "{more}");
         }
     }
 }

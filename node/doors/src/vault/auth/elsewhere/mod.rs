@@ -6,12 +6,14 @@
 mod authors;
 mod browsers;
 mod certificates;
+mod config_validation;
 mod directories;
 mod issuers;
 mod keys;
 mod kubernetes;
 mod logins;
 mod naming;
+mod responses;
 mod role_names;
 mod schema;
 mod secrets;
@@ -189,7 +191,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
         ("login", "", Verb::Write) => logins::log_in(vault, call, mount).await,
         ("config", "", Verb::Read) => {
             let said = said_of(vault, call, MOUNTS, mount.path).await?.ok_or_else(Refusal::missing)?;
-            Ok(Answer::data(issuers::shown(mount.kind, said)))
+            Ok(Answer::data(responses::shown(mount.kind, said)))
         }
         ("config", "", Verb::Write) => set_mount(vault, call, mount).await,
         (area, "", Verb::List) if area == of_roles => {
@@ -225,7 +227,8 @@ async fn one(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Resul
             token_settings::show_limits(&mut shown, &role.vault.shelved(ROLES, &role.kept_at()).unwrap_or_default());
             let is_older = |(old, name): &(&str, &str)| said.contains_key(*old) && !said.contains_key(*name);
             show_as_older(&mut shown, OLD_NAMES.into_iter().filter(is_older));
-            let own = if mount.kind == "cert" { certificates::shown(name, said) } else { issuers::shown_role(mount.kind, said) };
+            let own =
+                if mount.kind == "cert" { certificates::shown(name, said) } else { responses::shown_role(mount.kind, said) };
             for (name, value) in own {
                 shown[name] = value;
             }
@@ -387,7 +390,7 @@ async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answ
     let said = match mount.kind {
         "cert" => added(call, before.clone()),
         // As in Vault, all of it is said anew.
-        kind => issuers::checked(vault, kind, call).await.map_err(Refusal::recorded)?,
+        kind => config_validation::checked(vault, kind, call).await.map_err(Refusal::recorded)?,
     };
     // Some roles may have the new settings already, if an earlier request ended halfway.
     let settings: Vec<Call> = before.into_iter().chain([said.clone()]).map(|about| call.with_body(about)).collect();

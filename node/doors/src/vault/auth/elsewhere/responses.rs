@@ -1,0 +1,100 @@
+//! The settings of mounts and roles as a read returns them: what was stored, with Vault's defaults for the rest.
+
+use node_services::authn::kubernetes::{REVIEWER_SET, checks_issuer};
+use serde_json::{Map, Value, json};
+
+/// Turns settings that were written as one text with commas into lists, and trims the items.
+pub(super) fn as_lists(said: &mut Map<String, Value>, names: &[&str]) {
+    for (_, value) in said.iter_mut().filter(|(name, _)| names.contains(&name.as_str())) {
+        let items: Vec<&str> = match &*value {
+            Value::String(text) => text.split(',').collect(),
+            Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
+            _ => continue,
+        };
+        *value = items.into_iter().map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect();
+    }
+}
+
+/// What was said of a mount, as clients are shown it.
+pub(super) fn shown(kind: &str, mut said: Map<String, Value>) -> Value {
+    as_lists(&mut said, &["jwt_supported_algs", "jwt_validation_pubkeys", "oidc_response_types", "pem_keys"]);
+    let usual: &[(&str, Value)] = &match kind {
+        "kubernetes" => vec![
+            ("kubernetes_ca_cert", json!("")),
+            ("pem_keys", json!([])),
+            ("issuer", json!("")),
+            ("disable_iss_validation", json!(!checks_issuer(&said))),
+            ("disable_local_ca_jwt", json!(false)),
+            (REVIEWER_SET, json!(false)),
+        ],
+        "cert" => vec![("disable_binding", json!(false)), ("enable_identity_alias_metadata", json!(false))],
+        _ => vec![
+            ("bound_issuer", json!("")),
+            ("default_role", json!("")),
+            ("jwks_ca_pem", json!("")),
+            ("jwks_url", json!("")),
+            ("jwt_supported_algs", json!([])),
+            ("jwt_validation_pubkeys", json!([])),
+            ("namespace_in_state", json!(true)),
+            ("oidc_client_id", json!("")),
+            ("oidc_discovery_ca_pem", json!("")),
+            ("oidc_discovery_url", json!("")),
+            ("oidc_response_mode", json!("")),
+            ("oidc_response_types", json!([])),
+            ("provider_config", json!({})),
+        ],
+    };
+    let mut shown: Map<String, Value> = usual.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
+    shown.extend(said);
+    shown.into()
+}
+
+/// What was said of a role, and what holds where nothing was.
+pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String, Value> {
+    let usual: Vec<(&str, Value)> = match kind {
+        "kubernetes" => {
+            vec![("alias_name_source", json!("serviceaccount_uid")), ("bound_service_account_namespace_selector", json!(""))]
+        }
+        _ => vec![
+            ("allowed_redirect_uris", Value::Null),
+            ("bound_audiences", Value::Null),
+            ("bound_claims", Value::Null),
+            ("bound_claims_type", json!("string")),
+            ("bound_subject", json!("")),
+            ("callback_mode", json!("client")),
+            ("claim_mappings", Value::Null),
+            ("clock_skew_leeway", json!(0)),
+            ("expiration_leeway", json!(0)),
+            ("groups_claim", json!("")),
+            ("max_age", json!(0)),
+            ("not_before_leeway", json!(0)),
+            ("oauth2_metadata", Value::Null),
+            ("oidc_disable_confirmation", json!(false)),
+            ("oidc_scopes", Value::Null),
+            ("role_type", json!("oidc")),
+            ("user_claim", json!("")),
+            ("user_claim_json_pointer", json!(false)),
+            ("verbose_oidc_logging", json!(false)),
+        ],
+    };
+    let lists = [
+        "bound_service_account_names",
+        "bound_service_account_namespaces",
+        "bound_audiences",
+        "allowed_redirect_uris",
+        "oidc_scopes",
+    ];
+    as_lists(&mut said, &lists);
+    let mut shown: Map<String, Value> = usual.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+    for (name, value) in said
+        .into_iter()
+        .filter(|(name, _)| !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period"].contains(&name.as_str()))
+    {
+        let value = match value.as_str() {
+            Some(text) if name == "bound_claims" => serde_json::from_str(text).unwrap_or(value),
+            _ => value,
+        };
+        shown.insert(name, value);
+    }
+    shown
+}
