@@ -12,47 +12,40 @@ mod issuers;
 mod keys;
 mod kubernetes;
 mod logins;
+mod mount_config;
 mod naming;
 mod responses;
 mod role_names;
+mod role_settings;
 mod schema;
 mod secrets;
 
 pub(super) use directories::principal_of;
 pub(super) use naming::{principals_of, warning_for_alias};
 
-use super::grants::{grants_of_role, named_networks, show_as_older, show_role, written};
-use super::{DEFAULT, LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
+use super::grants::{grants_of_role, show_as_older, show_role, written};
+use super::{LDAP, Mount, NAME, await_policies, has_browsers, only_without_namespace, role_updates, token_settings};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::call::{Call, Verb};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{entry, mark};
 use crate::vault::{Vault, client};
 use authors::PROOF;
-use node_domain::identity::{Grants, Issuer, NONCE};
-use node_domain::ids::{IdentityName, PolicyName};
+use mount_config::set_mount;
+use node_domain::identity::{Grants, NONCE};
+use node_domain::ids::IdentityName;
 use node_domain::mount_names::is_hashed;
 use node_domain::operation::{ACL_LEVEL, Operation};
 use node_domain::state::AuthMount;
-use node_services::api::{convert, identity};
+use node_services::api::identity;
 use proto::v1;
+use role_settings::{OLD_NAMES, added, as_given, only_given};
 use serde_json::{Map, Value};
-use std::collections::BTreeSet;
 use tonic::Code;
 
 /// The kinds of entries that keep what clients say of roles and of mounts.
 pub(super) const ROLES: &str = "roles-elsewhere";
 const MOUNTS: &str = "logins-elsewhere";
-
-/// Older names of settings, each with the current one. A role that was written by an older name is shown with both.
-const OLD_NAMES: [(&str, &str); 4] =
-    [("max_ttl", "token_max_ttl"), ("period", "token_period"), ("policies", "token_policies"), ("ttl", "token_ttl")];
-
-/// The current name of the setting for policies, and the older one.
-const POLICIES: [&str; 2] = ["token_policies", "policies"];
-
-/// The names of the setting for networks, the current one first.
-const NETWORKS: [&str; 4] = ["token_bound_cidrs", "bound_cidrs", "secret_id_bound_cidrs", "bound_cidr_list"];
 
 /// One role.
 struct Role<'a> {
@@ -254,56 +247,6 @@ async fn one(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Resul
     }
 }
 
-/// What was written of a role, without the policies that it does not give. The policy `default` stays: everybody has it in Vault.
-fn only_given(call: &Call, mut said: Map<String, Value>, given: &[PolicyName]) -> Result<Map<String, Value>, Refusal> {
-    let is_given = |name: &String| name == DEFAULT || given.iter().any(|policy| policy.as_str() == name);
-    for field in POLICIES {
-        let named = call.with_body(said.clone()).texts(field)?.unwrap_or_default();
-        if !named.iter().all(is_given) {
-            said.insert(field.to_owned(), named.into_iter().filter(is_given).collect::<Vec<_>>().into());
-        }
-    }
-    Ok(said)
-}
-
-/// What was written of a role, with the policies and networks that it gives.
-fn as_given(call: &Call, said: Map<String, Value>, given: &Grants) -> Result<Map<String, Value>, Refusal> {
-    let mut said = only_given(call, said, &given.policies)?;
-    let whole = call.with_body(said.clone());
-    let field = POLICIES.into_iter().find(|field| whole.field(field).is_some()).unwrap_or(POLICIES[0]);
-    let mut named = whole.texts(field)?.unwrap_or_default();
-    let mut missing: Vec<String> = given.policies.iter().map(ToString::to_string).collect();
-    missing.retain(|policy| !named.contains(policy));
-    // A role for which no policy is named gives the policy `default`.
-    let is_usual = named.is_empty() && missing.iter().all(|policy| policy == DEFAULT);
-    if !missing.is_empty() && !is_usual {
-        named.extend(missing);
-        said.insert(field.to_owned(), named.into());
-    }
-    let networks = named_networks(&whole).ok().and_then(|named| convert::networks(&named.unwrap_or_default()).ok());
-    let in_force = given.networks.iter().copied().collect::<BTreeSet<_>>();
-    if networks.is_none_or(|networks| networks.into_iter().collect::<BTreeSet<_>>() != in_force) {
-        said.retain(|name, _| !NETWORKS.contains(&name.as_str()));
-        let networks: Vec<String> = given.networks.iter().map(ToString::to_string).collect();
-        said.insert(NETWORKS[0].to_owned(), networks.into());
-    }
-    Ok(said)
-}
-
-/// The settings `before`, with those that a request changes or adds. A request that has a setting by one of its names replaces it under both.
-fn added(call: &Call, before: Option<Map<String, Value>>) -> Map<String, Value> {
-    let mut said = before.unwrap_or_default();
-    let is_new = |name: &str| call.body.get(name).is_some_and(|value| !value.is_null());
-    for (old, name) in OLD_NAMES.into_iter().chain([("bound_cidrs", "token_bound_cidrs")]) {
-        if is_new(old) || is_new(name) {
-            said.retain(|known, _| known != old && known != name);
-        }
-    }
-    let news = call.body.iter().filter(|(_, value)| !value.is_null());
-    said.extend(news.map(|(name, value)| (name.clone(), value.clone())));
-    said
-}
-
 /// `name` is the name in the request.
 async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     let Role { vault, call, .. } = *role;
@@ -381,82 +324,6 @@ async fn said_of(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<O
     Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
 }
 
-async fn set_mount(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    only_without_namespace(call)?;
-    vault.check_may(call, "identities", "", mount.path).await?;
-    let call = &schema::mount(mount.kind, call).map_err(Refusal::recorded)?;
-    let has_before = mount.kind == "cert" || !names(vault, mount).is_empty();
-    let before = if has_before { said_of(vault, call, MOUNTS, mount.path).await? } else { None };
-    let said = match mount.kind {
-        "cert" => added(call, before.clone()),
-        // As in Vault, all of it is said anew.
-        kind => config_validation::checked(vault, kind, call).await.map_err(Refusal::recorded)?,
-    };
-    // Some roles may have the new settings already, if an earlier request ended halfway.
-    let settings: Vec<Call> = before.into_iter().chain([said.clone()]).map(|about| call.with_body(about)).collect();
-    let whole = call.with_body(said.clone());
-    let usual = whole.text("default_role").map_err(Refusal::recorded)?;
-    let source = issuers::source(mount.kind, &whole).map_err(Refusal::recorded)?;
-    let about = entry([("default_role", usual.unwrap_or_default()), (Issuer::SOURCE, source.unwrap_or_default())]);
-    let is_first = vault.shelved(MOUNTS, mount.path).is_none();
-    if has_browsers(mount.kind) {
-        browsers::keep_secret(vault, call, mount).await?;
-    }
-    if mount.kind == "kubernetes" {
-        kubernetes::check_ca(call)?;
-        kubernetes::store_reviewer(vault, call, mount).await?;
-    }
-    vault.shelve(call, MOUNTS, mount.path, about, &Value::Object(said).to_string()).await?;
-    if mount.kind == "cert" {
-        return Ok(Answer::Nothing);
-    }
-    let mut warnings = Vec::new();
-    for name in names(vault, mount) {
-        warnings.extend(put_again(&Role { vault, call, mount, name }, &settings, is_first).await?);
-    }
-    Ok(Answer::done(warnings))
-}
-
-/// Puts a role in force under the new settings of its mount. Returns a warning where nobody can log in by the role then, or where it
-/// was not changed.
-///
-/// The role may have been put under each of `settings`: the old ones and the new ones. `is_first` says that the mount had none before.
-async fn put_again(role: &Role<'_>, settings: &[Call], is_first: bool) -> Result<Option<String>, Refusal> {
-    let kept = role.said().await?.unwrap_or_default();
-    let is_own = role.is_word_of_caller(&kept);
-    let said = role.call.with_body(role.confirmed(kept)?);
-    // If the new settings refuse what was said, `put` refuses it below, too, and the role ends.
-    if role.is_other(settings, &said).unwrap_or(false) {
-        let name = &role.name;
-        return Ok(Some(format!("role {name:?} was created or changed outside the Vault API, and was left unchanged")));
-    }
-    // Some settings let nobody in by it: its people may come with a browser, and this cluster may be no client of their issuer.
-    let lets_in = |mount: Option<&Call>| {
-        let issuer = issuers::issuer(role.mount.kind, role.identity(), mount, &said, v1::Grants::default());
-        !matches!(issuer, Ok(None))
-    };
-    let is_out = role.given().is_none() && lets_in(settings.last());
-    let is_first = is_first || !lets_in(settings.first());
-    let why = if is_out && !is_first {
-        "it already allowed no logins before".to_owned()
-    } else if is_out && !is_own {
-        "it was written by someone else or by an earlier release, and its author's permission to grant it has not been checked"
-            .to_owned()
-    } else {
-        let put = async { role.put(&said, role.wanted(&said).await?).await };
-        match put.await {
-            Ok(warning) => return Ok(warning),
-            // It was kept by a release that took what this one refuses.
-            Err(refusal) if refusal.is_own => {
-                role.shut_out().await?;
-                refusal.errors.join("; ")
-            }
-            Err(refusal) => return Err(refusal),
-        }
-    };
-    Ok(Some(format!("role {:?} allows no logins until it is written again: {why}", role.name)))
-}
-
 /// Takes a mount away with all its roles.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
     if mount.kind == LDAP {
@@ -472,47 +339,4 @@ pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) ->
         return Ok(());
     }
     vault.unshelve(call, MOUNTS, mount.path).await
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[tokio::test]
-    async fn policies_that_a_role_does_not_give_are_not_taken_for_said() {
-        let (call, app) = (Call::writing(json!({})).await, [PolicyName::parse("app").unwrap()]);
-        for (said, left) in [
-            (json!({ "token_policies": "app,default", "ttl": "1h" }), json!({ "token_policies": "app,default", "ttl": "1h" })),
-            (json!({ "token_policies": ["app", "admin"] }), json!({ "token_policies": ["app"] })),
-            (json!({ "policies": "root" }), json!({ "policies": [] })),
-        ] {
-            let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(only_given(&call, said, &app).unwrap()), left);
-        }
-    }
-
-    #[tokio::test]
-    async fn a_text_takes_no_policy_and_no_network_from_a_role() {
-        let call = Call::writing(json!({})).await;
-        let policies = ["staff", "no-payroll"].map(|name| PolicyName::parse(name).unwrap()).to_vec();
-        let given = Grants { policies, networks: vec!["10.0.0.0/8".parse().unwrap()], ..Default::default() };
-        let whole = json!({ "token_policies": ["staff", "no-payroll"], "token_bound_cidrs": ["10.0.0.0/8"] });
-        let older = json!({ "policies": "no-payroll,staff", "bound_cidrs": "10.0.0.0/8" });
-        for (said, left) in [
-            (json!({ "token_policies": "staff", "token_bound_cidrs": "" }), whole.clone()),
-            (json!({}), whole),
-            (older.clone(), older),
-        ] {
-            let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(as_given(&call, said, &given).unwrap()), left);
-        }
-    }
-
-    #[tokio::test]
-    async fn a_setting_is_replaced_by_each_of_its_names() {
-        let call = Call::writing(json!({ "policies": "a", "token_max_ttl": null })).await;
-        let before = json!({ "token_policies": "a,b", "max_ttl": "1h" }).as_object().cloned();
-        assert_eq!(Value::Object(added(&call, before)), json!({ "policies": "a", "max_ttl": "1h" }));
-    }
 }
