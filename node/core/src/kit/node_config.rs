@@ -1,0 +1,59 @@
+//! The configuration that a kit starts with: `holdfast.toml` for each node, and `client.toml` for the command line.
+
+use super::plan::{NodePlan, named};
+use crate::config::{
+    AdvertiseConfig, BackupConfig, CheckpointsConfig, Config, JournalConfig, KeysConfig, LimitsConfig, ListenConfig, LogConfig,
+    LoginConfig, NodeConfig, OutgoingConfig, ReplicationConfig, ScalingConfig, ScrubConfig, SealConfig, StorageConfig,
+    TelemetryConfig, TlsConfig, UiConfig, VaultConfig,
+};
+
+pub(super) fn settings(node: &NodePlan) -> Config {
+    let ((client, as_client), (peer, as_peer)) = (listening(&node.client), listening(&node.peer));
+    Config {
+        node: NodeConfig { id: node.id, zone: node.zone.clone(), data: "data".into() },
+        listen: ListenConfig { client, peer, health: None },
+        advertise: AdvertiseConfig { client: as_client, peer: as_peer },
+        tls: TlsConfig {
+            ca: "tls/ca.pem".into(),
+            peer_certificate: "tls/peer.pem".into(),
+            peer_key: "tls/peer.key".into(),
+            client_certificate: "tls/client.pem".into(),
+            client_key: "tls/client.key".into(),
+            client_ca: None,
+            client_crl: None,
+        },
+        seal: SealConfig { file: "seal.json".into(), key_file: "seal.key".into(), ..SealConfig::default() },
+        log: LogConfig::default(),
+        replication: ReplicationConfig::default(),
+        scaling: ScalingConfig::default(),
+        storage: StorageConfig::default(),
+        keys: KeysConfig::default(),
+        limits: LimitsConfig::default(),
+        login: LoginConfig::default(),
+        outgoing: OutgoingConfig::default(),
+        backup: BackupConfig::default(),
+        journal: JournalConfig::default(),
+        checkpoints: CheckpointsConfig::default(),
+        scrub: ScrubConfig::default(),
+        vault: VaultConfig::default(),
+        ui: UiConfig::default(),
+        telemetry: TelemetryConfig::default(),
+    }
+}
+
+/// Settings for the command line: where the cluster is, whom to trust, which token to show.
+pub(super) fn client_settings(nodes: &[NodePlan], token: &str) -> String {
+    let addresses: Vec<String> = nodes.iter().map(|node| format!("\"https://{}\"", node.client)).collect();
+    format!(
+        "# Settings for the command line: HOLDFAST_CONFIG names this file.\naddr = [{}]\nca_file = \"ca.pem\"\n{token}",
+        addresses.join(", ")
+    )
+}
+
+/// Where a node listens, and how others reach it where that is something else: a name may lead to another address tomorrow.
+fn listening(address: &str) -> (String, Option<String>) {
+    match named(address) {
+        Some(port) => (format!("[::]:{port}"), Some(address.to_owned())),
+        None => (address.to_owned(), None),
+    }
+}
