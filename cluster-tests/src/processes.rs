@@ -1,11 +1,15 @@
 //! Three `holdfastd server` processes from a fresh kit, and ways to end them.
 
+mod copy;
+mod resource_usage;
+
+pub use copy::copy_directory;
+
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 use futures::future::join_all;
 use node::kit::{self, NodePlan};
 use proto::v1;
 use proto_client::{Client, Token};
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -96,19 +100,6 @@ impl ProcessCluster {
         self.open_files = Some((first, most));
     }
 
-    /// Memory that a node takes, as the kernel counts it.
-    ///
-    /// # Panics
-    /// When the node is not running.
-    #[must_use]
-    pub fn resident_bytes(&self, node: usize) -> u64 {
-        let child = self.children[node].as_ref().expect("only a running node takes memory");
-        let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).expect("a running node has a status");
-        let resident =
-            status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-        resident.expect("the kernel says what a process takes") * 1024
-    }
-
     /// The id of its process.
     ///
     /// # Panics
@@ -116,29 +107,6 @@ impl ProcessCluster {
     #[must_use]
     pub fn process_id(&self, node: usize) -> u32 {
         self.children[node].as_ref().expect("only a running node has a process").id()
-    }
-
-    /// How long processors have worked for it so far.
-    ///
-    /// # Panics
-    /// When the node is not running.
-    #[must_use]
-    pub fn processor_time(&self, node: usize) -> Duration {
-        let child = self.children[node].as_ref().expect("only a running node works");
-        worked(&PathBuf::from(format!("/proc/{}", child.id())))
-    }
-
-    /// The same for its threads of this name.
-    ///
-    /// # Panics
-    /// When the node is not running.
-    #[must_use]
-    pub fn processor_time_of(&self, node: usize, thread: &str) -> Duration {
-        let child = self.children[node].as_ref().expect("only a running node works");
-        let threads = std::fs::read_dir(format!("/proc/{}/task", child.id())).expect("a running node has threads");
-        let threads = threads.flatten().map(|entry| entry.path());
-        let named = threads.filter(|own| std::fs::read_to_string(own.join("comm")).is_ok_and(|name| name.trim_end() == thread));
-        named.map(|own| worked(&own)).sum()
     }
 
     /// Keeps the first token where a kit with keys has it.
@@ -156,19 +124,6 @@ impl ProcessCluster {
     #[must_use]
     pub fn setup_code(&self) -> String {
         std::fs::read_to_string(self.kit.join("setup-code")).expect("a kit without keys has a setup code")
-    }
-
-    /// The most memory that a running node has had so far.
-    ///
-    /// # Panics
-    /// When it is not running.
-    #[must_use]
-    pub fn peak_memory_bytes(&self, node: usize) -> u64 {
-        let child = self.children[node].as_ref().expect("only a running node has memory");
-        let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).expect("the system tells of processes");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the system counts memory");
-        let kib: u64 = line.trim_end_matches("kB").trim().parse().expect("memory is a number");
-        kib * 1024
     }
 
     /// Which of the nodes have ended by themselves; they can be started again.
@@ -470,36 +425,4 @@ pub fn learner(plan: &NodePlan) -> v1::AddLearnerRequest {
         peer_address: plan.peer.clone(),
         client_address: plan.client.clone(),
     }
-}
-
-/// Copies files and makes the copies durable: an operator who moves a data directory would not cut the power meanwhile.
-///
-/// # Panics
-/// When something cannot be read or written.
-pub fn copy_directory(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("the target can be made");
-    for entry in std::fs::read_dir(from).expect("the source can be read") {
-        let entry = entry.expect("the source can be read");
-        let copy = to.join(entry.file_name());
-        if entry.file_type().expect("an entry has a type").is_dir() {
-            copy_directory(&entry.path(), &copy);
-        } else {
-            std::fs::copy(entry.path(), &copy).expect("a file can be copied");
-            sync(&copy);
-        }
-    }
-    sync(to);
-    to.parent().into_iter().for_each(sync);
-}
-
-/// How long processors have worked for a process or a thread, by its folder in /proc.
-fn worked(folder: &Path) -> Duration {
-    let status = std::fs::read_to_string(folder.join("stat")).expect("what runs has a status");
-    // Behind the name, which may hold anything: hundredths of a second in user space and in the kernel.
-    let figures = status.rsplit(')').next().expect("the name is in brackets").split_whitespace();
-    Duration::from_millis(figures.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a count") * 10).sum())
-}
-
-fn sync(path: &Path) {
-    File::open(path).and_then(|file| file.sync_all()).expect("a copy can be made durable");
 }
