@@ -1,0 +1,111 @@
+//! Restores a node's state and databases from a snapshot: the newest usable one at startup, or one received from another node.
+
+use super::{Snapshots, is_damage};
+use crate::engine::materializer::{Materializer, row_of_value};
+use crate::engine::standing::Standing;
+use crate::engine::stores::Home;
+use crate::engine::values::Values;
+use node_domain::State;
+use std::io;
+use std::path::Path;
+use storage::snapshot::read_header;
+
+/// What the snapshots of a node amount to when it starts.
+pub(crate) enum Restored {
+    /// A state, from which the log goes on.
+    Standing(Box<Standing>),
+    /// There is none, and the log starts at the beginning.
+    Beginning,
+    /// The log goes on from entry `index_min`, and no snapshot here reaches it: another member has to give one.
+    Lost { index_min: u64 },
+}
+
+impl Snapshots {
+    /// Takes over a received file that has verified: names it, and rebuilds the databases from it. Waits for a snapshot that is being
+    /// written, whose values would be taken away under it.
+    pub(crate) fn install(&self, received: &Path, materializer: &Materializer, values: &Values) -> io::Result<Standing> {
+        let _turn = self.turn.lock();
+        let path = self.name(read_header(&*self.disk, received).map_err(io::Error::other)?.at.revision);
+        self.disk.rename(received, &path)?;
+        self.disk.sync_dir(&self.directory)?;
+        self.restore(&path, materializer, values)
+    }
+
+    /// The state of the newest snapshot that verifies, with the databases brought to it or beyond. `purged` is the last entry that the
+    /// log does not hold any more: an older snapshot serves only where the log goes on from it. What does not verify is set aside, and
+    /// told to `damaged`.
+    pub(crate) fn restore_newest(
+        &self,
+        materializer: &Materializer,
+        values: &Values,
+        purged: Option<u64>,
+        mut damaged: impl FnMut(String),
+    ) -> io::Result<Restored> {
+        for path in self.complete()? {
+            match self.bring_up(&path, materializer, values, purged) {
+                Ok(Some(standing)) => return Ok(Restored::Standing(Box::new(standing))),
+                Ok(None) => damaged(format!("snapshot {} is too old for the log", path.display())),
+                Err(error) if is_damage(&error) => {
+                    self.set_aside(&path)?;
+                    damaged(error.to_string());
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if let Some(index_min) = purged {
+            return Ok(Restored::Lost { index_min });
+        }
+        // The log reaches back to the beginning and writes every row again: whatever is there is not needed, and may be another's.
+        self.stores.start_anew()?;
+        Ok(Restored::Beginning)
+    }
+
+    /// `None` where the log does not go on from the snapshot.
+    fn bring_up(
+        &self,
+        path: &Path,
+        materializer: &Materializer,
+        values: &Values,
+        purged: Option<u64>,
+    ) -> io::Result<Option<Standing>> {
+        let header = read_header(&*self.disk, path).map_err(io::Error::other)?;
+        if raft::snapshot_index(&header.position)? < purged {
+            return Ok(None);
+        }
+        // A restore leaves no databases behind.
+        let had_databases = self.stores.directory().exists();
+        let rebuild = || {
+            if had_databases {
+                tracing::warn!("the state database is missing, damaged or older than the newest snapshot: rebuilding it");
+            } else {
+                tracing::info!("building the databases from the newest snapshot");
+            }
+            self.restore(path, materializer, values).map(Some)
+        };
+        // One says enough: then the snapshot is read once.
+        if !self.stores.reach(&[Home::System], header.at.revision) {
+            return rebuild();
+        }
+        let standing = Standing::read(&self.reader(path)?, path, |_, _, _| Ok(()))?;
+        let names = standing.state.environments().map(|environment| environment.about.name.clone());
+        let homes: Vec<Home> = names.map(Home::Environment).collect();
+        if self.stores.reach(&homes, header.at.revision) { Ok(Some(standing)) } else { rebuild() }
+    }
+
+    /// The state of a snapshot, with the databases rebuilt from it.
+    fn restore(&self, path: &Path, materializer: &Materializer, values: &Values) -> io::Result<Standing> {
+        materializer.flush()?;
+        let reader = self.reader(path)?;
+        values.clear();
+        self.stores.start_anew()?;
+        // Until the last row is in, the databases say that they stand at the beginning, whoever flushes: a crash halfway starts anew.
+        materializer.flush_to(&State::empty(self.owner.cluster))?;
+        let mut rows = self.stores.fill()?;
+        let standing = Standing::read(&reader, path, |environment, key, payload| {
+            rows.take(environment, row_of_value(key, Some(&payload))).map_err(io::Error::other)
+        })?;
+        rows.finish().map_err(io::Error::other)?;
+        materializer.flush_to(&standing.state)?;
+        Ok(standing)
+    }
+}
