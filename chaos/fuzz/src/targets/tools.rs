@@ -116,6 +116,7 @@ pub(super) fn tickets() -> Vec<Vec<u8>> {
         server_name: server_name.map(str::to_owned),
         authority: "-----BEGIN CERTIFICATE-----".to_owned(),
         token: "hfw_0123".to_owned().into(),
+        has_setup_code: false,
     };
     [None, Some("holdfast")].map(|name| ticket(name).text().as_bytes().to_vec()).into()
 }
