@@ -381,3 +381,36 @@ impl Node {
 async fn drain(tasks: &mut JoinSet<Result<(), String>>) {
     while tasks.join_next().await.is_some() {}
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_core::kit::{self, NodePlan};
+    use node_services::tasks::until;
+
+    const DEADLINE: Duration = Duration::from_secs(60);
+
+    async fn panics() {
+        panic!("the task has a bug");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_background_task_that_fails_or_panics_fails_the_node() {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = folder.path().join("kit");
+        let plan = NodePlan::parse("id=1,zone=a,client=127.0.0.1:0,peer=127.0.0.1:0").unwrap();
+        kit::create(&directory, &[plan]).unwrap();
+        let config = Config::load(&kit::node_directory(&directory, 1).join("holdfast.toml"), std::iter::empty(), &[]).unwrap();
+        let mut node = Node::boot(config, Ambient::real()).await.unwrap();
+
+        // A task that succeeds, as the initialization of the cluster does, is not a failure.
+        node.others.spawn(async { Ok(()) });
+        node.others.spawn(async { Err("the task gave up".to_owned()) });
+        assert_eq!(tokio::time::timeout(DEADLINE, node.failed()).await.unwrap(), "the task gave up");
+
+        until(&node.stop_peers, &mut node.others, panics());
+        let reason = tokio::time::timeout(DEADLINE, node.failed()).await.unwrap();
+        assert!(reason.contains("the task has a bug"), "{reason}");
+        node.shutdown().await;
+    }
+}

@@ -62,6 +62,20 @@ def test_changes_deletions_and_moves_are_pushed(connect, root, token):
     eventually(lambda: fails(lambda: client.get("app/moved"), holdfast.SecretNotFoundError))
 
 
+@pytest.mark.parametrize("options", [{}, {"emergency": True, "reason": "leaked"}], ids=["ordinary", "emergency"])
+def test_a_rotation_is_pushed_to_a_client_with_a_long_ttl(connect, root, token, options):
+    root.put("key", "first")
+    root.rotation.schedule("key", every="never")
+    client = connect(token=token("read", "list"), cache_ttl=3600)
+    assert client.get("key").reveal() == "first"
+    eventually(lambda: root.audit.query(operation="secret.watch"))
+    assert client.get("key").reveal() == "first"
+    assert root.rotation.rotate("key", **options).version == 2
+    rotated = root.get("key").reveal()
+    assert rotated != "first"
+    eventually(lambda: client.get("key").reveal() == rotated)
+
+
 def test_without_the_list_capability_the_ttl_applies_and_a_warning_says_so(connect, root, token, advance, caplog):
     root.put("key", "1")
     client = connect(token=token("read"))

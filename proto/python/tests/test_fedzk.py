@@ -78,9 +78,11 @@ def test_backups_have_names():
         assert Path(secrets.create_backup("weekly")).is_file()
     secrets.delete_secret("key")
     unnamed = Path(secrets.create_backup())
-    *_, weekly, last = secrets.list_backups()
+    *_, older, weekly, last = secrets.list_backups()
     assert (weekly["name"], last["name"], last["size_mb"]) == ("weekly", unnamed.name, unnamed.stat().st_size / 2**20)
     assert weekly["secret_count"] > 0 and weekly["created_at"] <= last["created_at"]
+    # The count covers the whole cluster, which other tests share. The name of the older backup is stored as one more secret.
+    assert weekly["secret_count"] == older["secret_count"] + 1
     assert secrets.restore_backup("weekly", dry_run=True) == {"restored_secrets": 1, "errors": []}
     assert secrets.list_secrets() == {}
     assert secrets.restore_backup("weekly") == {"restored_secrets": 1, "errors": []}

@@ -25,9 +25,17 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
         let more = ["--report", report.to_str().unwrap(), "--canaries", canaries.to_str().unwrap(), "--report-to-cluster"];
         desk.exits("holdfast", &[&fixed[..], &more[..]].concat())
     };
+    let started = std::time::Instant::now();
     let (code, said) = drill(&canaries);
+    let elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap();
     assert_eq!(code, Some(0), "{said}");
     println!("{said}");
+    // The second line of the report is its signature.
+    let signed = std::fs::read_to_string(&report).unwrap();
+    let reported: serde_json::Value = serde_json::from_str(signed.lines().next().unwrap()).unwrap();
+    let (recovered_ms, total_ms) = (reported["recovered_ms"].as_u64().unwrap(), reported["total_ms"].as_u64().unwrap());
+    assert!((1..=total_ms).contains(&recovered_ms), "{reported}");
+    assert!(total_ms <= elapsed_ms, "the command took {elapsed_ms} ms: {reported}");
     let listed: serde_json::Value = serde_json::from_str(&desk.says("holdfast", &["snapshot", "list", "-o", "json"])).unwrap();
     assert!(listed["drill"].as_str().unwrap().ends_with("passed"), "{listed}");
 

@@ -124,7 +124,28 @@ mod tests {
     use super::*;
     use node_domain::guard::Reuse;
     use node_domain::ids::{RuleName, Stamp};
+    use prost::Message;
+    use proto::v1;
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, PublicKeyData as _};
     use storage_crypto::entropy::SeededEntropy;
+    use x509_parser::pem::parse_x509_pem;
+
+    /// 2026-01-01.
+    const NOW: u64 = 1_767_225_600;
+
+    fn fields(pairs: &[(&str, &str)]) -> Credential {
+        let json = pairs.iter().map(|(name, text)| ((*name).to_owned(), serde_json::to_string(text).unwrap())).collect();
+        Credential::read(v1::Fields { json }.encode_to_vec().into(), true).unwrap()
+    }
+
+    fn renewed_fields(recipe: &Recipe, current: &Credential, authority: Option<&Credential>) -> Credential {
+        let (bytes, structured) = recipe.renew((current, None), authority, &SeededEntropy::new(1), NOW).unwrap();
+        Credential::read(bytes.to_vec().into(), structured).unwrap()
+    }
+
+    fn field(credential: &Credential, name: &str) -> String {
+        credential.field(name).unwrap().to_string()
+    }
 
     fn renewed(recipe: &Recipe, seed: u64) -> String {
         let current = Credential::read("old".to_owned().into(), false).unwrap();
@@ -162,6 +183,41 @@ mod tests {
         let token = renewed(&Recipe::new(&generator, SecretType::ApiKey, std::iter::empty()), 1);
         let rest = token.strip_prefix("shop_").unwrap();
         assert!(rest.len() == 20 && rest.bytes().all(|byte| byte.is_ascii_hexdigit()), "{token}");
+    }
+
+    #[test]
+    fn a_renewed_ssh_key_has_matching_halves_and_keeps_other_fields() {
+        let generator = Generator { names: vec!["deploy@shop".to_owned()], ..Generator::default() };
+        let recipe = Recipe::new(&generator, SecretType::SshKey, std::iter::empty());
+        let current = fields(&[("private_key", "old"), ("public_key", "old"), ("host", "shop")]);
+        let next = renewed_fields(&recipe, &current, None);
+        let public_key = field(&next, "public_key");
+        assert!(public_key.starts_with("ssh-ed25519 AAAA") && public_key.ends_with(" deploy@shop"), "{public_key}");
+        let private_key = ssh_key::PrivateKey::from_openssh(field(&next, "private_key").as_bytes()).unwrap();
+        assert_eq!(private_key.public_key().to_openssh().unwrap(), public_key);
+        assert_eq!(field(&next, "host"), "shop");
+    }
+
+    #[test]
+    fn a_renewed_certificate_matches_its_key_and_is_signed_by_the_authority() {
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let (ca_pem, ca_key) = (issuer.pem(), issuer.key().serialize_pem());
+        let authority = fields(&[("certificate", ca_pem.as_str()), ("private_key", ca_key.as_str())]);
+        let generator = Generator { names: vec!["db.example.com".to_owned()], valid_days: 30, ..Generator::default() };
+        let recipe = Recipe::new(&generator, SecretType::Tls, std::iter::empty());
+        let next = renewed_fields(&recipe, &fields(&[("private_key", "old"), ("certificate", "old")]), Some(&authority));
+        assert_eq!(field(&next, "ca"), ca_pem);
+        let issued = field(&next, "certificate");
+        let (_, pem) = parse_x509_pem(issued.as_bytes()).unwrap();
+        let (_, ca) = parse_x509_pem(ca_pem.as_bytes()).unwrap();
+        let (certificate, ca) = (pem.parse_x509().unwrap(), ca.parse_x509().unwrap());
+        certificate.verify_signature(Some(ca.public_key())).unwrap();
+        assert_eq!(certificate.subject().to_string(), "CN=db.example.com");
+        assert_eq!(certificate.validity().not_after.timestamp(), i64::try_from(NOW + 30 * 24 * 60 * 60).unwrap());
+        let key = KeyPair::from_pem(&field(&next, "private_key")).unwrap();
+        assert_eq!(certificate.public_key().raw.to_vec(), key.subject_public_key_info());
     }
 
     #[test]

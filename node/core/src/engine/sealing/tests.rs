@@ -39,6 +39,15 @@ fn a_value_opens_where_it_belongs() {
 }
 
 #[test]
+fn two_environments_have_different_keys() {
+    let world = world();
+    let key = |environment: &str| world.sealing.unwrap(&world.about(environment), 1).unwrap();
+    let production = key("production");
+    assert_eq!(production.expose(), key("production").expose(), "unwrapping is repeatable");
+    assert_ne!(production.expose(), key("staging").expose());
+}
+
+#[test]
 fn the_bytes_of_another_secret_or_version_do_not_open() {
     let world = world();
     let (one, other) = (world.seal("production", "one"), world.seal("production", "other"));

@@ -21,7 +21,7 @@ use node_domain::rotation::{
 use node_domain::secret::{AboutChange, SecretType, VersionState};
 use node_domain::{Command, Event};
 use words::{Fact, Request};
-use world::HOME;
+use world::{ELSEWHERE, HOME};
 
 fn command(command: RotationCommand) -> Command {
     Command::Rotation(Box::new(command))
@@ -204,6 +204,20 @@ fn a_value_that_nobody_outside_knows_changes_at_once_and_the_old_one_ends_after_
     let asked = asked.recording(["secret.delete production db/a v1 done", "rotation.ended production db/a done"]);
     assert_eq!(asked.world.secret("db/a").versions[0].state, VersionState::Deleted);
     asked.when("root", read("db/a")).then_reads(["drawn"]);
+}
+
+#[test]
+fn a_rotation_leaves_the_same_path_in_another_environment_unchanged() {
+    let world = given([added("db/a", 1), added_in(ELSEWHERE, "db/a", 1), daily("db/a")]);
+    let before = world.secret_in(ELSEWHERE, "db/a").unwrap();
+    let world = world.when("nobody", begin("db/a", "rotated")).then_is_done();
+    let runs = |name: &str| world.state.rotation().of(&environment(name)).runs.len();
+    assert_eq!((runs(HOME), runs(ELSEWHERE)), (1, 0));
+    let world = world.when("nobody", step("db/a", RunStep::Ended)).then_is_done();
+    assert_eq!(world.secret("db/a").versions[0].state, VersionState::Deleted);
+    assert_eq!(world.secret_in(ELSEWHERE, "db/a").unwrap(), before);
+    let asked = world.when("root", read("db/a")).then_reads(["rotated"]);
+    asked.when("root", read_in(ELSEWHERE, "db/a")).then_reads(["db/a v1"]);
 }
 
 #[test]
