@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::{
     Area, Failure,
-    calls::{Cluster, call, refused},
+    calls::{Cluster, call, refused, remembered},
     require,
 };
 use crate::trouble::Trouble;
@@ -79,13 +79,16 @@ impl Area for BreakGlass {
         let id = call!(self.requester, break_glass.request, request).map_err(Trouble::call("request access"))?.id;
         let (approval, activation) =
             (v1::ApproveBreakGlassRequest { id, ..Default::default() }, v1::ActivateBreakGlassRequest { id });
-        call!(self.approvers[0], break_glass.approve, approval.clone()).map_err(Trouble::call("approve"))?;
+        remembered(call!(self.approvers[0], break_glass.approve, approval.clone()), Code::NotFound, "approve")?;
         let early = call!(self.requester, break_glass.activate, activation);
         refused(early, Code::FailedPrecondition, format!("request {id} was activated with one approval"))?;
-        call!(self.approvers[1], break_glass.approve, approval).map_err(Trouble::call("approve"))?;
+        remembered(call!(self.approvers[1], break_glass.approve, approval), Code::NotFound, "approve")?;
+        let approved = call!(self.requester, break_glass.get, v1::GetBreakGlassRequest { id });
+        let approvals = remembered(approved, Code::NotFound, "get a request")?.approvals.len();
+        require(approvals == APPROVERS.len(), || format!("request {id} was approved twice, and has {approvals} approvals"))?;
         let token = call!(self.requester, break_glass.activate, activation).map_err(Trouble::call("activate"))?.token;
         let client = self.cluster.with_token(&token)?;
-        let version_read = self.cluster.read(&client, SECRET).await.map_err(Trouble::call("read under a grant"))?;
+        let version_read = remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read under a grant")?;
         let close = v1::CloseBreakGlassRequest { id, reason: String::new() };
         call!(self.requester, break_glass.end, close).map_err(Trouble::call("end a grant"))?;
         let grant = Grant { id, client, version_read };

@@ -52,6 +52,15 @@ pub(super) fn refused<T>(outcome: Result<T, ClientError>, code: Code, violation:
     }
 }
 
+/// Passes on the response to a call that depends on an acknowledged step. The error `lost` means that the cluster has forgotten that step.
+pub(super) fn remembered<T>(outcome: Result<T, ClientError>, lost: Code, doing: &'static str) -> Result<T, Failure> {
+    outcome.map_err(|error| {
+        let is_lost = error.code == lost;
+        let trouble = Trouble::call(doing)(error);
+        if is_lost { Failure::Violated(format!("an acknowledged step was lost: {trouble}")) } else { trouble.into() }
+    })
+}
+
 /// The cluster under test, as root.
 #[derive(Clone)]
 pub(super) struct Cluster {
@@ -106,5 +115,13 @@ mod tests {
         assert!(check(refusal(Code::Unauthenticated)).is_ok());
         assert!(matches!(check(refusal(Code::Unavailable)), Err(Failure::Incomplete(_))));
         assert_eq!(violation(check(Ok(()))), "it was read");
+    }
+
+    #[test]
+    fn a_refusal_that_shows_a_lost_step_is_a_violation() {
+        let check = |outcome| remembered(outcome, Code::NotFound, "approve");
+        assert!(check(Ok(())).is_ok());
+        assert!(matches!(check(refusal(Code::Unavailable)), Err(Failure::Incomplete(_))));
+        assert!(violation(check(refusal(Code::NotFound))).starts_with("an acknowledged step was lost: approve: NotFound"));
     }
 }

@@ -1,6 +1,6 @@
 //! Signed checkpoints of the audit log. `holdfast audit verify` checks the proofs offline.
 
-use std::path::PathBuf;
+use std::{ffi::OsStr, path::PathBuf};
 
 use proto_client::v1;
 
@@ -15,10 +15,13 @@ use crate::{
     trouble::Trouble,
 };
 
+const FLAGS: [&str; 3] = ["--keys", "--checkpoint", "--proof"];
+
 pub(super) struct Checkpoints {
     cluster: Cluster,
     verifier: String,
-    proof_file: PathBuf,
+    /// The files that the verifier reads, in the order of [`FLAGS`].
+    files: [PathBuf; 3],
 }
 
 impl Checkpoints {
@@ -28,7 +31,8 @@ impl Checkpoints {
             let why = "it verifies checkpoints; build it beside the server, or set `areas = false` in the plan";
             return Err(Trouble::unusable(format!("program {}", verifier.display()), why));
         }
-        Ok(Checkpoints { cluster, verifier: verifier.display().to_string(), proof_file: stage.aside("consistency.proof") })
+        let files = ["audit.keys", "old.checkpoint", "consistency.proof"].map(|name| stage.aside(name));
+        Ok(Checkpoints { cluster, verifier: verifier.display().to_string(), files })
     }
 }
 
@@ -49,8 +53,13 @@ impl Area for Checkpoints {
         let request = v1::ProveConsistencyRequest { old_checkpoint: old.text.clone(), new_checkpoint: String::new() };
         let proof = call!(self.cluster.root, proofs.prove_consistency, request);
         let proof = proof.map_err(Trouble::call("prove that a checkpoint is extended"))?.text;
-        std::fs::write(&self.proof_file, proof).map_err(Trouble::io("write", &self.proof_file))?;
-        let arguments = ["audit".as_ref(), "verify".as_ref(), "--proof".as_ref(), self.proof_file.as_os_str()];
+        let keys = call!(self.cluster.root, proofs.get_keys, v1::GetCheckpointKeysRequest {});
+        let keys = keys.map_err(Trouble::call("get the public keys"))?.text;
+        let mut arguments = vec![OsStr::new("audit"), OsStr::new("verify")];
+        for ((flag, file), text) in FLAGS.iter().zip(&self.files).zip([&keys, &old.text, &proof]) {
+            std::fs::write(file, text).map_err(Trouble::io("write", file))?;
+            arguments.extend([OsStr::new(flag), file.as_os_str()]);
+        }
         let verified = shell::run(&self.verifier, arguments).await;
         verified.map(drop).map_err(|why| Failure::Violated(format!("the checkpoint at record {}: {why}", old.last_seq)))
     }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{
     Area, Failure,
-    calls::{Cluster, call, refused},
+    calls::{Cluster, call, refused, remembered},
     require,
 };
 use crate::trouble::Trouble;
@@ -87,9 +87,9 @@ impl Area for Pipelines {
         let retried = call!(root, pipelines.begin, request).map_err(Trouble::call("open a run again"))?;
         let id = same_run(&opened, &retried)?;
         let client = self.cluster.with_token(&opened.token)?;
-        self.cluster.read(&client, SECRET).await.map_err(Trouble::call("read in a run"))?;
+        remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read in a run")?;
         let end = v1::EndPipelineRunRequest { id, outcome: "succeeded".to_owned(), no_hold: false };
-        call!(root, pipelines.end, end).map_err(Trouble::call("end a run"))?;
+        remembered(call!(root, pipelines.end, end), Code::NotFound, "end a run")?;
         let run = Run { id, jwt, client };
         self.recheck(&run).await?;
         Ok(run)
