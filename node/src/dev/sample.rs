@@ -8,10 +8,9 @@
 //! | `status` | the expected status; the default is 200 |
 
 use super::rest::RestClient;
-use node_core::engine::sealing::new_text;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use storage_crypto::OsEntropy;
+use storage_crypto::{Entropy, OsEntropy, hex};
 
 const STEPS: &str = include_str!("sample.json");
 
@@ -42,5 +41,7 @@ pub(super) async fn load(client: &RestClient) -> Result<String, String> {
 }
 
 fn random_text() -> String {
-    new_text("", &OsEntropy).chars().take(24).collect()
+    let mut bytes = [0; 12];
+    OsEntropy.fill(&mut bytes);
+    hex::encode(&bytes)
 }
