@@ -1,6 +1,6 @@
 //! Every call of the contract, on a node that runs in this process: message, conversion, decision, record, answer.
 //!
-//! The first byte says which call, the second by whom, the rest is the message. What a call leaves behind stays for the next ones, so that
+//! The first two bytes say which call, the third by whom, the rest is the message. What a call leaves behind stays for the next ones, so that
 //! deep places are reached; a new node starts after so many. Every input since the last start is in `api-history` of the working directory:
 //! `HOLDFAST_FUZZ_REPLAY=<file>` asks all of it again, where an input fails only after others.
 
@@ -249,7 +249,7 @@ pub(super) fn prepare() {
 
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let (which, whose) = (usize::from(input.byte()), input.byte());
+    let (which, whose) = (usize::from(u16::from_be_bytes(input.array())), input.byte());
     let call = CALLS[which % CALLS.len()];
     STAGE.with_borrow_mut(|stage| {
         let worn = stage.as_ref().is_some_and(|stage| stage.calls >= CALLS_MAX);
@@ -265,8 +265,9 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let numbered = (0u8..).zip(CALLS.iter());
-    let message = |(number, call): (u8, &&Call)| [vec![number, 0], protobuf::message(&call.input, "fuzz")].concat();
-    let empty = (0u8..).zip(CALLS.iter()).map(|(number, _)| vec![number, 0]);
-    numbered.map(message).chain(empty).collect()
+    let seeds = |(number, call): (u16, &&Call)| {
+        let empty = [&number.to_be_bytes()[..], &[0]].concat();
+        [[empty.clone(), protobuf::message(&call.input, "fuzz")].concat(), empty]
+    };
+    (0..).zip(CALLS.iter()).flat_map(seeds).collect()
 }

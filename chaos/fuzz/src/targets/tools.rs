@@ -1,6 +1,6 @@
 //! What the command line reads from files and from others: exported journals, documents, tickets, packages of a node's files. Its sources are taken as they are: it is no library.
 
-#[allow(dead_code, unreachable_pub)]
+#[allow(dead_code, unreachable_pub, unused_imports)]
 #[path = "../../../../ops/cli/src/documents.rs"]
 mod documents;
 #[allow(dead_code, unused_imports, unreachable_pub)]
