@@ -3,7 +3,7 @@
 
 import argparse
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -44,14 +44,18 @@ def product_lines(source: Path) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("lcov", type=Path, nargs="+")
-    lines, covered = Counter[str](), Counter[str]()
+    # A file that an example includes by a relative path appears under two names.
+    sources = defaultdict[Path, Counter[int]](Counter)
     for lcov in parser.parse_args().lcov:
         for source, counts in files(lcov):
-            if name := component(source.resolve()):
-                last = product_lines(source)
-                ran = [count > 0 for line, count in counts.items() if line <= last]
-                lines[name] += len(ran)
-                covered[name] += sum(ran)
+            sources[source.resolve()].update(counts)
+    lines, covered = Counter[str](), Counter[str]()
+    for source, counts in sources.items():
+        if name := component(source):
+            last = product_lines(source)
+            ran = [count > 0 for line, count in counts.items() if line <= last]
+            lines[name] += len(ran)
+            covered[name] += sum(ran)
     if not lines.total():
         raise SystemExit("error: the files contain no line of the product")
     rows = [(name, count, covered[name]) for name, count in sorted(lines.items()) if count]
