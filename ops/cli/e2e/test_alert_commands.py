@@ -1,0 +1,65 @@
+"""`holdfast alert`, `detect` and `protect`: what an operator sees and changes. test_detection.py tests the rules themselves."""
+
+from command_support import CommandCase, parse_facts, parse_table
+from harness import until
+
+
+class Alerts(CommandCase):
+    def row(self, line, title, value):
+        """The row with this value in the table that the command prints, if there is one."""
+        return next((row for row in parse_table(self.sh(line)) if row[title] == str(value)), None)
+
+    def test_an_alert_is_delivered_and_stays_open_until_it_is_acknowledged(self):
+        received = []
+
+        def webhook(_method, _path, body):
+            received.append(body)
+            return 200, {}
+
+        url = self.serve(webhook)
+        self.sh(f"holdfast alert sink put $APP --webhook {url} --secret-stdin --least critical", "a-signing-key-for-the-tests")
+        self.addCleanup(self.attempt, "holdfast alert sink delete $APP")
+        number = self.json("holdfast alert test --severity critical --text $APP")["id"]
+        until("the alert is delivered", lambda: self.row("holdfast alert list --open", "ID", number)["STATE"] == "delivered")
+        self.assertIn(self.app, str(received))
+        self.assert_includes(self.row("holdfast alert sinks", "NAME", self.app), {"LEAST": "critical", "KINDS": "all"})
+
+        self.fails(4, "may not", f"holdfast alert ack {number}", HOLDFAST_TOKEN=self.token("$APP:*:read"))
+        self.sh(f"holdfast alert ack {number}")
+        self.assertIsNone(self.row("holdfast alert list --open", "ID", number))
+        shown = parse_facts(self.sh(f"holdfast alert show {number}"))
+        self.assert_includes(shown, {"alert": str(number), "severity": "critical", "pending for": None})
+        self.assertRegex(shown["acknowledged by"], "^root, ")
+        self.sh("holdfast alert sink delete $APP")
+        self.assertIsNone(self.row("holdfast alert sinks", "NAME", self.app))
+
+    def test_the_rules_show_their_defaults_and_changes(self):
+        self.addCleanup(self.sh, "holdfast detect set violations --reset")
+        changed = self.attempt("holdfast detect set violations --action suspend --duration 4h")
+        self.assertIn("is off, so this has no effect yet", changed.stderr)
+        rules = {row["RULE"]: row for row in parse_table(self.sh("holdfast detect rules"))}
+        self.assertEqual({name for name, row in rules.items() if row["STATE"] == "off"}, {"violations", "distinct-secrets"})
+        self.assert_includes(rules["violations"], {"ACTIONS": "alert, suspend for 4h", "ESCALATION": "never"})
+        self.assert_includes(rules["canary"], {"ACTIONS": "alert", "ESCALATION": "after 30m: alert"})
+
+    def test_a_silence_is_listed_until_it_is_ended(self):
+        number = self.json("holdfast detect silence volume --principal $APP --for 4h --reason migration")["id"]
+        self.assert_includes(
+            self.row("holdfast detect silences", "ID", number),
+            {"RULE": "volume", "PRINCIPAL": self.app, "SECRETS": "*", "REASON": "migration"},
+        )
+        self.sh(f"holdfast detect unsilence {number}")
+        self.assertIsNone(self.row("holdfast detect silences", "ID", number))
+
+    def test_a_measure_is_listed_and_lifted_and_a_removed_canary_causes_none(self):
+        self.put("bait", "decoy")
+        self.sh("holdfast detect canary add bait && holdfast detect set canary --action suspend")
+        self.addCleanup(self.sh, "holdfast detect set canary --reset")
+        token = self.token("$APP:bait:read")
+        self.sh("holdfast get bait", HOLDFAST_TOKEN=token)
+        measure = self.row("holdfast protect list", "PRINCIPAL", self.app)
+        self.assert_includes(measure, {"MEASURE": "suspend", "RULE": "canary", "STATE": "active"})
+        self.sh(f"holdfast protect lift {measure['ID']} && holdfast detect canary remove bait")
+        self.assertEqual(self.row("holdfast protect list --all", "PRINCIPAL", self.app)["STATE"], "lifted by root")
+        self.assertEqual(self.sh("holdfast get bait", HOLDFAST_TOKEN=token), "decoy")
+        self.fails(3, "has no active measure", "holdfast protect lift --principal $APP")
