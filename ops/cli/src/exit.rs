@@ -35,12 +35,12 @@ What the exit code of every command means:
 
   0  done
   1  something unexpected
-  2  wrong usage or configuration: nothing was sent
+  2  wrong usage, configuration or input: nothing was changed
   3  not found
   4  denied: no policy of the token allows it
   5  not authenticated: no token, or it has expired or was revoked
   6  conflict: the state is not what the command expected
-  7  sealed, no leader, unreachable, or too slow; a change may still have been made
+  7  node sealed, no leader, unreachable, or too slow; a change may still have been made
   8  integrity failure: the journal or a bundle is damaged
   9  partial: some items were done and some failed
   10  over a limit: too many requests, or too much data or too many items

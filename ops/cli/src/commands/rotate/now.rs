@@ -24,7 +24,7 @@ Examples:
 
 In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
 If the environment requires approvals for that (`holdfast env set production --emergency-approvals 1`), it waits for another person.
-The exit code is 9 if some secrets cannot be rotated, and 6 if none can.";
+The exit code is 9 if some secrets cannot be rotated, and 3 or 6 if none can.";
 
 /// Secrets that somebody wants changed.
 #[derive(Args)]
