@@ -20,3 +20,15 @@ fn what_is_wrapped_and_what_comes_out_is_not_printed() {
     // Bytes are printed as text or as numbers.
     assert!(!printed.contains("104, 117"), "{printed}");
 }
+
+#[test]
+fn values_tokens_and_sink_credentials_are_not_printed() {
+    let fields = v1::Fields { json: [("password".to_owned(), "hunter2".to_owned())].into() };
+    let kind = v1::value::Kind::Fields(fields.clone());
+    let value = v1::Value { kind: Some(kind.clone()) };
+    let token = v1::CreateTokenResponse { token: "hunter2".into(), ..Default::default() };
+    let webhook = v1::WebhookSink { url: "https://hooks.example.com/hunter2".into(), ..Default::default() };
+    let mail = v1::SmtpSink { password: "hunter2".into(), ..Default::default() };
+    let printed = format!("{fields:?} {kind:?} {value:?} {token:?} {webhook:?} {mail:?}");
+    assert!(printed.contains("CreateTokenResponse") && !printed.contains("hunter2"), "{printed}");
+}
