@@ -18,8 +18,8 @@ exclusive=(build rust timing)
 first_lane=(doctests aws rotation chaos sdk delivery web sync)
 second_lane=(verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}")
-# The first three do not fit the time budget. The others need micromamba, and download several hundred MB.
-optional=(stress stores policies terraform pipelines mysql kubernetes)
+# The first four do not fit the time budget. The others need micromamba, and download several hundred MB.
+optional=(stress drills stores policies terraform pipelines mysql kubernetes)
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 export HOLDFAST_BIN=$target/debug NODE_PATH=$target/node-readers/node_modules
@@ -77,6 +77,7 @@ phase_delivery() { python3 -B -m unittest discover -s ops/cli/e2e; }
 phase_web() { ops/checks/web.sh | tee "$target/web.log"; not_checked_in "$target/web.log"; }
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
 phase_sync() { ops/drills/stores.sh short 2>&1 | tee "$target/sync.log"; not_checked_in "$target/sync.log"; }
+phase_drills() { ops/import-vault.sh; ops/drills/break-glass.sh | tee "$target/drills.log"; not_checked_in "$target/drills.log"; }
 phase_stores() { ops/drills/stores.sh 2>&1 | tee "$target/stores.log"; not_checked_in "$target/stores.log"; }
 phase_policies() { ops/drills/vault-policies.sh 10000 1; }
 phase_terraform() { ops/drills/terraform.sh | tee "$target/terraform.log"; not_checked_in "$target/terraform.log"; }

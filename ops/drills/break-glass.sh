@@ -42,6 +42,7 @@ exposures_are() {
     local found
     found=$(report '" ".join(sorted(e["path"] + "=" + e["state"] for e in d["exposures"]))')
     echo "$found"
+    holdfast rotate status db/orders
     [ "$found" = "$1" ]
 }
 
@@ -112,7 +113,8 @@ cat grant.txt
 with_grant() (eval "$(grep 'export HOLDFAST_TOKEN_FILE' grant.txt)" && as ana "$@")
 password=$(with_grant get production:db/orders --field password)
 with_grant get db/vendor-key > /dev/null
-printf on | with_grant put db/maintenance -
+printf on > maintenance
+with_grant put db/maintenance @maintenance
 expect "the login with the password that Ana read" "$(sql orders "$password" 'SELECT session_user')" orders
 await "the grant has ended" has_state ended
 refused 5 with_grant get db/orders --field password
