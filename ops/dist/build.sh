@@ -35,7 +35,8 @@ sources=$(fingerprint)
 if [ "$(cat "$out/sources" 2> /dev/null)" != "$sources" ]; then
     rm -rf "$out/sources" "$work/training"
     # The CPU jitter entropy source of AWS-LC takes 35 ms of each process. ops/docs/audit/security.md says why the CLI is safe without it.
-    AWS_LC_SYS_NO_JITTER_ENTROPY=1 build -Ctarget-feature=+crt-static -p ops-cli -p ops-bench
+    # In a static program, getrandom cannot look up its libc function, and would need /dev/urandom. 0x1f separates the flags.
+    AWS_LC_SYS_NO_JITTER_ENTROPY=1 build $'-Ctarget-feature=+crt-static\x1f--cfg=getrandom_backend="linux_getrandom"' -p ops-cli -p ops-bench
     take "$out" holdfast ops-bench
     flag=''
     if [ -n "$profdata" ]; then
