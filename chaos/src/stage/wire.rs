@@ -214,7 +214,7 @@ impl Switch {
     }
 
     /// The ports with something to read, or none when it is time for something else.
-    fn wait(&self) -> Vec<Port> {
+    fn wait(&mut self) -> Vec<Port> {
         let due = self.waiting.peek().map(|Reverse(first)| first.due.saturating_duration_since(Instant::now()));
         let patience = due.unwrap_or(LOOK_AROUND).min(LOOK_AROUND);
         let patience = Timespec { tv_sec: 0, tv_nsec: i64::from(patience.subsec_nanos()) };
@@ -222,8 +222,13 @@ impl Switch {
         if poll(&mut asked, Some(&patience)).is_err() {
             return Vec::new();
         }
-        let ready = self.taps.keys().zip(&asked).filter(|(_, asked)| asked.revents().contains(PollFlags::IN));
-        ready.map(|(port, _)| *port).collect()
+        let with = |flag| -> Vec<Port> {
+            self.taps.keys().zip(&asked).filter(|(_, asked)| asked.revents().contains(flag)).map(|(port, _)| *port).collect()
+        };
+        let (ready, gone) = (with(PollFlags::IN), with(PollFlags::ERR));
+        // The device of a removed node ends with its namespace, and would end every wait at once.
+        self.taps.retain(|port, _| !gone.contains(port));
+        ready
     }
 
     fn route(&mut self, from: Port, frame: &[u8], links: &Links) {
