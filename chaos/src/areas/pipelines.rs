@@ -28,6 +28,7 @@ pub(super) struct Pipelines {
 /// A run that has ended.
 pub(super) struct Run {
     id: u64,
+    jwt: String,
     client: Client,
 }
 
@@ -89,16 +90,15 @@ impl Area for Pipelines {
         remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read in a run")?;
         let end = v1::EndPipelineRunRequest { id, outcome: "succeeded".to_owned(), no_hold: false };
         remembered(call!(root, pipelines.end, end), Code::NotFound, "end a run")?;
-        // Refused logins are rate limited to one in several seconds, so `recheck` does not repeat this for every run.
-        let replayed = call!(root, pipelines.begin, begin(&jwt));
-        refused(replayed, Code::Unauthenticated, format!("the identity token of run {id} opened another run"))?;
-        let run = Run { id, client };
+        let run = Run { id, jwt, client };
         self.recheck(&run).await?;
         Ok(run)
     }
 
-    async fn recheck(&self, Run { id, client }: &Run) -> Result<(), Failure> {
+    async fn recheck(&self, Run { id, jwt, client }: &Run) -> Result<(), Failure> {
         self.cluster.is_revoked(client, SECRET, &format!("run {id}")).await?;
+        let replayed = call!(self.cluster.root, pipelines.begin, begin(jwt));
+        refused(replayed, Code::Unauthenticated, format!("the identity token of run {id} opened another run"))?;
         let run = call!(self.cluster.root, pipelines.get_run, v1::PipelineRunRequest { id: *id });
         check_ended(&run.map_err(Trouble::call("get a run"))?)
     }
