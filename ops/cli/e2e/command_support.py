@@ -1,18 +1,11 @@
 """What the tests of single commands share: a cluster, an environment for each test, table parsers and a mock server."""
 
-import functools
 import http.server
 import json
 import re
 import threading
 
-from harness import Case, Cluster
-
-
-@functools.cache
-def own_cluster():
-    """These tests add rules, sinks and environments, which the tests on the shared cluster must not see."""
-    return Cluster(1)
+from harness import Case, shared_cluster
 
 
 def parse_table(text):
@@ -32,7 +25,8 @@ class CommandCase(Case):
     """Each test works in a new environment, named `self.app`."""
 
     def start_cluster(self):
-        return own_cluster()
+        # These tests add rules, sinks and environments, which the tests on the shared cluster must not see.
+        return shared_cluster("commands")
 
     def setUp(self):
         super().setUp()

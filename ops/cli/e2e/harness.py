@@ -87,7 +87,8 @@ class Cluster:
 
 
 @functools.cache
-def shared_cluster() -> Cluster:
+def shared_cluster(_group: str = "") -> Cluster:
+    """One node for all tests that name the same group."""
     return Cluster(1)
 
 

@@ -1,18 +1,11 @@
 """`holdfast snapshot`, with the snapshots in a local directory."""
 
-import functools
-
-from harness import Case, Cluster
-
-
-@functools.cache
-def cluster() -> Cluster:
-    return Cluster(1)
+from harness import Case, shared_cluster
 
 
 class Snapshots(Case):
     def start_cluster(self):
-        return cluster()
+        return shared_cluster("snapshots")
 
     def save(self, flags=""):
         """Saves a snapshot after a write, and returns the name of its file."""
