@@ -141,7 +141,7 @@ impl ReplicaConfig {
             enable_leader_restore: Some(false),
             // Whoever is still reached by a leader that hears nobody must be free to elect another: it falls silent meanwhile.
             quorum_loss_probe_interval: Some(millis(self.election_max * QUIET_ELECTIONS)),
-            backoff: "20ms 40ms 80ms ...200ms".to_owned(),
+            backoff: Some("20ms 40ms 80ms ...200ms".to_owned()),
             ..openraft::Config::default()
         };
         config.validate().map(Arc::new)

@@ -45,12 +45,15 @@ impl DiskWatch {
                     "the disk of the log stalls: this node will not be the leader until writes succeed again"
                 );
                 self.raft.runtime_config().heartbeat(false);
+                // Its vote would be stored only when the disk recovers, and could then depose the new leader.
+                self.raft.runtime_config().elect(false);
                 self.stalled.send_replace(true);
                 self.hand_over().await;
             }
             None if was => {
                 tracing::info!("writes to the log's disk succeed again");
                 self.raft.runtime_config().heartbeat(true);
+                self.raft.runtime_config().elect(true);
                 self.stalled.send_replace(false);
             }
             _ => {}

@@ -1,15 +1,16 @@
 //! Ways in for the fuzz targets (`chaos/fuzz`), and for nobody else: what is made of bytes from the log and from other nodes.
 
 use bytes::Bytes;
-use openraft::raft::{
-    AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{SnapshotResponse, TransferLeaderRequest, VoteResponse};
 use proto::peer::v1::{RaftAppend, RaftMessage};
 use proto_record::codec::{self, Kind};
 
 use crate::{
     entry,
-    transport::grpc::message::{decode, decode_append},
+    transport::grpc::{
+        compat::{WireAppendResponse, WireStreamResponse, WireVoteRequest},
+        message::{decode, decode_append},
+    },
     types::{LogId, SnapshotMeta, TypeConfig, Vote},
 };
 
@@ -44,10 +45,10 @@ pub fn append(message: RaftAppend) -> Option<usize> {
 #[must_use]
 pub fn messages(message: &RaftMessage) -> usize {
     let read = [
-        decode::<VoteRequest<TypeConfig>>(message).is_ok(),
+        decode::<WireVoteRequest>(message).is_ok(),
         decode::<VoteResponse<TypeConfig>>(message).is_ok(),
-        decode::<AppendEntriesResponse<TypeConfig>>(message).is_ok(),
-        decode::<StreamAppendResult<TypeConfig>>(message).is_ok(),
+        decode::<WireAppendResponse>(message).is_ok(),
+        decode::<WireStreamResponse>(message).is_ok(),
         decode::<SnapshotResponse<TypeConfig>>(message).is_ok(),
         decode::<TransferLeaderRequest<TypeConfig>>(message).is_ok(),
         decode::<(Vote, SnapshotMeta)>(message).is_ok(),

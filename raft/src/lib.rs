@@ -32,7 +32,6 @@ mod role;
 mod snapshot_file;
 pub mod state_machine;
 mod status;
-mod ticks;
 pub mod timeline;
 pub mod transport;
 mod types;

@@ -100,7 +100,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.wal.vote().map(|vote| Ok(codec::decode(Kind::RaftVote, &vote)?)).transpose()
     }
 
-    /// In pieces: a node that starts may have hundreds of thousands of entries to apply again.
+    /// In pieces, so that no single read of the log is long.
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use openraft::{
     ChangeMembers,
     async_runtime::watch::WatchReceiver,
-    errors::{ClientWriteError, Fatal, ForwardToLeader, InitializeError, RaftError},
+    errors::{ClientWriteError, ForwardToLeader, InitializeError, RaftError},
 };
 
 use crate::{
@@ -85,6 +85,11 @@ fn check_may_vote(id: u64) -> Result<(), MembershipError> {
     if is_read_node(id) { Err(MembershipError::ReadNode(id)) } else { Ok(()) }
 }
 
+/// Makes `change` also finish a change of voters whose leader was lost halfway. Otherwise two majorities would stay required.
+fn ending_joint_consensus(change: ChangeMembers<u64, Member>) -> ChangeMembers<u64, Member> {
+    ChangeMembers::Batch(vec![change, ChangeMembers::AddVoterIds(BTreeSet::new())])
+}
+
 impl Replica {
     /// Every member by id, as the newest membership in the log has it: another leader may still take that one back.
     #[must_use]
@@ -128,8 +133,7 @@ impl Replica {
 
     /// Starts an election now, with a pre-vote, instead of after the election timeout. Nothing happens on a node that has stopped.
     pub async fn start_election(&self) {
-        let raft = self.raft().clone();
-        let _ = self.uncancelled(async move { raft.trigger().elect(true).await }).await;
+        let _ = self.raft().trigger().elect(true).await;
     }
 
     /// Adds a node that follows without a vote. Returns when the cluster has agreed, not when the node has caught up.
@@ -250,24 +254,26 @@ impl Replica {
         }
         // A target that cannot win leaves the cluster without a leader for as long as an ordinary election.
         let patience = self.config().election_max * 4;
-        let raft = self.raft().clone();
-        let transferred = self.uncancelled(async move {
-            raft.trigger().transfer_leader(to).await?;
-            let led = raft.wait(Some(patience)).metrics(|metrics| metrics.current_leader == Some(to), "handed over").await;
-            Ok::<_, Fatal<TypeConfig>>(led.is_ok())
-        });
-        match transferred.await {
-            Ok(Ok(true)) => Ok(()),
-            Ok(Ok(false)) => Err(MembershipError::NotTransferred { to, waited_ms: patience.as_millis() as u64 }),
-            Ok(Err(fatal)) => Err(MembershipError::Stopped(fatal.to_string())),
-            Err(reason) => Err(MembershipError::Stopped(reason)),
-        }
+        self.raft().trigger().transfer_leader(to).await.map_err(|fatal| MembershipError::Stopped(fatal.to_string()))?;
+        let led = self.raft().wait(Some(patience)).metrics(|metrics| metrics.current_leader == Some(to), "handed over").await;
+        led.map(drop).map_err(|_| MembershipError::NotTransferred { to, waited_ms: patience.as_millis() as u64 })
+    }
+
+    /// Whether this node leads, but has not committed an entry of its own yet.
+    fn is_new_leader(&self) -> bool {
+        let metrics = self.raft().metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.state.is_leader() && metrics.local_committed.is_none_or(|log_id| log_id.leader_id != metrics.vote.leader_id)
     }
 
     /// `retain`: whether a voter that loses its vote stays as a learner.
     async fn change(&self, change: ChangeMembers<u64, Member>, retain: bool) -> Result<(), MembershipError> {
+        if self.is_new_leader() {
+            // Raft refuses a change until an entry of this leader is committed. If the wait fails, the change fails too and says why.
+            let _ = self.read_barrier().await;
+        }
         let raft = self.raft().clone();
-        let changed = self.uncancelled(async move { raft.change_membership(change, retain).await }).await;
+        let changed = self.uncancelled(async move { raft.change_membership(ending_joint_consensus(change), retain).await }).await;
         match changed.map_err(MembershipError::Stopped)? {
             Ok(_) => Ok(()),
             Err(RaftError::Fatal(fatal)) => Err(MembershipError::Stopped(fatal.to_string())),
@@ -276,5 +282,19 @@ impl Replica {
             }
             Err(RaftError::APIError(other)) => Err(MembershipError::Refused(other.to_string())),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::membership::RaftMembershipEdit;
+
+    use super::*;
+
+    #[test]
+    fn adding_a_learner_finishes_an_interrupted_change_of_voters() {
+        let joint = Membership::new_with_defaults(vec![[1, 2, 3].into(), [1, 2, 4].into()], []);
+        let change = ending_joint_consensus(ChangeMembers::AddNodes([(5, Member::default())].into()));
+        assert_eq!(change.apply(&joint, true).unwrap(), Membership::new_with_defaults(vec![[1, 2, 4].into()], [3, 5]));
     }
 }

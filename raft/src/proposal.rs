@@ -143,8 +143,7 @@ impl Proposer {
             Poll::Ready(Ok(())) => Proposal(State::Entered(answer, self.raft.clone())),
             Poll::Ready(Err(fatal)) => Proposal::refused(ProposeError::Stopped(fatal.to_string())),
             Poll::Pending => {
-                // The queue is full, or raft is just stopping. The future must run to its end in either case: openraft's
-                // search for the reason it stopped may not be cancelled.
+                // The queue is full, or raft is just stopping. The payload keeps its place, even if the proposal is dropped.
                 self.clogged.store(true, Ordering::Release);
                 let clogged = Arc::clone(&self.clogged);
                 tokio::spawn(async move {

@@ -39,7 +39,6 @@ use crate::{
     snapshot_file::SnapshotFile,
     state_machine::{StateMachine, encode_position},
     status::{self, ReplicaStatus},
-    ticks,
     transport::{Inbox, LostLog, grpc::GrpcTransport},
     types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote},
 };
@@ -151,7 +150,6 @@ impl Replica {
         let compaction = Compaction::new(raft.clone(), wal.clone(), &config, snapshot_index, held.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(role::follow(raft.clone(), role_sender));
-        tasks.spawn(ticks::pause_while_following(id, raft.clone(), config.clone(), role.clone()));
         tasks.spawn(compaction.run(requests, role.clone(), applied.clone()));
         let (stalls, stalled) = watch::channel(false);
         let disk_watch = DiskWatch { raft: raft.clone(), wal: wal.clone(), limit: config.disk_stall, stalled: stalls };
@@ -212,10 +210,8 @@ impl Replica {
     /// # Errors
     /// When this node does not lead, or no quorum answers within [`ReplicaConfig::barrier_timeout`].
     pub async fn read_barrier(&self) -> Result<u64, ReadError> {
-        let raft = self.raft().clone();
         let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(self.inner.config.barrier_timeout);
-        let read = self.uncancelled(async move { raft.ensure_linearizable(option).await }).await;
-        match read.map_err(ReadError::Stopped)? {
+        match self.raft().ensure_linearizable(option).await {
             Ok(read) => Ok(read.index()),
             Err(RaftError::Fatal(fatal)) => Err(ReadError::Stopped(fatal.to_string())),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(ForwardToLeader { leader_id, .. }))) => {
@@ -261,7 +257,6 @@ impl Replica {
         let vote = Vote::new_committed(committed.leader_id.term, leader);
         let request = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: Some(committed) };
         let raft = self.raft().clone();
-        // On a task of its own: see `uncancelled`.
         tokio::spawn(async move { raft.append_entries(request).await });
     }
 
@@ -287,13 +282,10 @@ impl Replica {
     /// # Errors
     /// When the node stops, or the entries are not gone in time.
     pub async fn purge_through(&self, index: u64) -> Result<(), String> {
-        let raft = self.raft().clone();
-        let purged = self.uncancelled(async move {
-            raft.trigger().purge_log(index).await.map_err(|fatal| fatal.to_string())?;
-            let gone = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|purged| purged.index >= index);
-            raft.wait(Some(PURGE_PATIENCE)).metrics(gone, "purged").await.map(drop).map_err(|error| error.to_string())
-        });
-        purged.await?
+        let raft = self.raft();
+        raft.trigger().purge_log(index).await.map_err(|fatal| fatal.to_string())?;
+        let gone = |metrics: &openraft::RaftMetrics<TypeConfig>| metrics.purged.is_some_and(|purged| purged.index >= index);
+        raft.wait(Some(PURGE_PATIENCE)).metrics(gone, "purged").await.map(drop).map_err(|error| error.to_string())
     }
 
     /// Where this node stands now, as a snapshot of its state would say.
@@ -321,9 +313,8 @@ impl Replica {
             return if self.voters().len() == 1 { Some(Duration::ZERO) } else { status.quorum_acknowledged };
         }
         status.leader?;
-        let raft = self.raft().clone();
-        let heard = self.uncancelled(async move { raft.with_raft_state(|state| state.vote_last_modified()).await }).await;
-        heard.ok()?.ok()?.map(|instant| instant.elapsed())
+        let heard = self.raft().with_raft_state(|state| state.vote_last_modified()).await;
+        heard.ok()?.map(|instant| instant.elapsed())
     }
 
     /// Waits until replication stands as wanted, and returns where it stands.
@@ -338,8 +329,8 @@ impl Replica {
     /// The receiving half, for a transport to hand messages to.
     #[must_use]
     pub fn inbox(&self) -> Inbox {
-        let Inner { id, machine, wal, lost, .. } = &*self.inner;
-        Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost))
+        let Inner { id, machine, wal, lost, stalled, .. } = &*self.inner;
+        Inbox::new(*id, self.raft().clone(), Arc::clone(machine), wal.clone(), Arc::clone(lost), stalled.clone())
     }
 
     /// Whether a leader told this node that its log ends before what it had acknowledged. The node takes nothing from that leader any
@@ -363,9 +354,7 @@ impl Replica {
 
     /// Stops raft and everything started with it. The log is left to whoever opened it.
     pub async fn shutdown(&self) {
-        let raft = self.raft().clone();
-        let stopped = self.uncancelled(async move { raft.shutdown().await }).await;
-        if let Err(reason) | Ok(Err(reason)) = stopped.map(|joined| joined.map_err(|error| error.to_string())) {
+        if let Err(reason) = self.raft().try_shutdown().await {
             tracing::warn!(%reason, "raft did not stop cleanly");
         }
         let mut tasks = std::mem::take(&mut *self.inner.tasks.lock());
@@ -380,8 +369,7 @@ impl Replica {
         &self.inner.raft
     }
 
-    /// Runs a call into openraft to its end, even when the caller goes away. openraft must not be cancelled while it looks
-    /// up why it stopped: the next caller would meet a state that it holds impossible, and panic.
+    /// Finishes an operation of several steps even if the caller goes away. A cancelled change of voters would stay in joint consensus.
     pub(crate) async fn uncancelled<T: Send + 'static>(
         &self,
         call: impl Future<Output = T> + Send + 'static,

@@ -78,7 +78,10 @@ pub(crate) async fn follow(raft: Raft, role: watch::Sender<Role>) {
     let mut metrics = raft.server_metrics();
     loop {
         let current = of(&metrics.borrow_and_update());
-        set(&role, current);
+        // Raft publishes that it stops before it publishes why.
+        if !matches!(current, Role::Stopped { .. }) {
+            set(&role, current);
+        }
         if metrics.changed().await.is_err() {
             break;
         }

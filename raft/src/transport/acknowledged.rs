@@ -11,7 +11,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -120,14 +120,14 @@ impl Conversation {
     ///
     /// # Errors
     /// When it says that the log ends before what was acknowledged: raft must not hear of it.
-    pub(crate) fn answered(&self, answer: &StreamAppendResult<TypeConfig>) -> Result<(), LostLog> {
+    pub(crate) fn answered(&self, answer: &AppendResult<TypeConfig>) -> Result<(), LostLog> {
         let mut peers = self.all.peers.lock();
         let known = peers.get_mut(&self.node).filter(|known| Some(&known.vote) == self.vote.get());
         // An answer to an earlier lead says nothing.
         let Some(known) = known else { return Ok(()) };
         match answer {
             Ok(Some(log_id)) => known.next = known.next.max(log_id.index + 1),
-            Err(StreamAppendError::Conflict(log_id)) if log_id.index < known.next => {
+            Err(AppendError::Conflict { log_id, .. }) if log_id.index < known.next => {
                 let lost = LostLog { node: self.node, acknowledged: known.next - 1, next_index: log_id.index };
                 drop(peers);
                 self.all.found(&lost);
@@ -163,8 +163,8 @@ mod tests {
         AppendEntriesRequest { vote: vote(term), prev_log_id: None, entries: Vec::new(), leader_commit }
     }
 
-    fn conflict(index: u64) -> StreamAppendResult<TypeConfig> {
-        Err(StreamAppendError::Conflict(log_id(1, index)))
+    fn conflict(index: u64) -> AppendResult<TypeConfig> {
+        Err(AppendError::Conflict { log_id: log_id(1, index), hint: None })
     }
 
     #[test]

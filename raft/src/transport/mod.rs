@@ -10,22 +10,15 @@ pub mod grpc;
 pub use acknowledged::{Acknowledged, LostLog};
 pub use commits::{AwaitedCommit, AwaitedCommits, Interest};
 
-use std::{
-    fmt::Display,
-    io,
-    path::PathBuf,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
+use std::{io, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
-use futures::{Stream, StreamExt, future, stream::BoxStream};
+use futures::{Stream, StreamExt, stream::BoxStream};
 use openraft::{
     errors::{Fatal, NetworkError, RPCError, Unreachable},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+        VoteResponse,
     },
 };
 use proto_record::codec::{self, Kind};
@@ -33,12 +26,11 @@ use storage::{
     disk::{Disk, DiskFile},
     wal::Wal,
 };
-use tokio::{runtime::Handle, sync::watch};
+use tokio::sync::watch;
 
 use crate::{
     handle::Raft,
     machine::Machine,
-    role,
     snapshot_file::SnapshotFile,
     state_machine::{blocking, decode_position},
     types::{Snapshot, SnapshotMeta, TypeConfig, Vote},
@@ -52,6 +44,7 @@ pub struct Inbox {
     machine: Arc<dyn Machine>,
     wal: Wal,
     lost: Arc<watch::Sender<Option<LostLog>>>,
+    stalled: watch::Receiver<bool>,
 }
 
 impl Inbox {
@@ -61,8 +54,9 @@ impl Inbox {
         machine: Arc<dyn Machine>,
         wal: Wal,
         lost: Arc<watch::Sender<Option<LostLog>>>,
+        stalled: watch::Receiver<bool>,
     ) -> Inbox {
-        Inbox { id, raft, machine, wal, lost }
+        Inbox { id, raft, machine, wal, lost, stalled }
     }
 
     /// Nothing is promised any more by a node that was found to have lost what it had promised.
@@ -93,37 +87,39 @@ impl Inbox {
         Err(lost)
     }
 
-    pub(crate) async fn append(
-        &self,
-        request: AppendEntriesRequest<TypeConfig>,
-    ) -> io::Result<AppendEntriesResponse<TypeConfig>> {
-        let raft = self.raft.clone();
-        uncancelled(async move { raft.append_entries(request).await }).await
+    pub(crate) async fn append(&self, request: AppendEntriesRequest<TypeConfig>) -> io::Result<AppendResult<TypeConfig>> {
+        let result = self.raft.append_entries(request).await.map_err(io::Error::other)?;
+        // Raft answers a heartbeat without the disk, but health checks and membership guards take an answer to mean that the node can write.
+        if result.is_ok() && *self.stalled.borrow() {
+            return Err(io::Error::other(format!("the disk of node {} is stalled", self.id)));
+        }
+        Ok(result)
     }
 
     pub(crate) fn stream_append(
         &self,
         requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static,
-    ) -> Answers {
-        Answers { raft: self.raft.clone(), answers: Some(self.raft.stream_append(requests).boxed()) }
+    ) -> BoxStream<'static, Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>> {
+        self.raft.stream_append(requests).boxed()
+    }
+
+    pub(crate) async fn current_vote(&self) -> io::Result<Vote> {
+        self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(io::Error::other)
     }
 
     pub(crate) async fn vote(&self, request: VoteRequest<TypeConfig>) -> io::Result<VoteResponse<TypeConfig>> {
-        let raft = self.raft.clone();
-        uncancelled(async move { raft.vote(request).await }).await
+        self.raft.vote(request).await.map_err(io::Error::other)
     }
 
     pub(crate) async fn pre_vote(&self, request: VoteRequest<TypeConfig>) -> io::Result<VoteResponse<TypeConfig>> {
-        let raft = self.raft.clone();
-        uncancelled(async move { raft.pre_vote(request).await }).await
+        self.raft.pre_vote(request).await.map_err(io::Error::other)
     }
 
     pub(crate) async fn transfer_leader(
         &self,
         request: TransferLeaderRequest<TypeConfig>,
     ) -> io::Result<TransferLeaderResponse<TypeConfig>> {
-        let raft = self.raft.clone();
-        uncancelled(async move { raft.handle_transfer_leader(request).await }).await
+        self.raft.handle_transfer_leader(request).await.map_err(io::Error::other)
     }
 
     /// A fresh file for a snapshot that arrives.
@@ -157,45 +153,14 @@ impl Inbox {
             return Err(io::Error::new(io::ErrorKind::InvalidData, both));
         }
         let raft = self.raft.clone();
-        uncancelled(async move {
+        // On its own task, so that the file is not removed under Raft when the sender disconnects.
+        tokio::spawn(async move {
             let response = raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
             // Raft may have had no use for it: then it is still here.
             drop(arrived);
-            response
+            response.map_err(io::Error::other)
         })
-        .await
-    }
-}
-
-/// The answers to a stream of appends. See [`uncancelled`]: dropped on a node that has stopped, it still runs to its end.
-pub(crate) struct Answers {
-    raft: Raft,
-    answers: Option<BoxStream<'static, Answer>>,
-}
-
-type Answer = Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>>;
-
-impl Stream for Answers {
-    type Item = Answer;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Answer>> {
-        let Some(answers) = &mut self.answers else { return Poll::Ready(None) };
-        let answer = ready!(answers.poll_next_unpin(context));
-        if answer.is_none() {
-            self.answers = None;
-        }
-        Poll::Ready(answer)
-    }
-}
-
-impl Drop for Answers {
-    fn drop(&mut self) {
-        if let Some(answers) = self.answers.take()
-            && role::is_stopped(&self.raft)
-            && let Ok(runtime) = Handle::try_current()
-        {
-            runtime.spawn(answers.for_each(|_| future::ready(())));
-        }
+        .await?
     }
 }
 
@@ -234,19 +199,6 @@ impl Drop for Arriving {
         {
             tracing::warn!(path = %self.path.display(), %error, "could not remove a snapshot that was not installed");
         }
-    }
-}
-
-/// Runs a call into openraft to its end, even when the peer that caused it hangs up. openraft must not be cancelled while it
-/// looks up why it stopped: the next caller would meet a state that it holds impossible, and panic.
-async fn uncancelled<T, E>(call: impl Future<Output = Result<T, E>> + Send + 'static) -> io::Result<T>
-where
-    T: Send + 'static,
-    E: Display + Send + 'static,
-{
-    match tokio::spawn(call).await {
-        Ok(answer) => answer.map_err(|error| io::Error::other(error.to_string())),
-        Err(error) => Err(io::Error::other(error)),
     }
 }
 

@@ -4,7 +4,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
 use futures::stream::{FuturesOrdered, StreamExt};
-use raft::{ProposeError, ReplicaConfig, Role};
+use raft::{ProposeError, ReadError, ReplicaConfig, Role};
 use storage::disk::memory::Faults;
 use storage_crypto::SeededEntropy;
 
@@ -221,5 +221,56 @@ async fn a_leader_whose_disk_hangs_makes_way_and_follows_when_it_writes_again() 
         world.applied(id, last).await;
         assert_eq!(world.memory(id).payloads(), world.memory(next).payloads(), "node {id} differs");
     }
+    world.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn followers_whose_disks_hang_are_no_quorum() {
+    let config = ReplicaConfig { disk_stall: Duration::from_millis(300), ..patient() };
+    let world = World::cluster_on_memory_disks(Net::grpc(), config, 3).await;
+    let leader = world.leader().await;
+    world.write_at(leader, "before").await;
+    let hang = |hang_syncs| {
+        world.others(leader).into_iter().for_each(|id| world.disk(id).set_faults(Faults { hang_syncs, ..Faults::default() }));
+    };
+
+    hang(true);
+    drop(world.replica(leader).propose(Bytes::from_static(b"under way")));
+    for id in world.others(leader) {
+        soon("the follower to notice", world.replica(id).watch_stalled().wait_for(|stalled| *stalled)).await.unwrap();
+    }
+    let confirmed = world.replica(leader).read_barrier().await;
+    hang(false);
+    assert!(matches!(confirmed, Err(ReadError::NoQuorum(_))), "{confirmed:?}");
+    world.write("after").await;
+    world.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_is_sent_once_although_the_lease_expires_while_it_is_installed() {
+    let mut world = World::cluster(Net::grpc(), ReplicaConfig { entries_kept: 0, ..patient() }, 3).await;
+    let leader = world.leader().await;
+    let [behind, gone] = world.others(leader)[..] else { panic!("three nodes") };
+    world.stop(behind).await;
+    world.write_at(leader, "a").await;
+    let snapshot = world.write_at(leader, "b").await;
+    world.replica(leader).trigger_snapshot().await.unwrap();
+    world.status(leader, "the log to be purged", |status| status.purged == Some(snapshot)).await;
+    // Only the leader can be elected, so it has to finish the transfer.
+    world.write_at(leader, "newer than the snapshot").await;
+
+    world.net.isolate(behind, &[leader, gone]);
+    world.start(behind).await;
+    let gate = world.memory(behind).install_gate.lock().await;
+    world.net.heal();
+    world.status(behind, "the installation to begin", |status| status.last_log == Some(snapshot)).await;
+    world.net.isolate(gone, &[leader, behind]);
+    let expired = patient().election_max + patient().heartbeat;
+    world.status(leader, "the lease to expire", |status| status.quorum_acknowledged.is_some_and(|ago| ago > expired)).await;
+    drop(gate);
+
+    let last = world.write("c").await;
+    world.applied(behind, last).await;
+    assert_eq!(world.memory(behind).received.load(Ordering::SeqCst), 1);
     world.finish().await;
 }

@@ -9,18 +9,19 @@ use openraft::{
     errors::{RPCError, ReplicationClosed, StreamingError},
     network::{RPCOption, stream_append_sequential},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
 use proto::peer::v1::{RaftMessage, RaftSnapshotHeader, RaftSnapshotPart, raft_snapshot_part::Part};
 use proto_record::codec::{self, Kind};
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time;
+use tokio::{task::JoinSet, time};
 use tonic::{Code, Request, Response, Status, service::Interceptor};
 
 use super::{
     PeerChannels,
+    compat::{WireAppendResponse, WireStreamResponse, WireVoteRequest},
     message::{NEXT_INDEX, decode, encode, encode_append},
     urgent::{Client, Urgent, client},
 };
@@ -34,13 +35,8 @@ use crate::{
         commits::{AwaitedCommits, Joined},
         garbled, unreachable,
     },
-    types::{Member, Snapshot, TypeConfig, Vote},
+    types::{Member, Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
-
-/// How long a link waits after the first stream that did not come about …
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-/// … and after many: a node that comes back is caught up no later than this.
-const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Makes links to other nodes. Appends and snapshots have a connection each, so that neither delays the other, or a heartbeat.
 #[derive(Clone)]
@@ -75,7 +71,7 @@ impl GrpcTransport {
         let client = client(self.channels.connect_bulk(target, address), &self.epoch);
         let urgent = Urgent::new(&self.channels, &self.epoch, target, address);
         let conversation = self.acknowledged.converse(target);
-        Link { target, client, urgent, heartbeats, conversation, awaited: self.awaited.clone(), pause: Duration::ZERO }
+        Link { target, client, urgent, heartbeats, conversation, awaited: self.awaited.clone(), is_down: false, upload: None }
     }
 }
 
@@ -112,24 +108,40 @@ pub struct Link {
     heartbeats: bool,
     conversation: Conversation,
     awaited: AwaitedCommits,
-    /// How long it waited after the last stream that did not come about; zero since one has.
-    pause: Duration,
+    /// The last stream could not be opened. An outage is logged once.
+    is_down: bool,
+    /// The snapshot that is being sent.
+    upload: Option<Upload>,
+}
+
+/// A snapshot transfer on its own task, which ends when this is dropped.
+///
+/// openraft cancels and repeats its call whenever the leader's lease expires, which the transfer itself can cause: it fills the network, and a
+/// node answers no heartbeat while it installs. Started again each time, a large snapshot would never arrive.
+struct Upload {
+    position: (Vote, SnapshotMeta),
+    task: JoinSet<Result<SnapshotResponse<TypeConfig>, RPCError<TypeConfig>>>,
+}
+
+impl Upload {
+    fn start(mut client: Client, position: (Vote, SnapshotMeta), file: SnapshotFile, timeout: Duration) -> Upload {
+        let parts = stream::iter([header(&position, &file)]).chain(chunks(file));
+        let mut task = JoinSet::new();
+        task.spawn(async move { answer(timeout, client.install_snapshot(parts)).await });
+        Upload { position, task }
+    }
 }
 
 impl Link {
-    /// openraft waits between the requests of a stream, but not between streams that never begin: without this, a leader would ask a
-    /// node that is away a thousand times a second.
-    async fn failed(&mut self, error: RPCError<TypeConfig>) -> RPCError<TypeConfig> {
-        if self.pause.is_zero() {
+    fn failed(&mut self, error: RPCError<TypeConfig>) -> RPCError<TypeConfig> {
+        if !std::mem::replace(&mut self.is_down, true) {
             tracing::warn!(node = self.target, %error, "node cannot be reached; retrying");
         }
-        self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
-        time::sleep(self.pause).await;
         error
     }
 
     fn succeeded(&mut self) {
-        if !std::mem::take(&mut self.pause).is_zero() {
+        if std::mem::take(&mut self.is_down) {
             tracing::info!(node = self.target, "node is reachable again");
         }
     }
@@ -142,24 +154,25 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let conversation = self.conversation.begin();
         let append = encode_append(&request, conversation.asks(&request));
         // Only heartbeats come here, and an answer counts until the next one is due.
         let answered = within(option.hard_ttl(), self.urgent.client().append(append)).await;
         let answered = answered.map_err(|failed| conversation.hears(failed))?;
-        let response = decode(answered.get_ref()).map_err(garbled)?;
-        if let (AppendEntriesResponse::Conflict, Some(log_id)) = (&response, request.prev_log_id) {
-            conversation.answered(&Err(StreamAppendError::Conflict(log_id))).map_err(unreachable)?;
+        let response: WireAppendResponse = decode(answered.get_ref()).map_err(garbled)?;
+        let result = response.into_result(&request).ok_or_else(|| garbled("the response does not fit the request"))?;
+        if result.is_err() {
+            conversation.answered(&result).map_err(unreachable)?;
         }
-        Ok(response)
+        Ok(result)
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -174,12 +187,13 @@ impl RaftNetworkV2<TypeConfig> for Link {
             let requests = requests.map(move |request| encode_append(&request, asking.asks(&request)));
             let answers = match within(STREAM_SETUP_TIMEOUT, self.client.stream_append(requests)).await {
                 Ok(answers) => answers.into_inner(),
-                Err(failed) => return Err(self.failed(conversation.hears(failed)).await),
+                Err(failed) => return Err(self.failed(conversation.hears(failed))),
             };
             self.succeeded();
             // On a dead connection the stream ends with an error, because of the keep-alive.
-            let answers = answers.map(move |message| -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
-                let answer = decode(&message.map_err(|status| conversation.hears(Failed::Refused(status)))?).map_err(garbled)?;
+            let answers = answers.map(move |message| -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
+                let message = message.map_err(|status| conversation.hears(Failed::Refused(status)))?;
+                let answer = decode::<WireStreamResponse>(&message).map_err(garbled)?.map_err(AppendError::from);
                 conversation.answered(&answer).map_err(unreachable)?;
                 Ok(answer)
             });
@@ -194,7 +208,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let time = option.soft_ttl();
         let call = |mut client: Client, request: RaftMessage| async move { client.vote(request).await };
-        answer(time, self.urgent.ask(time, encode(&request), call)).await
+        answer(time, self.urgent.ask(time, encode(&WireVoteRequest::from(request)), call)).await
     }
 
     async fn pre_vote(
@@ -204,7 +218,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let time = option.soft_ttl();
         let call = |mut client: Client, request: RaftMessage| async move { client.pre_vote(request).await };
-        answer(time, self.urgent.ask(time, encode(&request), call)).await
+        answer(time, self.urgent.ask(time, encode(&WireVoteRequest::from(request)), call)).await
     }
 
     async fn transfer_leader(
@@ -224,12 +238,22 @@ impl RaftNetworkV2<TypeConfig> for Link {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let header = header(&(vote, snapshot.meta), &snapshot.snapshot);
-        let parts = stream::iter([header]).chain(chunks(snapshot.snapshot));
-        tokio::select! {
-            installed = answer(option.soft_ttl(), self.client.install_snapshot(parts)) => Ok(installed?),
-            closed = cancel => Err(StreamingError::Closed(closed)),
+        let position = (vote, snapshot.meta);
+        self.upload.take_if(|upload| upload.position != position);
+        if self.upload.is_some() {
+            // openraft takes the response as proof that the node still followed when this call began, and reads rely on that. The
+            // response to the upload may be older.
+            let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+            self.append_entries(heartbeat, RPCOption::new(STREAM_SETUP_TIMEOUT)).await?.map_err(unreachable)?;
         }
+        let start = || Upload::start(self.client.clone(), position, snapshot.snapshot, option.soft_ttl());
+        let upload = self.upload.get_or_insert_with(start);
+        let ended = tokio::select! {
+            Some(ended) = upload.task.join_next() => ended,
+            closed = cancel => return Err(StreamingError::Closed(closed)),
+        };
+        self.upload = None;
+        Ok(ended.map_err(unreachable)??)
     }
 }
 

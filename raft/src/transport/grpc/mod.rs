@@ -8,6 +8,7 @@
 mod arrivals;
 mod channels;
 mod client;
+pub(crate) mod compat;
 mod dial;
 mod identity;
 pub(crate) mod message;

@@ -17,6 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::{
     PeerIdentity,
     client::EPOCH_HEADER,
+    compat::{WireAppendResponse, WireStreamResponse, WireVoteRequest},
     message::{NEXT_INDEX, decode, decode_append, encode, malformed},
 };
 use crate::{
@@ -49,7 +50,7 @@ impl raft_server::Raft for RaftService {
     async fn append(&self, request: Request<RaftAppend>) -> Result<Response<RaftMessage>, Status> {
         let peer = self.admitted(&request)?;
         let append = read_append(&self.inbox, peer, Ok(request.into_inner()))?;
-        answer(self.inbox.append(append).await)
+        answer(self.inbox.append(append).await.map(WireAppendResponse::from))
     }
 
     async fn stream_append(&self, request: Request<Streaming<RaftAppend>>) -> Result<Response<Answers>, Status> {
@@ -63,7 +64,7 @@ impl raft_server::Raft for RaftService {
             .map(move |message| read_append(&inbox, peer, message))
             .scan((), move |(), read| future::ready(read.map_err(|status| *noted.lock() = Some(status)).ok()));
         let answers = self.inbox.stream_append(requests).map(|result| match result {
-            Ok(result) => Ok(encode(&result)),
+            Ok(result) => Ok(encode::<WireStreamResponse>(&result.map_err(Into::into))),
             Err(fatal) => Err(Status::unavailable(fatal.to_string())),
         });
         let last = stream::once(async move { refusal.lock().take() }).filter_map(|status| future::ready(status.map(Err)));
@@ -71,16 +72,12 @@ impl raft_server::Raft for RaftService {
     }
 
     async fn vote(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
-        let peer = self.admitted(&request)?;
-        let vote: VoteRequest<TypeConfig> = decode(request.get_ref()).map_err(malformed)?;
-        speaks_for_itself(peer, &vote.vote)?;
+        let vote = self.read_vote(&request).await?;
         answer(self.inbox.vote(vote).await)
     }
 
     async fn pre_vote(&self, request: Request<RaftMessage>) -> Result<Response<RaftMessage>, Status> {
-        let peer = self.admitted(&request)?;
-        let vote: VoteRequest<TypeConfig> = decode(request.get_ref()).map_err(malformed)?;
-        speaks_for_itself(peer, &vote.vote)?;
+        let vote = self.read_vote(&request).await?;
         answer(self.inbox.pre_vote(vote).await)
     }
 
@@ -104,6 +101,15 @@ impl raft_server::Raft for RaftService {
 }
 
 impl RaftService {
+    async fn read_vote(&self, request: &Request<RaftMessage>) -> Result<VoteRequest<TypeConfig>, Status> {
+        let peer = self.admitted(request)?;
+        let WireVoteRequest { vote, last_log_id, is_transfer } = decode(request.get_ref()).map_err(malformed)?;
+        speaks_for_itself(peer, &vote)?;
+        // The message does not say which leader transfers, so it ends the lease of the current one. That is safe: no read relies on a lease.
+        let leadership_transfer_from = if is_transfer { Some(self.inbox.current_vote().await.map_err(failed)?) } else { None };
+        Ok(VoteRequest { vote, last_log_id, leadership_transfer_from })
+    }
+
     /// Who sent it, where its data is of the same timeline.
     fn admitted<T>(&self, request: &Request<T>) -> Result<PeerIdentity, Status> {
         let PeerIdentity(peer) = peer(request)?;

@@ -19,7 +19,8 @@ pub(crate) const UNFIT: &[u8] = b"unfit";
 pub(crate) struct Memory {
     dir: PathBuf,
     payloads: Mutex<Vec<Bytes>>,
-    received: AtomicU64,
+    /// How many transfers began.
+    pub(crate) received: AtomicU64,
     /// Snapshots cannot be written: the disk is full.
     pub(crate) full: Arc<AtomicBool>,
     /// How many of the next snapshots have to be begun again.
@@ -28,6 +29,8 @@ pub(crate) struct Memory {
     pub(crate) damaged: AtomicU64,
     /// How many were installed.
     pub(crate) installed: AtomicU64,
+    /// An installation waits until this is unlocked.
+    pub(crate) install_gate: tokio::sync::Mutex<()>,
 }
 
 impl Memory {
@@ -38,6 +41,7 @@ impl Memory {
             dir: dir.to_owned(),
             payloads: Mutex::default(),
             received: AtomicU64::new(0),
+            install_gate: tokio::sync::Mutex::default(),
             full: Arc::default(),
             outdated: Arc::default(),
             damaged: AtomicU64::new(0),
@@ -123,6 +127,7 @@ impl Machine for Memory {
     }
 
     fn install_snapshot(&self, file: &Path) -> io::Result<()> {
+        drop(self.install_gate.blocking_lock());
         let snapshot = files::read(file)?;
         fs::rename(file, self.path(snapshot.index))?;
         *self.payloads.lock().unwrap() = snapshot.payloads;
