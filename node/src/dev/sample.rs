@@ -10,7 +10,7 @@
 use super::rest::RestClient;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use storage_crypto::{Entropy, OsEntropy, hex};
+use storage_crypto::{OsEntropy, entropy::random, hex};
 
 const STEPS: &str = include_str!("sample.json");
 
@@ -41,7 +41,5 @@ pub(super) async fn load(client: &RestClient) -> Result<String, String> {
 }
 
 fn random_text() -> String {
-    let mut bytes = [0; 12];
-    OsEntropy.fill(&mut bytes);
-    hex::encode(&bytes)
+    hex::encode(&random::<12>(&OsEntropy))
 }
