@@ -11,7 +11,9 @@ if [ ! -x "$out/holdfastd" ]; then
     source=$(mktemp -d)
     trap 'rm -rf "$source"' EXIT
     git archive "$commit" | tar -x -C "$source"
-    (cd "$source" && CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 cargo build --locked --target-dir target --bins -p node -p ops-cli >&2)
-    install -D -t "$out" "$source"/target/debug/{holdfast,holdfastd}
+    # The profile demo builds fastest. In commits that do not define it, it is the same as dev.
+    export CARGO_PROFILE_DEMO_INHERITS=dev CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
+    (cd "$source" && cargo build --locked --profile demo --target-dir target --bins -p node -p ops-cli >&2)
+    install -D -t "$out" "$source"/target/demo/{holdfast,holdfastd}
 fi
 echo "$out"
