@@ -147,7 +147,6 @@ older=${nodes[3]}
 ended() { ! kill -0 "$older" 2> /dev/null; }
 until_so "the older release ends" ended
 ! wait "$older" || fail "the older release ended well"
-grep -o 'the cluster uses features of level.*' "$home/node3.log" | tail -n 1 || fail "the older release does not say why it ended"
 start 3 "$new"
 until_so "node 3 answers" is_there 3
 
@@ -168,4 +167,8 @@ done
 "$new/holdfast" audit verify --all-nodes
 refused=$(grep -c '^error' "$home/refused" || true)
 [ "$refused" = 0 ] || { cat "$home/refused" >&2; fail "$refused calls had no answer"; }
-say "done in $SECONDS s; no call was lost"
+echo "no call was lost"
+
+say "the older release said why it did not start"
+grep -o 'the cluster uses features of level.*' "$home/node3.log" | tail -n 1 || fail "the older release does not say why it ended"
+say "done in $SECONDS s"
