@@ -84,7 +84,9 @@ async fn a_result_that_differs_from_the_command_line_is_stated() {
     let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));
     let accessor = token["accessor"].as_str().unwrap().to_owned();
     let token = desk.cluster.client(None).await.tokens().lookup(proto::v1::LookupTokenRequest { accessor }).await.unwrap();
-    assert_eq!(token.expires_at_ms - token.created_at_ms, 3_600_000, "--max-ttl applies although --ttl is 8h by default");
+    // The token's record can be stamped in the millisecond after the one that its expiry is counted from.
+    let lifetime_ms = token.expires_at_ms - token.created_at_ms;
+    assert!([3_599_999, 3_600_000].contains(&lifetime_ms), "--max-ttl applies although --ttl is 8h by default: {lifetime_ms}");
 
     for line in [
         "issuer put ci --url https://ci.example --audience a --jwks-url https://127.0.0.1:1 --bound-claim g=a --bound-claim g=b",

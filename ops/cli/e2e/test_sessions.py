@@ -103,7 +103,8 @@ class Sessions(Case):
         record = json.loads((self.folder / "session.json").read_text())
         token = json.loads(self.sh("holdfast token lookup -o json", HOLDFAST_TOKEN=(self.folder / "token").read_text()))
         expires_at_ms, created_at_ms = (datetime.fromisoformat(token[name]).timestamp() * 1000 for name in ("expires", "created"))
-        self.assertEqual(round(expires_at_ms - created_at_ms), 600_000)
+        # The token's record can be stamped in the millisecond after the one that its expiry is counted from.
+        self.assertIn(round(expires_at_ms - created_at_ms), (599_999, 600_000))
         self.assertAlmostEqual(record["expires_at_ms"], expires_at_ms, delta=60_000)
         # Instead of waiting, the expiry is moved.
         (self.folder / "moved").write_text(json.dumps(record | {"expires_at_ms": round(created_at_ms)}))

@@ -31,9 +31,26 @@ pub(super) fn moment_ms(ms: u64) -> String {
     moment((ms > 0).then_some(Stamp(ms.saturating_mul(1000))))
 }
 
+/// The time from `from_ms` to `to_ms`, to the nearest second; 0 if `to_ms` is earlier.
+///
+/// An expiry is counted from the first record of a request, and a creation time is that of a later record. So a lifetime of 10 minutes
+/// can be stored as 599,999 ms, and must not be rounded down.
+pub(super) fn seconds_between(from_ms: u64, to_ms: u64) -> u64 {
+    to_ms.saturating_sub(from_ms).saturating_add(500) / 1000
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_lifetime_is_whole_although_its_record_is_stamped_in_the_next_millisecond() {
+        let decided = Stamp(1_797_718_939_502_999);
+        let (created, expires) = (Stamp(decided.0 + 1), decided.plus_ms(600_000));
+        assert_eq!(expires.as_ms() - created.as_ms(), 599_999);
+        assert_eq!(seconds_between(created.as_ms(), expires.as_ms()), 600);
+        assert_eq!(seconds_between(created.as_ms(), 0), 0, "0 stands for no expiry");
+    }
 
     #[test]
     fn durations_are_those_of_go() {

@@ -76,7 +76,9 @@ scenario("roles, users, machines and tokens are managed", async (open) => {
   await tab.submit("Create", { Principal: "ci/nightly", Roles: "support", Lifetime: "1h 30m" });
   const token = await credential();
   const { created_at, expires_at } = await cluster.api("GET /tokens/self", undefined, { token });
-  assert.equal(Date.parse(expires_at) - Date.parse(created_at), 5_400_000);
+  // The token's record can be stamped in the millisecond after the one that its expiry is counted from.
+  const lifetimeMs = Date.parse(expires_at) - Date.parse(created_at);
+  assert.ok([5_399_999, 5_400_000].includes(lifetimeMs), `${lifetimeMs}`);
   await tab.click("Revoke token of ci/nightly");
   await tab.submit("Revoke");
   await assert.rejects(cluster.api("GET /tokens/self", undefined, { token }), /401/);

@@ -75,7 +75,8 @@ async fn stored(root: &Client<'_>, auth: &Value) -> v1::Token {
 /// The lifetime of a token and the most that renewals can make of it, in seconds.
 async fn lifetimes(root: &Client<'_>, auth: &Value) -> [u64; 2] {
     let token = stored(root, auth).await;
-    [token.expires_at_ms, token.expires_latest_at_ms].map(|ms| ms.saturating_sub(token.created_at_ms) / 1000)
+    // An expiry is counted from the login's first record. The token's own record can fall into the next millisecond.
+    [token.expires_at_ms, token.expires_latest_at_ms].map(|ms| (ms + 1).saturating_sub(token.created_at_ms) / 1000)
 }
 
 #[tokio::test(flavor = "multi_thread")]

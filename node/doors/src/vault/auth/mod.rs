@@ -20,6 +20,7 @@ use super::Vault;
 use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
 use super::shelf::{Entry, entry};
+use super::times::seconds_between;
 use known::Holder;
 use node_domain::identity::{TokenNote, machine_principal, token_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
@@ -306,7 +307,7 @@ fn policies(token: &v1::Token, note: Option<&TokenNote>) -> Vec<String> {
 
 /// How long a token still lasts, to the nearest second; 0 where it has no end.
 fn seconds_left(token: &v1::Token, now: Stamp) -> u64 {
-    (token.expires_at_ms.saturating_sub(now.as_ms()) + 500) / 1000
+    seconds_between(now.as_ms(), token.expires_at_ms)
 }
 
 /// Whether a token comes from a login. Others are made with a token, or when the cluster is founded.

@@ -8,7 +8,7 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::shelf::Entry;
 use crate::vault::sys::wrapping::creation_path;
-use crate::vault::times::moment_ms;
+use crate::vault::times::{moment_ms, seconds_between};
 use crate::vault::{Vault, client};
 use node_domain::Command;
 use node_domain::identity::IdentityCommand;
@@ -62,8 +62,7 @@ fn accessor(vault: &Vault, text: &str) -> String {
 
 /// As Vault shows a token.
 fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value {
-    // Its end may have been counted from a moment before its record was stamped.
-    let lasts = |end_ms: u64| end_ms.saturating_sub(token.created_at_ms).saturating_add(500) / 1000;
+    let lasts = |end_ms: u64| seconds_between(token.created_at_ms, end_ms);
     let is_chosen = |seconds: &u64| token.login == "token" && *seconds < LEASE_SECONDS;
     let explicit = Some(lasts(token.expires_latest_at_ms)).filter(is_chosen).unwrap_or(0);
     let holder = Holder::of(vault, token);
@@ -97,7 +96,7 @@ fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -
     let (view, accessor) = (vault.door.view(), Accessor::parse(accessor).ok()?);
     let wrapped = view.state.identity().wrapped_by_accessor(&accessor, call.now).filter(|_| failed.code() == Code::NotFound)?;
     let (created_ms, expires_ms) = (wrapped.created.as_ms(), wrapped.expires.as_ms());
-    let seconds_from = |ms: u64| (expires_ms.saturating_sub(ms) + 500) / 1000;
+    let seconds_from = |ms: u64| seconds_between(ms, expires_ms);
     Some(Answer::data(json!({
         "accessor": accessor.to_string(),
         "creation_time": created_ms / 1000,

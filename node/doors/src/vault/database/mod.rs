@@ -14,6 +14,7 @@ use super::acl::{Lines, names_databases};
 use super::answer::{Answer, Envelope, Refusal};
 use super::call::{Call, Verb};
 use super::mounts::Mount;
+use super::times::seconds_between;
 use super::written::{self, Setting, Written};
 use super::{Vault, client};
 use proto::v1;
@@ -88,7 +89,7 @@ async fn create(call: &Call, environment: String, role: &str, ttl_ms: u64) -> Re
     let envelope = Envelope {
         data: json!({ "username": made.username, "password": made.password }),
         lease_id: format!("{CREDENTIALS}{}", lease.name),
-        lease_seconds: lease.expires_at_ms.saturating_sub(lease.created_at_ms) / 1000,
+        lease_seconds: seconds_between(lease.created_at_ms, lease.expires_at_ms),
         ..Envelope::default()
     };
     Ok(envelope.into())

@@ -2,6 +2,7 @@
 
 use super::Desk;
 use crate::vault::answer::{Answer, Envelope, Refusal, missing_is};
+use crate::vault::times::seconds_between;
 use node_domain::limits;
 use proto::v1;
 use serde_json::json;
@@ -34,7 +35,7 @@ pub(super) async fn create(desk: &Desk<'_>, role: &str) -> Result<Answer, Refusa
     let envelope = Envelope {
         data,
         lease_id: super::leases::name(desk, &details),
-        lease_seconds: details.expires_at_ms.saturating_sub(details.created_at_ms) / 1000,
+        lease_seconds: seconds_between(details.created_at_ms, details.expires_at_ms),
         is_fixed: true,
         ..Envelope::default()
     };

@@ -2,7 +2,7 @@
 
 use crate::vault::answer::{Answer, Envelope, Refusal, Source};
 use crate::vault::call::{Call, Verb};
-use crate::vault::times::moment_ms;
+use crate::vault::times::{moment_ms, seconds_between};
 use crate::vault::{Vault, auth, client, kv};
 use axum::http::StatusCode;
 use node_domain::identity::WrappedOf;
@@ -83,7 +83,7 @@ async fn wrap(
     Ok(json!({
         "token": made.token,
         "accessor": made.accessor,
-        "ttl": made.expires_at_ms.saturating_sub(made.created_at_ms) / 1000,
+        "ttl": seconds_between(made.created_at_ms, made.expires_at_ms),
         "creation_time": moment_ms(made.created_at_ms),
         "creation_path": path,
     }))
@@ -100,7 +100,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Ans
             Ok(Answer::data(json!({
                 "creation_path": creation_path(&found.about),
                 "creation_time": moment_ms(found.created_at_ms),
-                "creation_ttl": found.expires_at_ms.saturating_sub(found.created_at_ms) / 1000,
+                "creation_ttl": seconds_between(found.created_at_ms, found.expires_at_ms),
             })))
         }
         "unwrap" => unwrap(vault, call).await,

@@ -5,7 +5,7 @@ use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::auth::network_spelling;
 use crate::vault::client;
 use crate::vault::shelf::{number, put};
-use crate::vault::times::moment_ms;
+use crate::vault::times::{moment_ms, seconds_between};
 use axum::http::StatusCode;
 use proto::v1;
 use serde_json::json;
@@ -66,7 +66,7 @@ pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusa
 
 /// How long a secret id lasts from when it was made; 0 where it has no end.
 fn ttl_seconds(secret: &v1::SecretId) -> u64 {
-    secret.expires_at_ms.saturating_sub(secret.created_at_ms).saturating_add(500) / 1000
+    seconds_between(secret.created_at_ms, secret.expires_at_ms)
 }
 
 pub(super) async fn secret_ids(role: &Role<'_>) -> Result<Vec<v1::SecretId>, Refusal> {
