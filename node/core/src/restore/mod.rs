@@ -97,7 +97,8 @@ pub async fn restore(
         Some(name) => audit_history::named_point(&wish.from, &cluster, name).await.map_err(failed("choose snapshots"))?,
         None => wish.at,
     };
-    let chosen = choose(&wish.from, at, &trusted, disk, progress).await.map_err(failed("choose snapshots"))?;
+    let files = choose(&wish.from, at, &trusted).await;
+    let chosen = files.and_then(|files| files.check(disk, progress)).map_err(failed("choose snapshots"))?;
     let keys = |version: u32| unsealed.ring.snapshot_key(version, &cluster);
     let folded = fold(&chosen, disk, &keys, at, progress).map_err(failed("read the snapshots"))?;
     check_new(&chosen, config.node.id).map_err(failed("setting node.id"))?;
@@ -146,15 +147,16 @@ fn local(config: &Config, ambient: &Ambient, unsealed: Unsealed) -> Result<Local
 /// When the files do not lead there, are damaged or another cluster's.
 pub async fn look_back(sealing: &Arc<Sealing>, disk: &Arc<dyn Disk>, place: &str, at: Point) -> Result<Folded, String> {
     let trusted = Trusted { cluster: sealing.cluster(), signer: sealing.signer().public() };
-    let chosen = choose(place, at, &trusted, &**disk, &mut |_, _, _| ()).await?;
+    let files = choose(place, at, &trusted).await?;
     let (sealing, disk) = (sealing.clone(), disk.clone());
     let folding = tokio::task::spawn_blocking(move || {
+        let chosen = files.check(&*disk, &mut |_, _, _| ())?;
         let keys = |version: u32| sealing.snapshot_key(version);
-        let mut folded = fold(&chosen, &*disk, &keys, at, &mut |_, _, _| ())?;
+        let mut folded = fold(&chosen, &*disk, &keys, at, &mut |_, _, _| ()).map_err(|error| error.to_string())?;
         folded.brought = Some(Box::new(chosen));
-        Ok::<_, std::io::Error>(folded)
+        Ok(folded)
     });
-    folding.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    folding.await.map_err(|error| error.to_string())?
 }
 
 /// A number stands for one disk: an old node under the same number could come back.

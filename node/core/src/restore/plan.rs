@@ -100,19 +100,39 @@ impl From<Point> for Wanted {
     }
 }
 
-/// Chooses the files, brings them here where they are elsewhere, and checks them: whole, signed by this cluster, what their entries say.
-pub(super) async fn choose(
-    place: &str,
-    at: Point,
-    trusted: &Trusted,
-    disk: &dyn Disk,
-    progress: Progress<'_>,
-) -> Result<Chosen, String> {
+/// The chosen files, on this machine but not checked yet.
+pub(super) struct Unchecked {
+    chosen: Chosen,
+    signer: PublicKey,
+    total_bytes: u64,
+}
+
+impl Unchecked {
+    /// Checks that the files are whole, signed by this cluster, and what their entries say. It blocks while it reads them all.
+    pub(super) fn check(self, disk: &dyn Disk, progress: Progress<'_>) -> Result<Chosen, String> {
+        let Unchecked { mut chosen, signer, total_bytes: total } = self;
+        let mut done = 0;
+        for (entry, path) in &chosen.files {
+            let checked = check_entry(disk, path, entry, Some(signer), None, |read| progress("checking", done + read, total));
+            chosen.position = checked.map_err(|fault| fault.to_string())?.checked.header.position;
+            done += entry.bytes;
+        }
+        Ok(chosen)
+    }
+}
+
+fn open_store(place: &str) -> Result<Store, String> {
     // Opening a directory that is not there would make it. What has a colon may be more than a path.
     if !place.contains(':') && !Path::new(place).is_dir() {
         return Err(format!("there is no directory {place}: is its volume mounted?"));
     }
-    let store = Store::open(place).map_err(|error| error.to_string())?;
+    Store::open(place).map_err(|error| error.to_string())
+}
+
+/// Chooses the files, and downloads them if they are in an object store.
+pub(super) async fn choose(place: &str, at: Point, trusted: &Trusted) -> Result<Unchecked, String> {
+    let place = place.to_owned();
+    let store = raft::offload(move || open_store(&place)).await.map_err(|error| error.to_string())??;
     let set = store.set().await.map_err(|error| error.to_string())?;
     for (name, why) in &set.bad {
         tracing::warn!(name, why, "skipping a snapshot whose manifest cannot be verified");
@@ -131,8 +151,7 @@ pub(super) async fn choose(
     let set = Some(set.of_cluster(&own)).filter(|own| !own.entries.is_empty()).unwrap_or(set);
     let plan = set.plan(at.into()).map_err(|error| format!("{}: {error}", store.place()))?;
     let Trusted { cluster, signer } = trusted;
-    let total = plan.bytes();
-    let (mut fetched, mut done) = (None, 0);
+    let mut fetched = None;
     let mut files = Vec::new();
     for entry in plan.files() {
         if entry.cluster != storage_crypto::hex::encode(cluster) {
@@ -151,13 +170,8 @@ pub(super) async fn choose(
         };
         files.push((entry.clone(), path));
     }
-    let mut position = Vec::new();
-    for (entry, path) in &files {
-        let checked = check_entry(disk, path, entry, Some(*signer), None, |read| progress("checking", done + read, total));
-        position = checked.map_err(|fault| fault.to_string())?.checked.header.position;
-        done += entry.bytes;
-    }
-    Ok(Chosen { files, place: store.place().to_owned(), position, latest_epoch, _fetched: fetched })
+    let chosen = Chosen { files, place: store.place().to_owned(), position: Vec::new(), latest_epoch, _fetched: fetched };
+    Ok(Unchecked { chosen, signer: *signer, total_bytes: plan.bytes() })
 }
 
 /// The members of the new cluster, this node among them.
