@@ -104,8 +104,8 @@ pub(crate) struct Globals {
     )]
     pub(crate) profile_file: Option<PathBuf>,
 
-    /// Time limit for one request, including retries.
-    #[arg(long, global = true, env = "HOLDFAST_TIMEOUT", hide_env_values = true, value_name = "DURATION", default_value = "10s",
+    /// Time limit for one request, including retries [default: 10s, or 1h to save or prune snapshots].
+    #[arg(long, global = true, env = "HOLDFAST_TIMEOUT", hide_env_values = true, value_name = "DURATION",
           value_parser = Bare(output::time::parse_duration), help_heading = "Connection")]
     pub(crate) timeout: Option<Duration>,
 
@@ -178,6 +178,8 @@ pub(crate) struct Session {
 
 /// How long one call may take where nothing else is said.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for work that grows with the stored data, once a node has accepted it.
+const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Reads a variable of the environment; a test gives its own.
 pub(crate) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -248,6 +250,12 @@ impl Session {
     /// A client for the cluster.
     pub(crate) async fn client(&self) -> Result<Client, Failure> {
         self.client_of(&self.addresses).await
+    }
+
+    /// A client for calls whose work grows with the stored data.
+    pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
+        let client = self.client().await?;
+        Ok(if self.has_own_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
     }
 
     /// A client of other nodes than the settings name, with everything else as they say.

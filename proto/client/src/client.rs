@@ -37,6 +37,8 @@ pub struct Client {
     choice: Arc<NodeChoice>,
     credentials: Credentials,
     timeout: Duration,
+    /// How long an attempt may go on although `timeout` has passed; zero if it may not.
+    attempt_timeout: Duration,
     request_id: Option<Uuid>,
 }
 
@@ -50,7 +52,7 @@ struct Node {
 
 struct Links {
     usual: Link,
-    /// For large messages. It connects when the first one is sent.
+    /// For large messages and long calls. It connects when the first one is sent.
     bulk: Link,
 }
 
@@ -93,6 +95,7 @@ impl Client {
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),
             credentials: Credentials::of(config.token.as_ref())?,
             timeout: config.timeout,
+            attempt_timeout: Duration::ZERO,
             request_id: None,
         })
     }
@@ -109,6 +112,13 @@ impl Client {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Client {
         Client { timeout, ..self.clone() }
+    }
+
+    /// The same client for calls that take long by nature, such as saving a snapshot. A node that has accepted a call gets `timeout` to
+    /// answer it. No attempt begins after the usual time limit, so a call to a cluster that is down fails as soon as any other.
+    #[must_use]
+    pub fn with_attempt_timeout(&self, timeout: Duration) -> Client {
+        Client { attempt_timeout: timeout, ..self.clone() }
     }
 
     /// The same client, whose calls all carry `id`: to ask once more for a write whose outcome is not known.
@@ -150,7 +160,8 @@ impl Client {
         F: Fn(Service, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
-        let is_bulk = message.encoded_len() >= BULK_BYTES;
+        // Long work is not given up, and repeated at another node, for one late ping.
+        let is_bulk = message.encoded_len() >= BULK_BYTES || !self.attempt_timeout.is_zero();
         let mut call = Typed { message: || message.clone(), send, answer: None };
         self.attempts((Limit::WholeCall, is_bulk), &mut call).await?;
         Ok(call.answer())
@@ -177,19 +188,22 @@ impl Client {
         for attempt in 0_u32.. {
             let index = (choice.first + attempt as usize) % self.nodes.len();
             let node = &self.nodes[index];
-            let (request, Link { channel, contact }) = (request(request_id, limit, deadline), node.link(is_bulk));
+            let answer_by = deadline.max(Instant::now() + self.attempt_timeout);
+            let (request, Link { channel, contact }) = (request(request_id, limit, answer_by), node.link(is_bulk));
             let service = self.service_of(channel);
             // The last node is waited for: there is no other to ask instead.
             let has_others = attempt as usize + 1 < self.nodes.len();
             let status = tokio::select! {
                 biased;
-                answered = tokio::time::timeout_at(deadline, call.send(service, request)) => match answered {
+                answered = tokio::time::timeout_at(answer_by, call.send(service, request)) => match answered {
                     Ok(Ok(headers)) => {
                         choice.answered(index, Hint::of(&headers, index, self.nodes.iter().map(|node| node.address.as_str())));
                         return Ok((request_id, node.address.clone()));
                     }
                     Ok(Err(status)) if !retry::is_out_of_time(&status) => status,
-                    Ok(Err(_)) | Err(_) => Status::deadline_exceeded(format!("no answer within {:?}", self.timeout)),
+                    Ok(Err(_)) | Err(_) => {
+                        Status::deadline_exceeded(format!("no answer within {:?}", self.timeout.max(self.attempt_timeout)))
+                    }
                 },
                 () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
             };

@@ -9,7 +9,7 @@ use proto_client::Token;
 use proto_text::shell_word;
 use serde::{Deserialize, Serialize};
 
-use super::{Session, TIMEOUT, credentials::TokenFrom, home};
+use super::{Session, credentials::TokenFrom, home};
 
 /// How a cluster is reached.
 #[derive(Clone, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl Session {
 
     /// Whether the user chose the timeout.
     pub(crate) fn has_own_timeout(&self) -> bool {
-        self.timeout != TIMEOUT
+        self.given.timeout.is_some()
     }
 
     pub(crate) fn token(&self) -> Option<&Token> {

@@ -29,6 +29,8 @@ struct Node {
     callers: Arc<Mutex<Vec<SocketAddr>>>,
     /// What it says about the leader.
     hint: Arc<Mutex<Option<String>>>,
+    /// How long it takes to create an environment.
+    delay: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +88,9 @@ impl Environments for Node {
     }
 
     async fn create(&self, request: Request<v1::CreateEnvironmentRequest>) -> Result<Response<v1::Environment>, Status> {
+        if !self.delay.is_zero() {
+            tokio::time::sleep(self.delay).await;
+        }
         let name = request.get_ref().name.clone();
         self.answer(&request, v1::Environment { name, ..Default::default() })
     }
@@ -177,6 +182,19 @@ async fn when_nobody_answers_the_error_says_why_and_that_nothing_was_done() {
     assert_eq!(error.code, Code::Unavailable);
     assert!(error.message.contains("refused"), "{error}");
     assert!(error.attempts > 1 && !error.outcome_unknown);
+}
+
+#[tokio::test]
+async fn an_attempt_timeout_waits_for_slow_work_but_not_for_a_cluster_that_is_down() {
+    let (usual, long) = (Duration::from_millis(400), Duration::from_secs(3600));
+    let slow = Node { delay: 2 * usual, ..Node::default() };
+    let to_slow = client(&[slow.start().await]).await.with_timeout(usual);
+    assert!(to_slow.environments().create(create("a")).await.is_err());
+    assert_eq!(to_slow.with_attempt_timeout(long).environments().create(create("a")).await.unwrap().name, "a");
+
+    let to_nobody = client(&[nobody().await]).await.with_timeout(usual).with_attempt_timeout(long);
+    let failed = tokio::time::timeout(Duration::from_secs(30), to_nobody.environments().create(create("a"))).await;
+    assert_eq!(failed.expect("retries end with the usual timeout").unwrap_err().code, Code::Unavailable);
 }
 
 #[tokio::test]

@@ -53,7 +53,7 @@ async fn here(session: &Session, prune: &Prune, place: &str) -> Result<(String, 
 }
 
 async fn there(session: &Session, prune: &Prune) -> Result<(String, Vec<Entry>), Failure> {
-    let client = session.client().await?;
+    let client = session.client_for_long_calls().await?;
     let older_than_ms = prune.older_than.as_millis() as u64;
     let mut request = v1::PruneSnapshotsRequest { keep: prune.keep, older_than_ms, dry_run: true };
     let mut answer = client.snapshots().prune(request).await.doing(|| "list the snapshots that would be deleted".to_owned())?;

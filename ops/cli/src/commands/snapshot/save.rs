@@ -23,7 +23,7 @@ pub(super) async fn there(session: &Session, incremental: bool, name: Option<&st
     if let Some(name) = name {
         names::check_unused(session, None, name).await?;
     }
-    let client = session.client().await?;
+    let client = session.client_for_long_calls().await?;
     let answer = client.snapshots().save_to_store(v1::SaveToStoreRequest { incremental }).await;
     let answer = answer.doing(|| "save a snapshot".to_owned())?;
     let entry = show::entries(&[answer.entry])?.remove(0);
