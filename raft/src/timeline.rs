@@ -1,8 +1,11 @@
 //! The first log of a timeline that does not go on from a quorum: after a restore, or after a majority was lost.
 //!
-//! All of it is written while nothing runs. The node that holds it stands at a snapshot in a term of its own, with the new members as
-//! voters, and with one entry behind it; whoever else is a member is empty, votes for it, and is fed the snapshot as any node that lacks
-//! the log.
+//! All of it is written while nothing runs. The node that holds it has a snapshot in a term of its own, and the first entry after it. The
+//! other members are empty, vote for it, and get the snapshot like any node that lacks the log.
+//!
+//! That entry is not committed yet, and must not be lost. So the snapshot names the others as learners, and a second entry makes them
+//! voters: a node that can be elected has the first entry. This change needs no joint consensus, because the only earlier voter has it
+//! before it starts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,7 +50,7 @@ pub fn read_position(position: &[u8]) -> io::Result<PositionAbout> {
     Ok(PositionAbout { term, index, members, voters: membership.voter_ids().collect() })
 }
 
-/// The position that a timeline starts at: one entry and one term after `before`, which node `id` leads, with `members` as voters.
+/// The position that a timeline starts at: one entry and one term after `before`, with `members`, of which only node `id` votes.
 ///
 /// # Errors
 /// When `before` is no position, or there are no members.
@@ -55,14 +58,13 @@ pub fn next_position(before: &[u8], id: u64, members: BTreeMap<u64, Member>) -> 
     let before = read_position(before)?;
     let leader = <LeaderId as RaftLeaderId>::new(before.term + 1, id).to_committed();
     let log_id = LogId::new(leader, before.index + 1);
-    let voters = members.keys().copied().collect();
-    let membership = Membership::new(vec![voters], members).map_err(io::Error::other)?;
+    let membership = Membership::new(vec![BTreeSet::from([id])], members).map_err(io::Error::other)?;
     let last_membership = StoredMembership::new(Some(log_id), membership);
     Ok(encode_position(&SnapshotMeta { last_log_id: Some(log_id), last_membership }))
 }
 
-/// Writes to an empty log what follows a snapshot at `position`: the vote of the node that leads there, and the entry that carries
-/// `payload`. Blocking; durable on return.
+/// Writes to an empty log what follows a snapshot at `position`: the vote of the node that leads there, the entry that carries
+/// `payload`, and one that makes all members voters. Blocking; durable on return.
 ///
 /// # Errors
 /// When the log is not empty, `position` is not one, or the disk fails.
@@ -70,14 +72,18 @@ pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
     if wal.last().is_some() || wal.vote().is_some() {
         return Err(io::Error::other("the log is not empty: a new epoch must start with an empty log"));
     }
-    let log_id = decode_position(position)?.last_log_id.ok_or_else(|| io::Error::other("the position is before every entry"))?;
+    let meta = decode_position(position)?;
+    let log_id = meta.last_log_id.ok_or_else(|| io::Error::other("the position is before every entry"))?;
     let leader = *log_id.committed_leader_id();
-    let entry = Entry { log_id: LogId::new(leader, log_id.index + 1), payload: EntryPayload::Normal(Payload(payload)) };
+    let members: BTreeMap<u64, Member> = meta.last_membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
+    let all_vote = Membership::new(vec![members.keys().copied().collect()], members).map_err(io::Error::other)?;
+    let entries = (log_id.index + 1..).zip([EntryPayload::Normal(Payload(payload)), EntryPayload::Membership(all_vote)]);
+    let entries = entries.map(|(index, payload)| (index, entry::encode(&Entry { log_id: LogId::new(leader, index), payload })));
     let purged = Bytes::from(codec::encode(Kind::RaftLogId, &log_id));
     let vote = Bytes::from(codec::encode(Kind::RaftVote, &Vote::new(leader.term(), *leader.node_id())));
     durably(|done| wal.save_vote(vote, done))?;
     durably(|done| wal.purge_through(log_id.index, purged, done))?;
-    durably(|done| wal.append(vec![(log_id.index + 1, entry::encode(&entry))], done))
+    durably(|done| wal.append(entries.collect(), done))
 }
 
 fn durably(request: impl FnOnce(Done)) -> io::Result<()> {

@@ -14,4 +14,5 @@ mod restart;
 mod slow_link;
 mod suite;
 mod support;
+mod timeline;
 mod tls;
