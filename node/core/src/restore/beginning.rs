@@ -1,4 +1,4 @@
-//! Writes the beginning of a timeline into a data directory: a snapshot, and a log with one record behind it.
+//! Writes the beginning of a timeline into a data directory: a snapshot, and the log that follows it.
 
 use super::Progress;
 use super::fold::Folded;

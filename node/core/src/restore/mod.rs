@@ -1,7 +1,7 @@
 //! Restoring into a new cluster: one node with an empty data directory becomes the beginning of the next timeline.
 //!
 //! Everything is read and checked before anything is written: the files of the set, whole and signed by this cluster; the state that they
-//! lead to, by chain and digest. The node then stands at that state, with the new members in its snapshot and one record behind it that
+//! lead to, by chain and digest. The node then stands at that state, with the new members in its snapshot and a record after it that
 //! says where it came from; the others are empty, vote for it, and get all of it as any node that lacks the log.
 
 mod audit_history;

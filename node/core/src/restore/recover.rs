@@ -22,7 +22,7 @@ use crate::repair::peers::RepairPeers;
 use crate::unfinished::check_not_restoring;
 use bytes::Bytes;
 use node_domain::ids::Revision;
-use node_domain::recovery::{Recovered, RecoveryEvent};
+use node_domain::recovery::{Recovered, RecoveryEvent, Timeline};
 use node_domain::{Batch, State};
 use proto_record::codec::{self, Kind};
 use raft::Member;
@@ -140,6 +140,8 @@ async fn go_on_alone(
     let held = holding(config, ambient, &survivor).map_err(failed("inspect this node's data"))?;
     check_furthest(&held, survivors).map_err(failed("recover the cluster from this node"))?;
     check_believed(&held, &config.node.data).map_err(failed("recover the cluster from this node"))?;
+    let timelines = survivor.folded.standing.state.recovery().timelines();
+    check_epoch_started(&held, timelines).map_err(failed("recover the cluster from this node"))?;
     check_nobody_runs(config, ambient, &survivor).await?;
     let members = members(config, others, &held).map_err(failed("the members of the cluster"))?;
     let lost: Vec<u64> = held.members.iter().copied().filter(|id| !members.contains_key(id)).collect();
@@ -332,12 +334,13 @@ async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Surviv
 
 /// Refuses where data would be lost without need: the survivors are a majority and can go on, or another one has more of the log.
 fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
-    let together = survivors.iter().filter(|other| other.epoch == held.epoch).chain([held]);
-    let left: BTreeSet<u64> = together.map(|one| one.node).filter(|id| held.voters.contains(id)).collect();
-    if !survivors.is_empty() && left.len() * 2 > held.voters.len() {
-        return Err(format!("nodes {left:?} are a majority of the voters {:?}: start them, nothing is lost", held.voters));
-    }
     let reach = |one: &Holding| (one.epoch, one.last_term, one.last_index);
+    let together = survivors.iter().filter(|other| other.epoch == held.epoch).chain([held]);
+    let voters = &together.clone().max_by_key(|one| reach(one)).unwrap_or(held).voters;
+    let left: BTreeSet<u64> = together.map(|one| one.node).filter(|id| voters.contains(id)).collect();
+    if !survivors.is_empty() && left.len() * 2 > voters.len() {
+        return Err(format!("nodes {left:?} are a majority of the voters {voters:?}: start them, nothing is lost"));
+    }
     if let Some(further) = survivors.iter().filter(|other| reach(other) > reach(held)).max_by_key(|other| reach(other)) {
         let (epoch, term, index) = reach(further);
         return Err(format!(
@@ -347,6 +350,19 @@ fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// Refuses a node that has received the snapshot of a restore, but not the record after it. That record revokes the earlier tokens.
+fn check_epoch_started(held: &Holding, timelines: &[Timeline]) -> Result<(), String> {
+    let started = timelines.last().map_or(1, |timeline| timeline.epoch);
+    if started == held.epoch || held.voters.contains(&held.node) {
+        return Ok(());
+    }
+    Err(format!(
+        "it lacks the record that starts epoch {}, because the restore or recovery did not finish: start the node that was restored, \
+         or restore the cluster again",
+        held.epoch
+    ))
 }
 
 fn holding(config: &Config, ambient: &Ambient, survivor: &Survivor) -> io::Result<Holding> {
@@ -401,6 +417,22 @@ mod tests {
             voters,
             came_apart: None,
         }
+    }
+
+    #[test]
+    fn a_node_that_has_only_the_snapshot_of_a_restore_is_not_recovered_from() {
+        let restored = Holding { epoch: 7, members: vec![1, 2, 3], voters: vec![1, 2, 3], ..held(1, 2, 12) };
+        let snapshot_only = Holding { node: 2, last_index: 10, voters: vec![1], ..restored.clone() };
+        let timeline = |epoch| Timeline { epoch, after: Revision(0), since: node_domain::ids::Stamp(0), anew: true };
+        for earlier in [&[][..], &[timeline(3)]] {
+            let refused = check_epoch_started(&snapshot_only, earlier).unwrap_err();
+            assert!(refused.starts_with("it lacks the record that starts epoch 7"), "{refused}");
+        }
+        assert_eq!(check_epoch_started(&snapshot_only, &[timeline(3), timeline(7)]), Ok(()), "a learner with the record");
+        assert_eq!(check_epoch_started(&Holding { epoch: 1, ..snapshot_only.clone() }, &[]), Ok(()), "never restored");
+
+        let refused = check_furthest(&snapshot_only, &[restored]).unwrap_err();
+        assert_eq!(refused, "nodes {1, 2} are a majority of the voters [1, 2, 3]: start them, nothing is lost");
     }
 
     #[test]
