@@ -1,5 +1,7 @@
 //! Break-glass: request, two approvals, activation, a read, the end and the review.
 
+use std::time::Duration;
+
 use proto_client::{Client, v1};
 use tonic::Code;
 use uuid::Uuid;
@@ -71,6 +73,8 @@ impl BreakGlass {
 impl Area for BreakGlass {
     type Round = Grant;
     const INVARIANT: &'static str = "a break-glass grant needs two approvals, stays ended, and its report lists what it read";
+    /// The cluster keeps a grant until its planned end, an hour by default, and refuses requests while it has 500. This pace stays below.
+    const PAUSE: Duration = Duration::from_secs(8);
 
     async fn round(&self) -> Result<Grant, Failure> {
         self.close_leftovers().await?;

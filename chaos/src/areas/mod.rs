@@ -17,8 +17,6 @@ use tokio::{sync::watch, task::JoinSet};
 use crate::{nemesis::Trial, recorder::Recorder, stage::Stage, trouble::Trouble};
 use calls::Cluster;
 
-/// The wait between two rounds of an area.
-const PAUSE: Duration = Duration::from_millis(700);
 /// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.
 const RECOVERY: Duration = Duration::from_secs(120);
 /// The newest rounds that are checked again at the end. The cluster keeps 500 break-glass requests, dropped rounds included.
@@ -49,6 +47,8 @@ trait Area: Send + Sync + 'static {
     type Round: Send + Sync;
     /// The invariant, as the report words it.
     const INVARIANT: &'static str;
+    /// The wait between two rounds.
+    const PAUSE: Duration = Duration::from_millis(700);
 
     /// Uses the feature once, from start to end.
     fn round(&self) -> impl Future<Output = Result<Self::Round, Failure>> + Send;
@@ -101,7 +101,7 @@ async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Re
                 Err(Failure::Incomplete(_)) => {}
             }
         }
-        let _ = tokio::time::timeout(PAUSE, is_healed.changed()).await;
+        let _ = tokio::time::timeout(A::PAUSE, is_healed.changed()).await;
     }
     flaws.extend(conclude(&area, rounds, Instant::now() + RECOVERY).await);
     flaws.into_iter().map(|flaw| Trial { promise: A::INVARIANT, flaw }).collect()
