@@ -208,7 +208,7 @@ async fn an_older_build_does_not_start_once_all_members_understood_more() {
             assert_never_stale(&cluster.client(Some(writes)).await, &cluster.client(Some(reads)).await).await;
         }
     }
-    until("level 8", async || recorded(&client, "level.raised").await == ["features 1", "features 8"]).await;
+    until("level 8", async || recorded(&client, "level.raised").await == ["features 1", "features 7", "features 8"]).await;
     until("all require proofs", async || (0..3).all(|node| requires_proofs(&cluster, node))).await;
     client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     let node = cluster.ready().await;

@@ -204,6 +204,12 @@ impl MembersState {
         self.level
     }
 
+    /// Whether all members understand more than the cluster uses. The leader's next report of the members then raises the level.
+    #[must_use]
+    pub fn is_level_rising(&self) -> bool {
+        self.common_level().is_some_and(|common| common > self.level)
+    }
+
     /// The lowest number that no node has had.
     #[must_use]
     pub fn next_number(&self) -> u64 {

@@ -394,7 +394,7 @@ async fn health_names_the_roles_whose_ids_an_earlier_release_recorded() {
     cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
     cluster.start_all();
     cluster.ready().await;
-    until("the level has risen", async || records(&cluster, "level.raised").await.len() == 2).await;
+    until("the level has risen", async || records(&cluster, "level.raised").await.len() == 3).await;
     let root = Client { cluster: &cluster, token };
     open_role(&root, "late").await;
     assert!(exported(&cluster).await.starts_with(&before), "old records stay as they are");

@@ -108,6 +108,46 @@ async fn thirty_random_points_come_back_as_a_replay_from_the_beginning_has_them(
     assert!(compared > 0);
 }
 
+#[cfg(debug_assertions)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
+    let raised_to = async |desk: &Desk, level: u64| {
+        let client = desk.cluster.client(None).await;
+        let query = || v1::QueryRequest { operation: "level.raised".into(), ..Default::default() };
+        cluster_tests::waiting::found("the level has risen", async || {
+            let records: Vec<_> = client.audit().query(query()).await.unwrap().collect().await;
+            records.into_iter().map(Result::unwrap).find(|record| record.version == level).map(|record| record.seq)
+        })
+        .await
+    };
+    let is_automatic = |desk: &Desk| {
+        let status: serde_json::Value =
+            serde_json::from_str(&desk.says("holdfast", &["expiry", "status", "-o", "json"])).unwrap();
+        status["automatic"].as_bool().unwrap()
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let mut desk = Desk { cluster: ProcessCluster::prepare(directory.path(), 1), directory };
+    desk.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("6"));
+    desk.cluster.start_all();
+    desk.cluster.ready().await;
+    raised_to(&desk, 6).await;
+    desk.save(&[]);
+    desk.cluster.kill_all();
+    desk.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    desk.cluster.start_all();
+    desk.cluster.ready().await;
+    raised_to(&desk, 8).await;
+    assert!(!is_automatic(&desk));
+    let middle = raised_to(&desk, 7).await;
+    desk.save(&["--incremental"]);
+    desk.lose_everything();
+
+    let (_, report) = new_cluster::come_back(&mut desk, &["--at-revision", &middle.to_string()]).await;
+    assert_eq!(report["revision"], middle);
+    raised_to(&desk, 8).await;
+    assert!(!is_automatic(&desk));
+}
+
 fn oldest_full(set: &Path) -> Option<u64> {
     let names = files(set).into_iter().map(|file| file.file_name().unwrap().to_string_lossy().into_owned());
     names.filter(|name| name.ends_with(".full")).filter_map(|name| name.split('-').nth(1)?.parse().ok()).min()

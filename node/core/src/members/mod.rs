@@ -66,7 +66,7 @@ pub async fn keep_told(engine: Arc<Engine>, replica: Replica, build: Build) {
         let Some(agreed) = replica.agreed_members() else { continue };
         let is_member = agreed.contains_key(&engine.node_id);
         let seen = seats(&agreed);
-        if replica.leads() && !members.are(&seen) {
+        if replica.leads() && (!members.are(&seen) || members.is_level_rising()) {
             // Here, not at a later leader: that one knows of later changes.
             told(engine.submit_here(SOURCE, upkeep(MembersUpkeep::See { members: seen }), PATIENCE).await);
         } else if is_member && members.build(engine.node_id) != Some(&build) {

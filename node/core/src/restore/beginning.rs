@@ -268,6 +268,7 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
         events.push(Event::TokenCreated { token: Box::new(root_token(hash, stamp, founder()?)?) });
     }
     events.extend(destroyed(state, gone));
+    events.extend(node_domain::decide::pending_upgrade(state));
     let sinks = state.guard().outbox.sinks().filter(|_| beginning.without_sinks);
     events.extend(sinks.map(|sink| Event::Guard(GuardEvent::SinkDeleted { name: sink.name.clone() })));
     let streams = state.areas().audit_streams.all().filter(|_| beginning.without_sinks);

@@ -1,5 +1,6 @@
 //! What a report about members leads to.
 
+use super::areas::posture;
 use super::{Answer, Context, Decided};
 use crate::event::Event;
 use crate::limits;
@@ -28,13 +29,15 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) 
         }
     };
     events.iter().try_for_each(|event| supposed.fold(event, &at)).map_err(Rejection::invalid)?;
-    let raised = supposed.common_level().filter(|level| *level > state.members.level);
+    let common = supposed.common_level().filter(|level| *level > state.members.level);
+    let raised = common.map(|common| posture::next_level(state, common));
     events.extend(raised.map(|level| MembersEvent::LevelRaised { level }));
     if events.is_empty() {
         let event = Event::Observed { operation: Operation::MemberSeen, environment: None, subject: "members".to_owned() };
         return Ok((vec![event], Answer::Done));
     }
-    let upgraded = raised.and_then(|level| super::areas::posture::on_level_raised(state, context, level));
+    let reached = raised.filter(|_| raised == common);
+    let upgraded = posture::pending_upgrade(state).or_else(|| posture::on_level_raised(state, context, reached?));
     Ok((events.into_iter().map(Event::Members).chain(upgraded).collect(), Answer::Done))
 }
 

@@ -22,6 +22,7 @@ mod transact;
 mod two_people;
 mod vault_settings;
 
+pub use areas::posture::pending_upgrade;
 pub use founding::FOUNDER;
 pub use guard::Approvals;
 pub use guard::notice::alert;

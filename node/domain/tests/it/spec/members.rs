@@ -4,7 +4,7 @@ use super::*;
 use crate::golden::assert_golden;
 use node_domain::command::Upkeep;
 use node_domain::members::{Build, MembersEvent, MembersUpkeep, NodeName, READ_NODE_IDS, READ_NODES_LEVEL, Seat};
-use node_domain::operation::Operation;
+use node_domain::operation::{NEWEST_LEVEL, Operation};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -30,6 +30,9 @@ pub(crate) fn all_understand(level: u32) -> Fact {
     Box::new(move |world| {
         if world.state.members().level() < level {
             world.establish_all([see(&[(1, "a", true)]), announce(1, level)]);
+            if world.state.members().is_level_rising() {
+                world.establish_all([see(&[(1, "a", true)])]);
+            }
         }
     })
 }
@@ -96,6 +99,18 @@ fn the_level_rises_when_all_members_understand_it_and_never_goes_back() {
     assert_eq!(world.state.members().level(), 2, "whoever held it back has left");
     let asked = world.when("nobody", announce(4, 1));
     asked.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
+}
+
+#[test]
+fn every_older_build_can_read_the_entry_that_raises_the_level_beyond_it() {
+    for before in 1..NEWEST_LEVEL {
+        let asked = given([all_understand(before)]).when("nobody", announce(1, NEWEST_LEVEL));
+        let unreadable: Vec<_> = asked.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();
+        assert!(unreadable.is_empty(), "level {before}: {unreadable:?}");
+        assert!(asked.world.state.members().level() > before);
+        let world = asked.when("nobody", see(&[(1, "a", true)])).then_is_done();
+        assert_eq!(world.state.members().level(), NEWEST_LEVEL, "from level {before}");
+    }
 }
 
 /// Names every variant: a new one does not compile until it stands here.

@@ -2,8 +2,8 @@
 //! of any other is notified once per version and stage.
 
 use super::recorded;
-use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NEW_CLUSTER_MS, NOTICE_SECRETS_MAX};
-use crate::areas::posture::{ExpirySettings, ExpiryStep, PostureEvent, Stage};
+use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
+use crate::areas::posture::{ExpiryStep, PostureEvent, Stage};
 use crate::decide::guard::notice::printable;
 use crate::decide::{Answer, Context, Decided, alert};
 use crate::event::Event;
@@ -11,7 +11,6 @@ use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::ROOT;
 use crate::policy::vault_settings::is_setting;
 use crate::quoting::without_tokens;
 use crate::rejection::Rejection;
@@ -19,7 +18,6 @@ use crate::rotation::{RotationEvent, When};
 use crate::secret::Secret;
 use crate::state::State;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// A notice names this many secrets, as far as they fit into `NAMES_BYTES_MAX`.
 const NAMED_MAX: usize = 10;
@@ -32,6 +30,10 @@ impl State {
     pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
         let (known, home) = (&self.areas.posture, self.rotation.of(environment));
         let (stage, _) = known.expiry().stage_of(secret, now)?;
+        // The entry that switches automatic rotation off is still to come.
+        if self.members.is_level_rising() {
+            return None;
+        }
         // A rotated canary would no longer match the copies that were planted.
         let is_handled = self.areas.protection.is_canary(secret.id)
             || home.runs.contains_key(&secret.id)
@@ -69,16 +71,6 @@ impl State {
     pub fn is_notice_too_soon(&self, environment: &EnvironmentName, (owner, stage): (&str, Stage), now: Stamp) -> bool {
         self.guard.outbox.repeated(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
     }
-}
-
-/// Switches automatic rotation off when an existing cluster reaches the feature level of expiry. A new cluster gets there from level 0,
-/// right after its initialization.
-pub(in crate::decide) fn on_level_raised(state: &State, context: &Context, level: u32) -> Option<Event> {
-    let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
-    let initialized = state.policies.get(ROOT)?.updated;
-    let is_existing = before > 0 || context.stamp > initialized.plus_ms(NEW_CLUSTER_MS);
-    let settings = || Arc::new(ExpirySettings { automatic: Some(false), ..ExpirySettings::default() });
-    (before < needed && level >= needed && is_existing).then(|| recorded(PostureEvent::ExpirySet(settings())))
 }
 
 pub(super) fn rotate(state: &State, context: &Context, environment: &EnvironmentName, secrets: &BTreeSet<SecretId>) -> Decided {

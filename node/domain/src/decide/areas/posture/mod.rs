@@ -6,13 +6,16 @@
 //! | `cycle` | the order of phases, and what the act phase keeps and escalates |
 //! | `tasks` | who may allow an action, and how a task is started, confirmed and undone |
 //! | `maintenance` | announcements |
+//! | `upgrade` | how an existing cluster reaches the feature level of expiry |
 
 mod cycle;
 mod expiry;
 mod maintenance;
 mod tasks;
+mod upgrade;
 
-pub(in crate::decide) use expiry::on_level_raised;
+pub use upgrade::pending_upgrade;
+pub(in crate::decide) use upgrade::{next_level, on_level_raised};
 
 use crate::areas::posture::{Action, CycleStep, PdcaChange, PostureCommand, PostureEvent, PostureUpkeep};
 use crate::areas::{AreaEvent, Described};

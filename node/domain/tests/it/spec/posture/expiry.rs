@@ -55,6 +55,39 @@ fn an_upgraded_cluster_only_notifies_until_an_operator_agrees() {
     assert_eq!(given([current()]).state.areas().posture.expiry().automatic, None, "a new cluster needs no record");
 }
 
+/// A cluster of version 0.1.0 between the two entries that raise its level.
+fn rising() -> World {
+    let asked = given([members::all_understand(6)]).when("nobody", members::announce(1, 8));
+    asked.recording(["member.announced - node-1 done", "level.raised - features v7 done"]).then_is_done()
+}
+
+#[test]
+fn nothing_is_rotated_while_the_level_rises_however_that_ends() {
+    let (same, joined) = (members::see(&[(1, "a", true)]), members::see(&[(1, "a", true), (2, "b", false)]));
+    for (next, level) in [(same, 8), (members::announce(1, 8), 8), (joined, 7), (members::announce(1, 7), 7)] {
+        let world = rising().and(generated("key")).and(days(61));
+        assert_eq!(step(&world, "key"), None);
+        let world = world.when("root", rotate_expiring("key")).then_fails_with("does not exist");
+        let world = world.when("nobody", next).then_is_done();
+        assert_eq!((world.state.members().level(), step(&world, "key")), (level, Some(Notify(Stage::Expiring))));
+    }
+}
+
+#[test]
+fn what_an_operator_sets_while_the_level_rises_is_kept() {
+    let finished = |change| rising().and(done(change)).and(done(members::see(&[(1, "a", true)])));
+    assert_eq!(finished(set_automatic(true)).state.areas().posture.expiry().automatic, Some(true));
+    let world = finished(set_periods(SecretType::Password, Some(10), Some(1)));
+    let settings = world.state.areas().posture.expiry();
+    assert_eq!((settings.automatic, settings.types.len()), (Some(false), 1));
+}
+
+#[test]
+fn a_cluster_that_began_with_expiry_keeps_rotating_at_the_next_level() {
+    let world = given([current(), members::all_understand(8), generated("key"), days(61)]);
+    assert_eq!(step(&world, "key"), Some(Rotate));
+}
+
 #[test]
 fn a_changed_period_applies_to_existing_secrets_and_never_makes_one_unreadable() {
     let world = given([written("key"), days(8), done(set_periods(SecretType::Password, Some(10), Some(1)))]);

@@ -1,0 +1,42 @@
+//! Switches automatic rotation off for a cluster that existed before expiry did.
+//!
+//! An older build decodes a whole entry before it checks the feature level, and cannot decode the setting. So the level rises in two entries:
+//! the first only reaches the level of expiry, and stops that build with a message that names it. The second carries the setting. Between
+//! them the level [is rising](crate::members::MembersState::is_level_rising), and nothing expires.
+
+use super::recorded;
+use crate::areas::posture::limits::NEW_CLUSTER_MS;
+use crate::areas::posture::{ExpirySettings, PostureEvent};
+use crate::decide::Context;
+use crate::event::Event;
+use crate::operation::Operation;
+use crate::policy::ROOT;
+use crate::state::State;
+use std::sync::Arc;
+
+/// The level that the next entry raises the cluster to, when all members understand `common`.
+pub(in crate::decide) fn next_level(state: &State, common: u32) -> u32 {
+    let needed = Operation::ExpirySet.level();
+    if (1..needed).contains(&state.members.level()) { common.min(needed) } else { common }
+}
+
+/// The setting, for an entry that raises the level all the way. A new cluster gets there from level 0, right after its initialization.
+pub(in crate::decide) fn on_level_raised(state: &State, context: &Context, level: u32) -> Option<Event> {
+    let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
+    let initialized = state.policies.get(ROOT)?.updated;
+    let is_existing = before > 0 || context.stamp > initialized.plus_ms(NEW_CLUSTER_MS);
+    (before < needed && level >= needed && is_existing).then(|| switch_off(state)).flatten()
+}
+
+/// The setting, if the level is rising. Every entry that changes the members must carry it, because the rise cannot be recognized afterwards.
+#[must_use]
+pub fn pending_upgrade(state: &State) -> Option<Event> {
+    state.members.is_level_rising().then(|| switch_off(state)).flatten()
+}
+
+/// Keeps what an operator has set between the two entries.
+fn switch_off(state: &State) -> Option<Event> {
+    let settings = state.areas.posture.expiry();
+    let switched = || Arc::new(ExpirySettings { automatic: Some(false), ..settings.clone() });
+    settings.automatic.is_none().then(|| recorded(PostureEvent::ExpirySet(switched())))
+}
