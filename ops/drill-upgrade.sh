@@ -67,6 +67,18 @@ newest() {
 }
 level() { newest version level.raised; }
 risen() { [ "$(level)" -gt "$before" ]; }
+reached() { [ "$(level)" = "$1" ]; }
+# The level of a new cluster of the newer release. An upgrade may take several steps to get there.
+newer_level() (
+    export HOLDFAST_CONFIG=$home/fresh/client.toml
+    "$new/holdfastd" kit --out "$home/fresh" --node "id=1,zone=a,client=127.0.0.1:$((port + 1)),peer=127.0.0.1:$((port + 101))" > /dev/null \
+        || fail "the newer release makes no kit"
+    "$new/holdfastd" server --config "$home/fresh/node1/holdfast.toml" > /dev/null 2>&1 &
+    trap 'kill $!; wait' EXIT
+    before=0
+    until_so "a new cluster has its feature level" risen
+    level
+)
 compared() { [ "$(newest version state.check)" -gt "$1" ]; }
 # The node that leads has the digests of all states compared, twice a second. A node whose own differs says so and stops. Each has seen the result
 # once it answers after that.
@@ -99,6 +111,7 @@ call_on() {
 }
 
 say "three nodes of the older release: $("$old/holdfastd" --version), to become $("$new/holdfastd" --version)"
+after=$(newer_level)
 "$old/holdfastd" kit --out "$home/kit" --port "$port" > /dev/null
 for node in 1 2 3; do start "$node" "$old"; done
 put_first() { printf 'first' | at 1 secret put drill/first - -e production; }
@@ -132,9 +145,9 @@ for node in 1 2; do
     [ "$before" -gt 1 ] || ! requires_proof "$node" || fail "node $node requires a proof while node 3 cannot give one"
 done
 
-say "node 3 is the last: the feature level rises from $before, and the proof is required"
+say "node 3 is the last: the feature level rises from $before to $after, and the proof is required"
 replace 3 "$new"
-until_so "the feature level rises" risen
+until_so "the feature level rises to $after" reached "$after"
 for node in 1 2 3; do until_so "node $node requires the proof" requires_proof "$node"; done
 together
 equal_states

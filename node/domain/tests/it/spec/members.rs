@@ -102,7 +102,7 @@ fn the_level_rises_when_all_members_understand_it_and_never_goes_back() {
 }
 
 #[test]
-fn every_older_build_can_read_the_entry_that_raises_the_level_beyond_it() {
+fn every_older_build_can_read_the_decision_that_raises_the_level_beyond_it() {
     for before in 1..NEWEST_LEVEL {
         let asked = given([all_understand(before)]).when("nobody", announce(1, NEWEST_LEVEL));
         let unreadable: Vec<_> = asked.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();

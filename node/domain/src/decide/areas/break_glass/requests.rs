@@ -45,8 +45,8 @@ pub(super) fn create(
     if is_full(state) && replaces.is_none() {
         let most = limits::BREAK_GLASS_INCIDENTS_MAX;
         return Err(Rejection::Limit(format!(
-            "{most} break-glass requests are unfinished: review them, replace exposed values, and wait for the planned end of \
-             their grants"
+            "{most} break-glass requests are unfinished: review them, replace exposed values, and wait for each grant's \
+             planned end"
         )));
     }
     let id = desk.seq(0).0;

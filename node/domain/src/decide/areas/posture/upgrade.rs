@@ -2,7 +2,7 @@
 //!
 //! An older build decodes a whole entry before it checks the feature level, and cannot decode the setting. So the level rises in two entries:
 //! the first only reaches the level of expiry, and stops that build with a message that names it. The second carries the setting. Between
-//! them the level [is rising](crate::members::MembersState::is_level_rising), and nothing expires.
+//! them the level [is rising](crate::members::MembersState::is_level_rising), and no secret is rotated or notified for its age.
 
 use super::recorded;
 use crate::areas::posture::limits::NEW_CLUSTER_MS;
