@@ -77,7 +77,7 @@ struct Newest {
 pub struct Reach {
     /// Records that the journal holds.
     pub records: u64,
-    /// Those of them that are indexed.
+    /// Those of them that are indexed; never more than `records`.
     pub indexed: u64,
     /// How often rows were found to be lost, damaged or wrong, since the node started.
     pub damages: u64,
@@ -115,12 +115,17 @@ impl JournalIndex {
         };
         let (resets, head) = self.journal.standing();
         let shelf = self.shelf.lock();
-        let spans = self.chapters(&head).map(|number| (number, self.span(number, &head)));
-        let older = spans.filter(|(number, span)| shelf.find(*number, resets, span).is_some());
-        let older: u64 = older.map(|(_, span)| span.end - span.start).sum();
-        let newest =
-            newest.filter(|(of, span)| *of == resets && span.end <= head.next_seq).map_or(0, |(_, span)| span.end - span.start);
-        Reach { records: head.next_seq - head.first_seq, indexed: older + newest, damages: shelf.damages }
+        // Each chapter counts once: when following falls behind, its chapter is also built as an older one.
+        let indexed_of = |number: u64| {
+            let span = self.span(number, &head);
+            if shelf.find(number, resets, &span).is_some() {
+                return span.end - span.start;
+            }
+            let followed = newest.as_ref().filter(|(of, part)| *of == resets && part.start == span.start && part.end <= span.end);
+            followed.map_or(0, |(_, part)| part.end - part.start)
+        };
+        let indexed = self.chapters(&head).map(indexed_of).sum();
+        Reach { records: head.next_seq - head.first_seq, indexed, damages: shelf.damages }
     }
 
     /// The chapters that a journal has records of. The last one may have none yet.

@@ -213,6 +213,43 @@ fn questions_are_answered_as_by_a_walk_while_the_index_grows() {
 }
 
 #[test]
+fn no_record_is_counted_twice_when_the_index_falls_behind_the_journal() {
+    for seed in 1..=4 {
+        let mut world = World::new(seed);
+        // Longer than what one piece of work follows.
+        let options =
+            IndexOptions { directory: world.directory.path().join("index"), key: key(), owner: OWNER, chapter_records: 600 };
+        world.index = Arc::new(JournalIndex::new(world.journal.clone(), options));
+        for _ in 0..8 {
+            world.append(1 + world.chance.below(700));
+            for _ in 0..world.chance.below(3) {
+                world.index.work();
+                let reach = world.index.reach();
+                assert!(reach.indexed <= reach.records, "seed {seed}: {reach:?}");
+            }
+        }
+        (0..10).for_each(|_| world.work());
+        assert_eq!(world.unindexed(), 0);
+    }
+}
+
+#[test]
+fn records_that_are_gone_do_not_count_as_indexed() {
+    let mut world = World::new(21);
+    for _ in 0..CHAPTER / 8 - 1 {
+        world.append(8);
+        world.journal.sync_blocking().unwrap();
+    }
+    world.work();
+    while world.journal.let_go_before(CHAPTER - 8).unwrap() {}
+    assert!(world.journal.first_seq() > 1);
+    let reach = world.index.reach();
+    assert!(reach.indexed <= reach.records, "{reach:?}");
+    world.work();
+    assert_eq!(world.unindexed(), 0);
+}
+
+#[test]
 fn a_journal_of_an_earlier_release_is_indexed_while_it_is_asked_and_after_a_start_in_the_middle() {
     let mut world = World::new(20);
     world.append(10 * CHAPTER + 5);
