@@ -36,8 +36,9 @@ use crate::disk::{self, Disk, DiskFile};
 /// The newest format of snapshots that this release reads and writes: from 3 on there are records of secrets that change by themselves, from 4
 /// on of the journal's archive, from 5 on of entities, certificate authorities and what is signed for SSH, from 6 on of values that somebody keeps
 /// by cancelling their rotation, from 7 on of decisions whose role ids the journal masks, from 8 on of Vault policies that are stored as written,
-/// from 9 on of owners, from 10 on of timeline roles, witnesses and invitations.
-pub const FORMAT: u32 = 10;
+/// from 9 on of owners, from 10 on of timeline roles, witnesses and invitations,
+/// from 11 on of standby members.
+pub const FORMAT: u32 = 11;
 /// The oldest that it reads, and writes for clusters with members that read no newer one.
 pub const FORMAT_MIN: u32 = 2;
 

@@ -40,10 +40,12 @@ pub const ACL_LEVEL: u32 = 8;
 pub const CONTROLS_LEVEL: u32 = 9;
 /// From this feature level on, timeline roles, witnesses and invitations are recorded.
 pub const RECOVERY_LEVEL: u32 = 10;
+/// From this feature level on, standby members and their promotion are recorded.
+pub const STANDBY_LEVEL: u32 = 11;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 10;
+pub const NEWEST_LEVEL: u32 = 11;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -97,7 +99,8 @@ impl Operation {
             412..620 => BREAK_GLASS_LEVEL,
             620..670 => ACL_LEVEL,
             670..750 => CONTROLS_LEVEL,
-            750.. => NEWEST_LEVEL,
+            750..860 => RECOVERY_LEVEL,
+            860.. => NEWEST_LEVEL,
             _ => 0,
         }
     }
