@@ -77,29 +77,32 @@ impl<T> serde::de::Visitor<'_> for NameVisitor<T> {
     }
 }
 
+/// One word wide, where `Arc<str>` takes two.
+type SharedText = Arc<Box<str>>;
+
 /// Shares the text with an equal name that this thread parsed recently. Every version and receipt names its principal, and most name the same few.
-fn interned(text: &str) -> Arc<str> {
+fn interned(text: &str) -> SharedText {
     const SLOTS: usize = 64;
     thread_local! {
-        static RECENT: [Cell<Option<Arc<str>>>; SLOTS] = const { [const { Cell::new(None) }; SLOTS] };
+        static RECENT: [Cell<Option<SharedText>>; SLOTS] = const { [const { Cell::new(None) }; SLOTS] };
     }
     let slot = text.bytes().fold(0_usize, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into())) % SLOTS;
     let shared = RECENT.try_with(|recent| {
-        let shared = recent[slot].take().filter(|known| **known == *text).unwrap_or_else(|| Arc::from(text));
+        let shared = recent[slot].take().filter(|known| ***known == *text).unwrap_or_else(|| Arc::new(text.into()));
         recent[slot].set(Some(shared.clone()));
         shared
     });
-    shared.unwrap_or_else(|_| Arc::from(text))
+    shared.unwrap_or_else(|_| Arc::new(text.into()))
 }
 
 macro_rules! name {
     ($(#[$doc:meta])* $name:ident, $check:path) => {
-        name!($(#[$doc])* $name, $check, Arc::from);
+        name!($(#[$doc])* $name, $check, Arc<str>, Arc::from);
     };
-    ($(#[$doc:meta])* $name:ident, $check:path, $store:path) => {
+    ($(#[$doc:meta])* $name:ident, $check:path, $text:ty, $store:path) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
-        pub struct $name(Arc<str>);
+        pub struct $name($text);
 
         impl $name {
             /// Parses the name: the only constructor.
@@ -148,6 +151,7 @@ name!(
     /// A name of an environment: `production`.
     EnvironmentName,
     check_environment,
+    SharedText,
     interned
 );
 name!(
@@ -184,6 +188,7 @@ name!(
     /// Who asks: a person, a service, a pipeline.
     PrincipalName,
     check_principal,
+    SharedText,
     interned
 );
 

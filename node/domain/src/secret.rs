@@ -75,6 +75,9 @@ pub struct Version {
     pub index: Revision,
 }
 
+// These two are half of a large state. The allocator's size classes are 112, 128 and 160 bytes, and an `Arc` adds 16 to a secret.
+const _: () = assert!(size_of::<Secret>() <= 96 && size_of::<Version>() <= 128);
+
 /// Whether a version can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VersionState {

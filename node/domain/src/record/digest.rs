@@ -23,8 +23,8 @@ pub struct Digest {
 
 /// What a row has added to the digest, if that is known. It saves hashing the row again when the row is removed. All summands are equal, so that
 /// two rows with the same content are, too.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Summand(Option<Lanes>);
+#[derive(Clone, Debug, Default)]
+pub struct Summand(Option<Box<Lanes>>);
 
 impl PartialEq for Summand {
     fn eq(&self, _: &Summand) -> bool {
@@ -43,28 +43,32 @@ impl Digest {
 
     /// Adds a row. Each kind of rows has a number of its own.
     pub fn add(&mut self, kind: u8, row: &impl Serialize) {
-        self.add_noted(kind, row);
+        self.add_lanes(kind, row);
     }
 
     /// As [`add`](Digest::add); what was added can be kept with the row.
     pub fn add_noted(&mut self, kind: u8, row: &impl Serialize) -> Summand {
+        Summand(self.add_lanes(kind, row).map(Box::new))
+    }
+
+    fn add_lanes(&mut self, kind: u8, row: &impl Serialize) -> Option<Lanes> {
         if self.is_idle {
-            return Summand::default();
+            return None;
         }
         let lanes = lanes(kind, row);
         self.lanes.iter_mut().zip(lanes).for_each(|(lane, part)| *lane = lane.wrapping_add(part));
-        Summand(Some(lanes))
+        Some(lanes)
     }
 
     /// Takes out a row that was added.
     pub fn subtract(&mut self, kind: u8, row: &impl Serialize) {
-        self.subtract_noted(kind, row, Summand::default());
+        self.subtract_noted(kind, row, &Summand::default());
     }
 
     /// As [`subtract`](Digest::subtract), for a row with which was kept what it had added.
-    pub fn subtract_noted(&mut self, kind: u8, row: &impl Serialize, Summand(noted): Summand) {
+    pub fn subtract_noted(&mut self, kind: u8, row: &impl Serialize, Summand(noted): &Summand) {
         if !self.is_idle {
-            let lanes = noted.unwrap_or_else(|| lanes(kind, row));
+            let lanes = noted.as_deref().copied().unwrap_or_else(|| lanes(kind, row));
             self.lanes.iter_mut().zip(lanes).for_each(|(lane, part)| *lane = lane.wrapping_sub(part));
         }
     }

@@ -308,7 +308,8 @@ impl State {
                 summand: Summand::default(),
             };
             secret.about.change(about);
-            secret.summand = self.digest.add_noted(row::SECRET, &(environment, &secret));
+            // Its summand is not kept: many secrets never change, and one version is quickly hashed again.
+            self.digest.add(row::SECRET, &(environment, &secret));
             self.keys.uses.shift(environment, &Vec::new(), &tally(&secret));
             self.reuse.add(environment, &secret);
             home.place(Arc::new(secret));
@@ -367,7 +368,7 @@ impl State {
             return Err("something stands where the secret moves to");
         }
         let secret = home.secrets.remove(from).ok_or("its secret does not exist")?;
-        self.digest.subtract_noted(row::SECRET, &(environment, &*secret), secret.summand);
+        self.digest.subtract_noted(row::SECRET, &(environment, &*secret), &secret.summand);
         let mut moved = Secret { path: to.clone(), updated: stamp, ..Secret::clone(&secret) };
         moved.summand = self.digest.add_noted(row::SECRET, &(environment, &moved));
         home.place(Arc::new(moved));
@@ -415,7 +416,7 @@ impl State {
     ) -> Result<(), &'static str> {
         let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
         let slot = home.secrets.get_mut(path).ok_or("its secret does not exist")?;
-        self.digest.subtract_noted(row::SECRET, &(environment, &**slot), slot.summand);
+        self.digest.subtract_noted(row::SECRET, &(environment, &**slot), &slot.summand);
         let before = tally(slot);
         self.reuse.remove(slot);
         let secret = Arc::make_mut(slot);
