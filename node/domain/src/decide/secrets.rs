@@ -59,8 +59,12 @@ impl Desk<'_> {
     /// refusal is the same whether something stands there or not.
     pub(super) fn permit_write(&self, environment: &EnvironmentName, path: SecretPath) -> Result<Permit<SecretPath>, Rejection> {
         let exists = self.state.environments.get(environment).is_some_and(|home| home.secrets.contains_key(&path));
-        let update = self.permit(Capability::Update, environment, path.clone());
-        let create = self.permit(Capability::Create, environment, path);
+        let permit = |capability| self.permit(capability, environment, path.clone());
+        let needed = permit(if exists { Capability::Update } else { Capability::Create });
+        if needed.is_ok() {
+            return needed;
+        }
+        let (update, create) = if exists { (needed, permit(Capability::Create)) } else { (permit(Capability::Update), needed) };
         match (update, create) {
             (Err(Rejection::Denied { principal, subject, environment, why, .. }), Err(Rejection::Denied { .. })) => {
                 Err(Rejection::Denied { principal, capability: "write".into(), subject, environment, why })
