@@ -49,7 +49,7 @@ impl Ask {
 /// A state that runs ahead of what is committed.
 #[derive(Clone, Debug)]
 pub struct Head {
-    state: State,
+    pub(crate) state: State,
     recent: Recent,
 }
 
@@ -66,6 +66,23 @@ impl Head {
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.state.revision()
+    }
+
+    /// Builds the same state again from `committed` and the decisions made since, so that the two share their memory. Each applies every
+    /// change by itself, so all that was written since the last call exists twice.
+    ///
+    /// `committed` must be a state that this head has passed through. Returns `false`, and changes nothing, if `pending` does not lead from
+    /// there to the head's newest record.
+    #[must_use]
+    pub fn rebase<'a>(&mut self, committed: &State, pending: impl IntoIterator<Item = &'a Decision>) -> bool {
+        let mut state = State { digest: Digest::idle(), ..committed.clone() };
+        let fits = pending.into_iter().all(|decision| state.apply(decision).is_ok());
+        if !fits || (state.revision, state.stamp) != (self.state.revision, self.state.stamp) {
+            return false;
+        }
+        state.receipts.take_places(&mut self.state.receipts);
+        self.state = state;
+        true
     }
 
     /// Decides one request and moves on by what was decided; a refusal is decided and moved on by too.

@@ -1,4 +1,4 @@
-//! Ways in for the tests of this crate (`tests/it`), and for nobody else: what stands behind a decision, and parts of the state by themselves.
+//! Ways in for the tests of this crate (`tests/it`) and of the engine, and for nobody else: what stands behind a decision, and parts of the state by themselves.
 
 use crate::decide::Answer;
 use crate::event::Event;
@@ -8,7 +8,7 @@ use crate::policy::Capability;
 use crate::policy::vault_settings::{self, Place};
 use crate::rejection::Rejection;
 use crate::rotation::{Asked, Beginning, Run, RunStep};
-use crate::state::{Receipt, Receipts};
+use crate::state::{Receipt, Receipts, State};
 use std::collections::BTreeMap;
 
 /// Whether an entry of the log holds these events.
@@ -69,4 +69,10 @@ pub fn remember(receipts: &mut Receipts, receipt: Receipt) {
 #[must_use]
 pub fn with_places(receipts: Receipts) -> Receipts {
     receipts.with_places()
+}
+
+/// The state that a head decides on.
+#[must_use]
+pub fn state_of(head: &head::Head) -> &State {
+    &head.state
 }

@@ -4,6 +4,8 @@
 //! (pipelining). Among many callers, it waits a moment until half of them share it (`crowd`). The head is built after a read barrier in
 //! the leader's term and dropped on any doubt; batches that rest on a dropped head are refused by the machine, because their ground has moved.
 
+mod rebase;
+
 use crate::clock::Pace;
 use crate::clock::agreed::AgreedClock;
 use crate::engine::Published;
@@ -16,6 +18,7 @@ use node_domain::{Answer, Ask, Batch, Command, Decision, Head, Rejection};
 use proto_record::codec::{self, Kind};
 use raft::transport::{AwaitedCommit, AwaitedCommits, Interest};
 use raft::{Proposal, ProposeError, Replica, Reply};
+use rebase::Rebaser;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
@@ -173,6 +176,7 @@ pub struct Proposer {
     /// Since when it waits for the members' clocks.
     unsure_since: Option<Instant>,
     head: Option<Head>,
+    rebaser: Rebaser,
     gathering: Gathering,
     crowd: Crowd,
     /// Whether no batch is in flight.
@@ -195,6 +199,7 @@ impl Proposer {
             pace,
             unsure_since: None,
             head: None,
+            rebaser: Rebaser::default(),
             gathering,
             crowd: Crowd::default(),
             is_idle: true,
@@ -337,6 +342,7 @@ impl Proposer {
 
     fn send_off(&mut self, payload: Bytes, waiting: Vec<Waiting>, interest: Interest, flights: &mut Flights) {
         metrics::histogram!("holdfast_batch_decisions").record(waiting.len() as f64);
+        self.rebaser.proposed(payload.clone(), interest.is_change);
         // Before it is proposed: it may be sent, and the news of its commit may come, right after.
         let awaited = self.awaited.expect_next(interest);
         let flight = InFlight { proposal: self.replica.propose(payload), waiting, awaited };
@@ -370,11 +376,15 @@ impl Proposer {
     }
 
     fn landed(&mut self, Landed { outcome, waiting, took }: Landed) {
+        self.rebaser.finished();
         let undecided = match outcome {
-            Ok((_, Reply::Accepted { .. })) => {
+            Ok((_, Reply::Accepted { revision })) => {
                 self.crowd.answered(waiting.len(), took);
                 for Waiting { reply, index, answer } in waiting {
                     reply.send(Ok(Decided { index, answer }));
+                }
+                if let Some(head) = self.head.as_mut().filter(|_| !keeps_old_head()) {
+                    self.rebaser.rebase_if_due(head, &self.published.view().state, Revision(revision), &self.gathering);
                 }
                 return;
             }

@@ -53,6 +53,11 @@ impl Receipts {
         Receipts { places: Some(Arc::new(places)), ..self }
     }
 
+    /// Takes over the lookup map of another list of the same receipts, instead of building it again.
+    pub(crate) fn take_places(&mut self, same: &mut Receipts) {
+        (self.places, self.forgotten) = (same.places.take(), same.forgotten);
+    }
+
     /// Remembers a receipt and forgets those beyond the bounds.
     pub(crate) fn remember(&mut self, receipt: Receipt) {
         let (now, request) = (receipt.stamp, receipt.request);

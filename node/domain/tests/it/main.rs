@@ -14,6 +14,7 @@ mod names;
 mod operations;
 mod oracle;
 mod quantity;
+mod rebase;
 mod refusals;
 mod spec;
 mod vault_paths;

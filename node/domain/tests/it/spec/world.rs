@@ -2,13 +2,14 @@
 
 use super::words::{Fact, Request};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
+use crate::rebase::ComparedHead;
 use node_domain::command::{Founding, TokenWish};
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp, TokenHash};
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, SealRef, Sealed};
 use node_domain::secret::Secret;
-use node_domain::{Answer, Ask, Command, Decision, Event, Head, Rejection, State};
+use node_domain::{Answer, Ask, Command, Decision, Event, Rejection, State};
 use proto_record::leaf::{Leaf, Outcome};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -23,7 +24,7 @@ const DAWN_US: u64 = 1_790_000_000_000_000;
 /// A head and its twin that folds the same decisions, with the tokens that people hold and the values that were put.
 #[derive(Clone)]
 pub(crate) struct World {
-    head: Head,
+    head: ComparedHead,
     pub(crate) state: State,
     pub(crate) now: Stamp,
     tokens: BTreeMap<String, TokenHash>,
@@ -49,7 +50,7 @@ pub(crate) fn newborn() -> World {
     let state = State::empty([7; 16]);
     let tokens = BTreeMap::from([("root".to_owned(), [0; 32])]);
     let (rules, values) = (BTreeMap::new(), HashMap::new());
-    let head = Head::new(state.clone());
+    let head = ComparedHead::new(state.clone());
     World { head, state, now: Stamp(DAWN_US), tokens, rules, values, drawn: 0, address: None, is_compared: true }
 }
 
@@ -117,6 +118,7 @@ impl World {
     /// The same world, whose state is no longer compared after each request. For requests that were compared in the same state already.
     pub(crate) fn uncompared(mut self) -> World {
         self.is_compared = false;
+        self.head.stop_comparing();
         self
     }
 
@@ -125,6 +127,7 @@ impl World {
         let drawn = self.draw();
         let ask = self.next_ask(None, who, u128::from(drawn).to_be_bytes(), drawn);
         let command = request(&mut self);
+        self.head.stop_comparing();
         let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
         self.state.apply(&decision).expect("what is decided fits");
         answer.expect("it should be done");
@@ -144,7 +147,7 @@ impl World {
             events,
         };
         self.state.apply(&decision).expect("the records fit");
-        self.head = Head::new(self.state.clone());
+        self.head = ComparedHead::new(self.state.clone());
         self
     }
 

@@ -1,0 +1,63 @@
+//! A head that is rebased decides exactly as one that is not. The specifications in `spec` decide on both.
+
+use node_domain::ids::{Revision, Stamp};
+use node_domain::state::Misfit;
+use node_domain::{Answer, Ask, Command, Decision, Head, Rejection, State};
+
+/// A head, and a second one that is rebased before every decision.
+#[derive(Clone)]
+pub(crate) struct ComparedHead {
+    plain: Head,
+    rebased: Option<Head>,
+    committed: State,
+    pending: Vec<Decision>,
+}
+
+impl ComparedHead {
+    pub(crate) fn new(committed: State) -> ComparedHead {
+        let plain = Head::new(committed.clone());
+        ComparedHead { rebased: Some(plain.clone()), plain, committed, pending: Vec::new() }
+    }
+
+    pub(crate) fn revision(&self) -> Revision {
+        self.plain.revision()
+    }
+
+    /// For tests with thousands of requests.
+    pub(crate) fn stop_comparing(&mut self) {
+        self.rebased = None;
+    }
+
+    pub(crate) fn decide(
+        &mut self,
+        now: Stamp,
+        ask: Ask,
+        command: Command,
+    ) -> Result<(Decision, Result<Answer, Rejection>), Misfit> {
+        let Some(rebased) = &mut self.rebased else { return self.plain.decide(now, ask, command) };
+        // Zero to two decisions stay pending.
+        let commits = self.pending.len().saturating_sub(self.plain.revision().0 as usize % 3);
+        self.pending.drain(..commits).try_for_each(|decision| self.committed.apply(&decision))?;
+        assert!(rebased.rebase(&self.committed, &self.pending));
+        let decided = self.plain.decide(now, ask.clone(), command.clone())?;
+        assert_eq!(rebased.decide(now, ask, command)?, decided, "the rebased head has decided otherwise");
+        self.pending.push(decided.0.clone());
+        Ok(decided)
+    }
+}
+
+#[test]
+fn a_rebase_with_missing_repeated_or_reordered_decisions_changes_nothing() {
+    let committed = State::empty([7; 16]);
+    let mut head = Head::new(committed.clone());
+    let [first, second] = [1, 2].map(|number| {
+        let ask = Ask { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
+        head.decide(Stamp(1), ask, Command::LookupSelf).unwrap().0
+    });
+    let revision = head.revision();
+    for pending in [vec![], vec![&first], vec![&second], vec![&second, &first], vec![&first, &first]] {
+        assert!(!head.rebase(&committed, pending));
+        assert_eq!(head.revision(), revision);
+    }
+    assert!(head.rebase(&committed, [&first, &second]));
+}
