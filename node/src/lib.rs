@@ -21,6 +21,7 @@ pub mod run;
 mod serve;
 pub mod service_manager;
 pub mod signals;
+mod timeline_header;
 
 pub use node_core::engine::sealing::TOKEN_PREFIX;
 pub use node_core::{clock, config, key_services, kit, members, network, outside_systems, ownership, restore, seal};

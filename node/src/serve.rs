@@ -1,6 +1,7 @@
 //! The port for clients: TLS, the services, health and reflection, and plain HTTP beside them.
 
 use crate::leader_hint::LeaderHint;
+use crate::timeline_header::TimelineHeader;
 use node_areas::Features;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
@@ -99,7 +100,8 @@ pub(crate) async fn clients(
     let closing = tokio::spawn(doorway.clone().close(stop.clone(), DRAIN));
     let incoming = doorway.open(listener, tls);
     let proxy = ReverseProxy::new(&door.http);
-    let services = LeaderHint::new(Received::new(Doors::new(routes, plain), Some(door)), replica);
+    let services = TimelineHeader { inner: Doors::new(routes, plain), engine: door.engine.clone() };
+    let services = LeaderHint::new(Received::new(services, Some(door)), replica);
     let services = tower::ServiceExt::map_request(services, move |mut request: Request<Body>| {
         features.authenticate(request.headers_mut());
         proxy.resolve(request)

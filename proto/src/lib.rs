@@ -2,12 +2,14 @@
 //!
 //! # This crate never
 //! holds logic: only what the `.proto` files say, how their calls reach tonic, a `Debug` without content for messages that carry secrets,
-//! and the sentences for warnings that responses carry as numbers.
+//! the format of the timeline header, and the sentences for warnings that responses carry as numbers.
 
 mod redacted;
+mod timeline;
 mod unary;
 mod warnings;
 
+pub use timeline::{TIMELINE_METADATA, Timeline};
 pub use warnings::{WARNING_METADATA, warnings_in};
 
 /// Every message and service, for reflection.

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use proto_client::{Answers, ClientError};
+use proto_client::{Answers, ClientError, Timeline};
 use tonic::Code;
 
-use crate::exit::Failure;
+use crate::{exit::Failure, output::Output};
 
 /// Pause before the next try to open a stream again.
 const AGAIN: Duration = Duration::from_secs(1);
@@ -33,10 +33,32 @@ pub(crate) async fn until_broken<T>(
     }
 }
 
-/// Tries to open a stream again until a node answers.
-pub(crate) async fn opened_again<T>(open: impl AsyncFn() -> Result<Answers<T>, ClientError>) -> Result<Answers<T>, ClientError> {
+/// Continues a stream of the timeline `before` after the record `after`. A new timeline uses the record numbers after its fork again, so
+/// `after` moves back to the fork.
+pub(crate) async fn resume<T>(
+    before: Option<Timeline>,
+    after: &mut u64,
+    out: &Output,
+    open: impl AsyncFn(u64) -> Result<Answers<T>, ClientError>,
+) -> Result<Answers<T>, ClientError> {
     loop {
-        match open().await {
+        let answers = opened_again(&open, *after).await?;
+        let forked = answers.timeline().filter(|now| Some(*now) != before && now.fork_record < *after);
+        let Some(Timeline { epoch, fork_record, .. }) = forked else { return Ok(answers) };
+        out.warn(&format!(
+            "the cluster is now at epoch {epoch}, which lacks what was shown after record {fork_record}; continuing there"
+        ));
+        *after = fork_record;
+    }
+}
+
+/// Tries to open a stream again until a node answers.
+async fn opened_again<T>(
+    open: &impl AsyncFn(u64) -> Result<Answers<T>, ClientError>,
+    after: u64,
+) -> Result<Answers<T>, ClientError> {
+    loop {
+        match open(after).await {
             Err(error) if is_passing(&error) => tokio::time::sleep(AGAIN).await,
             answered => return answered,
         }

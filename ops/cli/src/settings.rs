@@ -4,6 +4,7 @@ mod bare;
 mod connection;
 mod credentials;
 mod profile;
+mod timelines;
 
 use std::{
     path::{Path, PathBuf},
@@ -269,7 +270,8 @@ impl Session {
             config.identity = Some(Identity { certificate_pem: pem(certificate)?, key_pem: Zeroizing::new(pem(key)?) });
         }
         let out = self.out.clone();
-        Ok(Client::connect(config).await?.with_warning_handler(move |warning| out.warn(warning)))
+        let known = timelines::known(state_home().as_deref(), config.ca_pem.as_deref().unwrap_or_default());
+        Ok(Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning)))
     }
 
     /// Whom the settings trust, as PEM.

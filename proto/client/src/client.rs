@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures::future::BoxFuture;
+use proto::Timeline;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
@@ -21,7 +22,9 @@ use crate::{
     connecting::{Link, Way},
     error::ClientError,
     node_choice::{Hint, NodeChoice},
-    retry, words,
+    retry,
+    timelines::{KnownTimelines, StreamTimeline},
+    words,
 };
 
 const REQUEST_ID: &str = "x-request-id";
@@ -96,7 +99,7 @@ impl Client {
         Ok(Client {
             nodes: nodes.collect(),
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),
-            credentials: Credentials::of(config.token.as_ref())?,
+            credentials: Credentials::of(config.token.as_ref(), KnownTimelines::default())?,
             timeout: config.timeout,
             attempt_timeout: Duration::ZERO,
             request_id: None,
@@ -109,7 +112,7 @@ impl Client {
     /// # Errors
     /// When the token cannot stand in a header.
     pub fn with_token(&self, token: &Token) -> Result<Client, ConfigError> {
-        Ok(Client { credentials: Credentials::of(Some(token))?, ..self.clone() })
+        Ok(Client { credentials: Credentials::of(Some(token), self.credentials.timelines.clone())?, ..self.clone() })
     }
 
     /// The same client with another time limit for each call.
@@ -136,6 +139,13 @@ impl Client {
     #[must_use]
     pub fn with_warning_handler(&self, handler: impl Fn(&str) + Send + Sync + 'static) -> Client {
         Client { on_warning: Some(Arc::new(handler)), ..self.clone() }
+    }
+
+    /// The same client, which remembers timelines in `timelines` instead of its own memory: to share them with other clients, or to keep
+    /// them across restarts.
+    #[must_use]
+    pub fn with_timelines(&self, timelines: KnownTimelines) -> Client {
+        Client { credentials: Credentials { timelines, ..self.credentials.clone() }, ..self.clone() }
     }
 
     /// One client for each node, which asks that node alone.
@@ -186,12 +196,18 @@ impl Client {
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
         let mut call = Typed { message, send, answer: None };
-        let (request_id, address) = self.attempts((Limit::Opening, false), &mut call).await?;
-        Ok(Opened { answer: call.answer(), request_id, address })
+        let known = self.credentials.timelines.clone();
+        let generation = known.generation();
+        let (request_id, address, own) = self.attempts((Limit::Opening, false), &mut call).await?;
+        Ok(Opened { answer: call.answer(), request_id, address, timeline: StreamTimeline { known, generation, own } })
     }
 
-    /// Asks the nodes in turn. It returns the request id and the address of the node that answered.
-    async fn attempts(&self, (limit, is_bulk): (Limit, bool), call: &mut dyn Call) -> Result<(Uuid, String), ClientError> {
+    /// Asks the nodes in turn. It returns the request id, and the address and timeline of the node that answered.
+    async fn attempts(
+        &self,
+        (limit, is_bulk): (Limit, bool),
+        call: &mut dyn Call,
+    ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let deadline = Instant::now() + self.timeout;
         let mut failed: Option<Failure> = None;
@@ -212,7 +228,7 @@ impl Client {
                         if let Some(handler) = &self.on_warning {
                             proto::warnings_in(&headers).iter().for_each(|warning| handler(warning));
                         }
-                        return Ok((request_id, node.address.clone()));
+                        return Ok((request_id, node.address.clone(), self.credentials.timelines.observe(&headers)));
                     }
                     Ok(Err(status)) if !retry::is_out_of_time(&status) => status,
                     Ok(Err(_)) | Err(_) => {
@@ -221,6 +237,7 @@ impl Client {
                 },
                 () = contact.is_late(), if has_others && !contact.is_made() => contact.given_up(),
             };
+            self.credentials.timelines.observe(status.metadata());
             if retry::may_help(&status) || status.code() == Code::DeadlineExceeded {
                 choice.failed(index);
             }
@@ -331,6 +348,7 @@ pub(crate) struct Opened<A> {
     pub(crate) answer: A,
     pub(crate) request_id: Uuid,
     pub(crate) address: String,
+    pub(crate) timeline: StreamTimeline,
 }
 
 fn request(request_id: Uuid, limit: Limit, deadline: Instant) -> Request<()> {
@@ -346,21 +364,22 @@ fn ascii(text: &str) -> MetadataValue<Ascii> {
     text.parse().expect("a UUID is ASCII")
 }
 
-/// Puts the token, and a request id where there is none yet, into each call.
+/// Puts the token, the known timelines, and a request id where there is none yet, into each call.
 #[derive(Clone)]
 pub struct Credentials {
     bearer: Option<MetadataValue<Ascii>>,
+    timelines: KnownTimelines,
 }
 
 impl Credentials {
-    fn of(token: Option<&Token>) -> Result<Credentials, ConfigError> {
+    fn of(token: Option<&Token>, timelines: KnownTimelines) -> Result<Credentials, ConfigError> {
         let bearer = token.map(|token| {
             let text = zeroize::Zeroizing::new(format!("Bearer {}", token.expose()));
             let mut value: MetadataValue<Ascii> = text.parse().map_err(|_| ConfigError::Token)?;
             value.set_sensitive(true);
             Ok(value)
         });
-        Ok(Credentials { bearer: bearer.transpose()? })
+        Ok(Credentials { bearer: bearer.transpose()?, timelines })
     }
 }
 
@@ -372,6 +391,7 @@ impl Interceptor for Credentials {
         if request.metadata().get(REQUEST_ID).is_none() {
             request.metadata_mut().insert(REQUEST_ID, ascii(&Uuid::now_v7().to_string()));
         }
+        self.timelines.add_to(request.metadata_mut());
         Ok(request)
     }
 }

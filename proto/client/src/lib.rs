@@ -35,9 +35,10 @@ mod services;
 mod streams;
 #[doc(hidden)]
 pub mod testing;
+mod timelines;
 mod words;
 
-pub use proto::v1;
+pub use proto::{Timeline, v1};
 
 pub use crate::{
     client::{Client, Credentials, Service},
@@ -45,4 +46,5 @@ pub use crate::{
     error::ClientError,
     services::*,
     streams::{Answers, ReadStream},
+    timelines::KnownTimelines,
 };

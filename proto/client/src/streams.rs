@@ -10,7 +10,10 @@ use std::{
 };
 
 use futures::{Stream, StreamExt};
-use proto::v1::{self, get_many_result, secrets_client::SecretsClient};
+use proto::{
+    Timeline,
+    v1::{self, get_many_result, secrets_client::SecretsClient},
+};
 use tokio::{
     sync::{Semaphore, mpsc, oneshot},
     task::JoinHandle,
@@ -22,6 +25,7 @@ use uuid::Uuid;
 use crate::{
     client::{Client, Opened, Service},
     error::ClientError,
+    timelines::StreamTimeline,
 };
 
 /// Answers of one call, as they come. Dropping it ends the call.
@@ -29,11 +33,18 @@ pub struct Answers<T> {
     messages: Streaming<T>,
     request_id: Uuid,
     address: String,
+    timeline: StreamTimeline,
 }
 
 impl<T> Answers<T> {
     pub(crate) fn new(opened: Opened<Streaming<T>>) -> Answers<T> {
-        Answers { messages: opened.answer, request_id: opened.request_id, address: opened.address }
+        Answers { messages: opened.answer, request_id: opened.request_id, address: opened.address, timeline: opened.timeline }
+    }
+
+    /// The timeline that the records of this stream belong to. `None` for a cluster's first timeline, and for a test copy.
+    #[must_use]
+    pub fn timeline(&self) -> Option<Timeline> {
+        self.timeline.own
     }
 
     /// The id under which the journal holds the call.
@@ -49,7 +60,7 @@ impl<T> Stream for Answers<T> {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let polled = self.messages.poll_next_unpin(context);
         let named = |status: Status| ClientError::from_status(&status, self.request_id, &self.address, 1);
-        polled.map(|message| message.map(|message| message.map_err(named)))
+        polled.map(|message| message.map(|message| self.timeline.check().and(message).map_err(named)))
     }
 }
 
@@ -69,6 +80,7 @@ pub struct ReadStream {
     timeout: Duration,
     request_id: Uuid,
     address: String,
+    timeline: StreamTimeline,
 }
 
 type Answered = Result<v1::GetResponse, Status>;
@@ -110,6 +122,7 @@ impl ReadStream {
             timeout: client.timeout(),
             request_id: opened.request_id,
             address: opened.address,
+            timeline: opened.timeline,
         })
     }
 
@@ -126,6 +139,7 @@ impl ReadStream {
 
     async fn answer_to(&self, request: v1::GetRequest) -> Answered {
         let _permit = self.permits.acquire().await.map_err(|_| broken())?;
+        self.timeline.check()?;
         let (id, answer) = self.waiting.register()?;
         let _forget = Forget { waiting: &self.waiting, id };
         let sent = self.requests.send(v1::GetStreamRequest { id, get: Some(request) }).await;

@@ -31,6 +31,9 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 fn one(line: &str) {
+    if let Some(timeline) = proto::Timeline::parse(line) {
+        assert_eq!(proto::Timeline::parse(&timeline.to_string()), Some(timeline), "a timeline changes when it is written");
+    }
     if let Ok(path) = SecretPath::parse(line) {
         assert_eq!(path.as_str(), line, "a path changes when it is read");
         let pattern = PathPattern::parse(line).expect("a path is a pattern");

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{
     commands::{folder, located, maintenance},
     exit::{Doing, Failure},
-    following::{opened_again, until_broken},
+    following::{resume, until_broken},
     output::{mask::harmless, time},
     settings::Session,
 };
@@ -43,7 +43,8 @@ impl Watch {
             let broke = until_broken(&mut events, "continue watching", show_next).await?;
             let from = if after_index == 0 { "from now on".to_owned() } else { format!("after record {after_index}") };
             session.out.note(&format!("continuing {from} on another node: {broke}"));
-            let opened = opened_again(async || client.secrets().watch(request(after_index)).await).await;
+            let again = async |after: u64| client.secrets().watch(request(after)).await;
+            let opened = resume(events.timeline(), &mut after_index, &session.out, again).await;
             events = opened.doing(|| format!("continue watching {}", self.prefix))?;
         }
     }

@@ -1,6 +1,7 @@
 //! The client against nodes that fail in the ways nodes fail, over real sockets.
 
 mod leader_hints;
+mod timelines;
 
 use std::{
     collections::VecDeque,
@@ -38,6 +39,7 @@ struct Asked {
     request_id: String,
     authorization: String,
     limited: bool,
+    timelines: String,
 }
 
 impl Node {
@@ -54,6 +56,7 @@ impl Node {
         let asked = Asked {
             request_id: text("x-request-id"),
             authorization: text("authorization"),
+            timelines: text("holdfast-timeline"),
             limited: request.metadata().contains_key("grpc-timeout"),
         };
         self.asked.lock().unwrap().push(asked);

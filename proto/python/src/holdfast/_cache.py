@@ -7,7 +7,7 @@ The age of an entry decides what a read does:
     up to the TTL + max_stale      asks the cluster, and returns the entry only if the cluster is unavailable
     older                          asks the cluster
 
-A watch drops entries as soon as they change, and all of them when the token's access does.
+A watch drops entries as soon as they change, and all of them when the token's access or the cluster's timeline does.
 The TTL still applies, so a watch that is denied or cut off only costs time.
 """
 
@@ -67,6 +67,7 @@ class Cache:
         self._push = push
         self._entries: dict[str, _Entry] = {}
         self._reset()
+        transport.timelines.on_switch = self.invalidate
 
     def _reset(self) -> None:
         self._mutex = threading.Lock()

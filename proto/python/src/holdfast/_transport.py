@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from . import _wire
+from . import _timelines, _wire
 from ._backoff import Backoff
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
 from ._node_choice import NodeChoice
@@ -54,6 +54,7 @@ class Transport:
         self.tokens = Tokens(settings, runtime, self._call_as)
         self.settings = settings
         self.nodes = NodeChoice(settings.addresses)
+        self.timelines = _timelines.Timelines()
 
     @property
     def environment(self) -> str:
@@ -92,14 +93,18 @@ class Transport:
             if not (cursor := page["next_cursor"]):
                 return items
 
-    async def stream(self, method: str, target: str, body: Json | None, idle_timeout: float) -> AsyncGenerator[Json, None]:
-        """Yields the messages of a streamed response. Only opening the stream is retried."""
+    async def stream(
+        self, method: str, target: str, body: Json | None, idle_timeout: float, is_wanted: Callable[[], bool] = lambda: True
+    ) -> AsyncGenerator[Json, None]:
+        """Yields the messages of a streamed response while it `is_wanted`. Only opening the stream is retried."""
         response, request_id, node = await self._authenticated(self._open, method, target, body, self.timeout, idle_timeout)
         pending = b""
         try:
-            while chunk := await response.read():
+            while is_wanted() and (chunk := await response.read()):
                 *lines, pending = (pending + chunk).split(b"\n")
                 for line in lines:
+                    if not is_wanted():
+                        return
                     message = json.loads(line)
                     if "problem" in message:
                         self.nodes.failed(node)
@@ -118,14 +123,16 @@ class Transport:
         await self.runtime.close()
 
     async def _exchange(self, request: Request, node: int) -> Json:
-        status, content, hint = await self.runtime.send(request)
+        status, content, headers = await self.runtime.send(request)
+        self.timelines.observe(status, headers.get(_timelines.HEADER))
         if status >= 300 or not content.startswith(b"{"):
             raise _Problem(status, content)
-        self.nodes.answered(node, hint)
+        self.nodes.answered(node, headers.get("holdfast-leader"))
         return json.loads(content)
 
     async def _open(self, request: Request, node: int) -> tuple[Response, str, int]:
         response = await self.runtime.open(request)
+        self.timelines.observe(response.status, response.headers.get(_timelines.HEADER))
         if response.status < 300:
             return response, request.headers["idempotency-key"], node
         try:
@@ -172,7 +179,7 @@ class Transport:
             limit = request.timeout or max(min(share, deadline - time.monotonic()), _BACKOFF_SECONDS_MIN)
             _log.debug("%s %s (request %s)", request.method, url, headers["idempotency-key"])
             try:
-                return await attempt(Request(request.method, url, headers, request.body, limit), node)
+                return await attempt(Request(request.method, url, self.timelines.add_to(headers), request.body, limit), node)
             except NetworkError as error:
                 failures[addresses[node]] = error
                 maybe_done |= error.maybe_sent

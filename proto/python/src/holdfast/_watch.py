@@ -21,13 +21,22 @@ async def follow(
 ) -> AsyncGenerator[Change, None]:
     """Waits out outages. Ends when the client is closed, and raises when the cluster refuses the watch."""
     backoff = Backoff(_BACKOFF_SECONDS_MIN, _BACKOFF_SECONDS_MAX)
+    switch = transport.timelines.last_switch
+
+    def is_same_timeline() -> bool:
+        return switch == transport.timelines.last_switch
+
     while not transport.is_closed:
+        if not is_same_timeline():
+            # The new timeline uses the record numbers after its fork again.
+            _, fork = switch = transport.timelines.last_switch
+            after = min(after, fork)
         target = transport.route("watch") + _wire.query({"prefix": prefix, "after_index": after})
         started = time.monotonic()
         token = None
         try:
             token = await transport.tokens.current()
-            async with aclosing(transport.stream("GET", target, None, _IDLE_SECONDS)) as events:
+            async with aclosing(transport.stream("GET", target, None, _IDLE_SECONDS, is_same_timeline)) as events:
                 async for event in events:
                     after = event["index"]
                     if event.get("access_changed"):

@@ -12,7 +12,7 @@ use crate::{
     commands::located,
     dev_session::offline_at_ms,
     exit::{Doing, Failure},
-    following::{opened_again, until_broken},
+    following::{resume, until_broken},
     journal::{hex, unhex},
     numbers::with_version,
     output::{coverage, mask::harmless, table, time},
@@ -66,8 +66,11 @@ impl Tail {
             };
             let broke = until_broken(&mut records, "continue following the journal", show_new).await?;
             session.out.note(&format!("continuing at record {next} on another node: {broke}"));
-            let again = async || client.audit().tail(v1::TailRequest { last: OVERLAP, from_seq: next }).await;
-            let opened = opened_again(again).await;
+            // 0 stands for the newest records.
+            let (mut after, step) = (next.saturating_sub(1), next.min(1));
+            let again = async |after: u64| client.audit().tail(v1::TailRequest { last: OVERLAP, from_seq: after + step }).await;
+            let opened = resume(records.timeline(), &mut after, &session.out, again).await;
+            next = after + step;
             records = opened.doing(|| format!("continue following the journal at record {next}"))?;
         }
     }

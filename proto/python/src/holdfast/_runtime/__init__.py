@@ -4,7 +4,7 @@ All logic is written once, as coroutines that do their I/O through a `Runtime`. 
 With `threads.py` every operation blocks instead, so a coroutine never suspends and `run_blocking` needs no event loop.
 """
 
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 T = TypeVar("T")
@@ -33,6 +33,7 @@ class NetworkError(Exception):
 
 class Response(Protocol):
     status: int
+    headers: Mapping[str, str]
 
     async def read(self) -> bytes:
         """The next chunk of the body; empty at its end."""
@@ -48,8 +49,8 @@ class Event(Protocol):
 
 
 class Runtime(Protocol):
-    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
-        """The status, the body, and the `holdfast-leader` header."""
+    async def send(self, request: Request) -> tuple[int, bytes, Mapping[str, str]]:
+        """The status, the body, and the headers."""
         ...
 
     async def open(self, request: Request) -> Response: ...

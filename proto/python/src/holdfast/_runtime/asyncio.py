@@ -9,7 +9,7 @@ import contextlib
 import selectors
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from concurrent.futures import Future
 from typing import Any
 
@@ -54,9 +54,9 @@ class AsyncioRuntime:
             result = asyncio.run_coroutine_threadsafe(run(), io.loop)
         return await asyncio.wrap_future(result)
 
-    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
+    async def send(self, request: Request) -> tuple[int, bytes, Mapping[str, str]]:
         response = await self.call(lambda client: client.send(http.build(request, self._settings)))
-        return response.status_code, response.content, response.headers.get("holdfast-leader")
+        return response.status_code, response.content, response.headers
 
     async def open(self, request: Request) -> Response:
         return _Response(self, await self.call(lambda client: client.send(http.build(request, self._settings), stream=True)))
@@ -137,6 +137,7 @@ class _IoThread:
 class _Response:
     def __init__(self, runtime: AsyncioRuntime, response: httpx2.Response) -> None:
         self.status = response.status_code
+        self.headers: Mapping[str, str] = response.headers
         self._runtime = runtime
         self._response = response
         self._chunks = response.aiter_bytes()

@@ -3,7 +3,7 @@
 import contextlib
 import socket
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
 import httpx2
@@ -37,12 +37,12 @@ class ThreadRuntime:
             self._http = self._http or httpx2.Client(**http.client_options(self._settings))
             return self._http
 
-    async def send(self, request: Request) -> tuple[int, bytes, str | None]:
+    async def send(self, request: Request) -> tuple[int, bytes, Mapping[str, str]]:
         try:
             response = (self._http or self._client()).send(http.build(request, self._settings))
         except http.FAILURES as error:
             raise http.network_error(error) from None
-        return response.status_code, response.content, response.headers.get("holdfast-leader")
+        return response.status_code, response.content, response.headers
 
     async def open(self, request: Request) -> Response:
         try:
@@ -109,6 +109,7 @@ class ThreadRuntime:
 class _Response:
     def __init__(self, response: httpx2.Response, streams: "dict[_Response, threading.Thread]") -> None:
         self.status = response.status_code
+        self.headers: Mapping[str, str] = response.headers
         self._response = response
         self._chunks = response.iter_bytes()
         self._streams = streams
