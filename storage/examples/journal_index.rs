@@ -69,6 +69,7 @@ fn main() -> ExitCode {
         key: key.duplicate(),
         owner: OWNER,
         chapter_records: CHAPTER_RECORDS,
+        cache: Arc::default(),
     };
     let (journal, _) = open().unwrap();
     let index = Arc::new(JournalIndex::new(journal.clone(), options()));

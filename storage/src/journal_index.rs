@@ -52,12 +52,15 @@ pub struct IndexOptions {
     pub owner: Owner,
     /// Records of a chapter, at most [`CHAPTER_RECORDS`]. Tests have shorter ones.
     pub chapter_records: u64,
+    /// The page cache that its database shares with others.
+    pub cache: Arc<crate::PageCache>,
 }
 
 /// The index of one journal.
 pub struct JournalIndex {
     journal: Journal,
     chapter_records: u64,
+    cache: Arc<crate::PageCache>,
     newest: Mutex<Newest>,
     shelf: Mutex<Shelf>,
     building: Mutex<Building>,
@@ -94,10 +97,11 @@ impl JournalIndex {
     /// An index of `journal`. Nothing is opened or built before somebody [works](JournalIndex::work) on it.
     #[must_use]
     pub fn new(journal: Journal, options: IndexOptions) -> JournalIndex {
-        let IndexOptions { directory, key, owner, chapter_records } = options;
+        let IndexOptions { directory, key, owner, chapter_records, cache } = options;
         JournalIndex {
             journal,
             chapter_records: chapter_records.clamp(1, CHAPTER_RECORDS),
+            cache,
             newest: Mutex::new(Newest { resets: None, gathered: Gathered::new(0, 0, 0) }),
             shelf: Mutex::new(Shelf::new(directory, key, owner)),
             building: Mutex::default(),

@@ -13,7 +13,7 @@ use storage::journal::JournalError;
 use storage::journal_index::{Deed, JournalIndex, Subject, Times, Wanted};
 
 /// How often it is told how far the index has come.
-const TELLING: Duration = Duration::from_secs(10);
+const TELLING: Duration = Duration::from_secs(1);
 
 /// Somebody who has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -292,8 +292,11 @@ pub fn countable(engine: &Engine, since: Stamp) -> Stamp {
 /// Tells how far the index has come, for as long as the node runs.
 pub async fn tell(index: Arc<JournalIndex>) {
     loop {
-        let reach = index.reach();
-        metrics::gauge!("holdfast_journal_unindexed_records").set((reach.records - reach.indexed) as f64);
+        // It waits for a lock that the low-priority indexing thread holds.
+        let index = index.clone();
+        if let Ok(reach) = raft::offload(move || index.reach()).await {
+            metrics::gauge!("holdfast_journal_unindexed_records").set((reach.records - reach.indexed) as f64);
+        }
         tokio::time::sleep(TELLING).await;
     }
 }

@@ -14,8 +14,6 @@ use std::time::Duration;
 
 /// Bound into every row: rows of another format do not open, and the index is built anew.
 const NAME: &str = "journal index 2";
-/// Bytes of sled's page cache.
-const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 /// Blocks that are followed, and records of an older chapter that are gathered, before it is looked whether the node stops.
 const BLOCKS_AT_ONCE: usize = 64;
 const RECORDS_AT_ONCE: u64 = 4096;
@@ -123,26 +121,29 @@ impl JournalIndex {
 
     /// Does a little of what there is to do; whether there is more.
     pub fn work(&self) -> bool {
-        if let Err(error) = self.follow_some() {
+        let is_behind = self.follow_some().unwrap_or_else(|error| {
             tracing::debug!(%error, "the newest records are not indexed");
-        }
+            false
+        });
         let mut building = self.building.lock();
         let done = if building.resting > building.looks { Ok(false) } else { self.build(&mut building) };
         let more = done.unwrap_or_else(|hindrance| {
             self.rest(&mut building, &hindrance);
             false
         });
+        let more = more || is_behind;
         building.looks += u64::from(!more);
         more
     }
 
-    fn follow_some(&self) -> Result<(), JournalError> {
+    /// Indexes some of the newest blocks. Returns whether more may be waiting.
+    fn follow_some(&self) -> Result<bool, JournalError> {
         for _ in 0..BLOCKS_AT_ONCE {
             if !self.follow(&mut self.newest.lock())? {
-                break;
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Writes a chapter that waits, or goes on with one that is missing; whether there was one.
@@ -276,7 +277,7 @@ impl JournalIndex {
         };
         let open = || {
             let in_memory = workers::are_simulated();
-            let options = DatabaseOptions { cache_bytes: CACHE_BYTES, in_memory, ..DatabaseOptions::default() };
+            let options = DatabaseOptions { cache: self.cache.clone(), in_memory, ..DatabaseOptions::default() };
             Database::open(&directory, &key, owner, NAME, options)
         };
         let database = open().or_else(|error| {

@@ -99,7 +99,13 @@ fn journal(disk: &MemoryDisk) -> Journal {
 }
 
 fn index(journal: &Journal, directory: &Path) -> Arc<JournalIndex> {
-    let options = IndexOptions { directory: directory.join("index"), key: key(), owner: OWNER, chapter_records: CHAPTER };
+    let options = IndexOptions {
+        directory: directory.join("index"),
+        key: key(),
+        owner: OWNER,
+        chapter_records: CHAPTER,
+        cache: Arc::default(),
+    };
     Arc::new(JournalIndex::new(journal.clone(), options))
 }
 
@@ -132,7 +138,13 @@ impl World {
         // The database is let go of before it is opened again.
         self.index = Arc::new(JournalIndex::new(
             self.journal.clone(),
-            IndexOptions { directory: "/nowhere".into(), key: key(), owner: OWNER, chapter_records: CHAPTER },
+            IndexOptions {
+                directory: "/nowhere".into(),
+                key: key(),
+                owner: OWNER,
+                chapter_records: CHAPTER,
+                cache: Arc::default(),
+            },
         ));
         self.index = index(&self.journal, self.directory.path());
     }
@@ -223,8 +235,13 @@ fn no_record_is_counted_twice_when_the_index_falls_behind_the_journal() {
     for seed in 1..=4 {
         let mut world = World::new(seed);
         // Longer than what one piece of work follows.
-        let options =
-            IndexOptions { directory: world.directory.path().join("index"), key: key(), owner: OWNER, chapter_records: 600 };
+        let options = IndexOptions {
+            directory: world.directory.path().join("index"),
+            key: key(),
+            owner: OWNER,
+            chapter_records: 600,
+            cache: Arc::default(),
+        };
         world.index = Arc::new(JournalIndex::new(world.journal.clone(), options));
         for _ in 0..8 {
             world.append(1 + world.chance.below(700));
@@ -424,4 +441,19 @@ fn an_index_in_the_format_of_an_earlier_release_is_removed_and_built_anew() {
     assert_eq!((world.unindexed(), world.index.reach().damages), (0, 0));
     // Every row opens: none of the earlier format is left.
     world.change_rows(|_, _, _| None);
+}
+
+#[test]
+fn the_index_does_not_pause_while_it_is_behind_the_journal() {
+    let mut world = World::new(1);
+    let directory = world.directory.path().join("index");
+    let options = IndexOptions { directory, key: key(), owner: OWNER, chapter_records: 1000, cache: Arc::default() };
+    world.index = Arc::new(JournalIndex::new(world.journal.clone(), options));
+    for _ in 0..200 {
+        world.append(1);
+        // Keeps each record in a block of its own.
+        world.journal.sync_blocking().unwrap();
+    }
+    world.work();
+    assert_eq!(world.index.reach().indexed, 200);
 }
