@@ -90,6 +90,10 @@ impl Backups {
         tokio::task::spawn_blocking(move || own.finish(path, None, note)).await.map_err(failed)?
     }
 
+    pub(super) fn now(&self) -> node_domain::ids::Stamp {
+        self.ambient.clock.now()
+    }
+
     fn next_path(&self) -> PathBuf {
         self.directory.join(format!("{:08}.making", self.made.fetch_add(1, Ordering::Relaxed)))
     }

@@ -2,6 +2,7 @@
 
 use super::{BackupError, Saving};
 use crate::concern::Concern;
+use crate::engine::backup_tracker::CHECK_EVERY;
 use node_domain::guard::{AlertKind, Severity};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +11,6 @@ use storage_backup::{BackupSet, Entry, Restorable, Wanted};
 use storage_crypto::hex;
 use tokio::time::{Instant, timeout};
 
-const CHECK_EVERY: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(3);
 /// A failure raises an alert once it has lasted for so many retries.
 const ALERT_AFTER_RETRIES: u32 = 3;
@@ -97,6 +97,7 @@ impl Saving {
         let verified = self.verify().await;
         tracker.progress.send_modify(|progress| {
             progress.check_ended = progress.check_begun;
+            (progress.checked_at, progress.is_unconfirmed) = (Some(self.backups.now()), false);
             progress.check_error = verified.as_ref().err().map(ToString::to_string);
             // The first snapshot of an epoch is still to come.
             let found = verified.as_ref().ok().filter(|verified| full.is_some() || verified.restorable.revision > 0);

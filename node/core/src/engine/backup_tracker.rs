@@ -1,4 +1,4 @@
-//! How far the backup has come. The leader's tasks report here, and the other nodes ask the leader.
+//! How far the backup has come. The leader's tasks report here, and the other nodes keep a long poll open at the leader.
 
 use super::Published;
 use crate::config::BackupConfig;
@@ -16,7 +16,7 @@ use std::time::Duration;
 use storage_backup::Restorable;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 /// How long a request waits for an upload. After one such wait has failed, none waits until an upload succeeds.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,6 +24,12 @@ const UPLOAD_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 const ROUND_TRIP: Duration = Duration::from_millis(500);
 const TICK: Duration = Duration::from_secs(1);
+/// Time between the leader's regular checks of the location.
+pub(crate) const CHECK_EVERY: Duration = Duration::from_secs(30);
+/// Health requests to one node cause so many checks in a row, and then one in each `CHECK_EVERY`.
+const HEALTH_CHECKS_BURST: u32 = 3;
+/// The longest wait of a long poll. The next regular check usually ends it.
+const LONG_POLL: Duration = Duration::from_secs(40);
 /// The recovery point objective.
 const UNSAVED_MS_MAX: u64 = 10_000;
 
@@ -49,6 +55,11 @@ pub struct BackupProgress {
     pub(crate) check_begun: u64,
     pub(crate) check_ended: u64,
     check_overdue: u64,
+    /// When the last check ended.
+    pub checked_at: Option<Stamp>,
+    /// The leader did not answer this node's last request, so the other fields may be out of date.
+    #[serde(skip)]
+    pub is_unconfirmed: bool,
 }
 
 impl BackupProgress {
@@ -67,6 +78,11 @@ impl BackupProgress {
     pub fn is_outdated(&self) -> bool {
         self.check_overdue > self.check_ended
     }
+
+    /// Whether followers must track the status closely. They begin before changes are late, because one of them may become the leader.
+    fn needs_attention(&self) -> bool {
+        self.is_unconfirmed || self.is_stalled || self.unsaved_ms > UNSAVED_MS_MAX / 2 || self.failure().is_some()
+    }
 }
 
 /// The progress of the backup as this node knows it, and the way to wait for it.
@@ -80,6 +96,8 @@ pub struct BackupTracker {
     pub(crate) awaited_us: AtomicU64,
     pub(crate) upload_now: Notify,
     pub(crate) check_now: Notify,
+    /// When health requests have their whole burst of checks again.
+    health_burst_at: Mutex<Instant>,
     /// Requests to the schedule: a full snapshot, or any snapshot, that is recorded after this time.
     pub full_needed_after: Mutex<Option<Stamp>>,
     pub snapshot_needed_after: Mutex<Option<Stamp>>,
@@ -96,13 +114,16 @@ impl BackupTracker {
             awaited_us: AtomicU64::new(0),
             upload_now: Notify::new(),
             check_now: Notify::new(),
+            health_burst_at: Mutex::new(Instant::now()),
             full_needed_after: Mutex::new(None),
             snapshot_needed_after: Mutex::new(None),
         }
     }
 
     pub fn progress(&self) -> BackupProgress {
-        self.progress.borrow().clone()
+        let mut progress = self.progress.borrow().clone();
+        progress.is_unconfirmed &= self.follows();
+        progress
     }
 
     /// Starts an upload of the records up to `stamp` without waiting for it. For the leader.
@@ -123,7 +144,7 @@ impl BackupTracker {
         if self.replica.leads() {
             return self.save_within(stamp, UPLOAD_TIMEOUT).await;
         }
-        Box::pin(self.ask_leader(BackupProgressRequest { through_us: stamp.0, check: false }, UPLOAD_TIMEOUT)).await;
+        Box::pin(self.ask_leader(BackupProgressRequest { through_us: stamp.0, ..Default::default() }, UPLOAD_TIMEOUT)).await;
         self.is_saved(stamp)
     }
 
@@ -145,7 +166,7 @@ impl BackupTracker {
             return;
         }
         if !self.replica.leads() {
-            return self.ask_leader(BackupProgressRequest { through_us: 0, check: true }, CHECK_TIMEOUT).await;
+            return self.ask_leader(BackupProgressRequest { check: true, ..Default::default() }, CHECK_TIMEOUT).await;
         }
         let next = self.progress.borrow().check_begun + 1;
         self.check_now.notify_one();
@@ -154,13 +175,32 @@ impl BackupTracker {
         }
     }
 
+    /// As [`check`](BackupTracker::check), but frequent requests get the leader's last result, because a check lists the whole location.
+    pub async fn check_for_health(&self) {
+        if self.take_health_check() {
+            self.check().await;
+        } else if self.follows() {
+            self.ask_leader(BackupProgressRequest::default(), CHECK_TIMEOUT).await;
+        }
+    }
+
+    fn take_health_check(&self) -> bool {
+        let (mut burst_at, now) = (self.health_burst_at.lock(), Instant::now());
+        let next = now.max(*burst_at) + CHECK_EVERY;
+        let is_allowed = next <= now + CHECK_EVERY * HEALTH_CHECKS_BURST;
+        if is_allowed {
+            *burst_at = next;
+        }
+        is_allowed
+    }
+
     /// Keeps the age of the oldest unsaved change current, even while an upload hangs. A new leader counts on from its predecessor.
     pub async fn run(self: Arc<Self>) {
         while self.config.to.is_some() {
             let began = Instant::now();
             tokio::time::sleep(TICK).await;
-            if self.is_active() && !self.replica.leads() {
-                self.ask_leader(BackupProgressRequest::default(), TICK).await;
+            if self.follows() {
+                self.poll_leader().await;
             } else if self.is_continuous() {
                 let digest = storage_crypto::hex::encode(&self.published.view().state.digest());
                 self.progress.send_modify(|progress| {
@@ -183,6 +223,10 @@ impl BackupTracker {
         self.config.continuous_every().is_some() && self.is_active()
     }
 
+    fn follows(&self) -> bool {
+        self.is_active() && !self.replica.leads()
+    }
+
     fn is_saved(&self, stamp: Stamp) -> bool {
         !self.is_continuous() || self.progress.borrow().saved_us >= stamp.0
     }
@@ -192,12 +236,36 @@ impl BackupTracker {
         timeout(limit, progress.wait_for(is_done)).await.is_ok()
     }
 
+    /// Ends when this node's role changes.
+    fn role_change(&self) -> impl Future<Output = ()> + use<> {
+        let mut role = self.replica.watch_role();
+        role.mark_unchanged();
+        async move {
+            // An error means that the replica has stopped.
+            let _ = role.changed().await;
+        }
+    }
+
+    async fn poll_leader(&self) {
+        let known = self.progress();
+        let (known_check, limit) = if known.needs_attention() { (None, TICK) } else { (Some(known.check_ended), LONG_POLL) };
+        tokio::select! {
+            biased;
+            () = self.role_change() => {}
+            () = self.ask_leader(BackupProgressRequest { known_check, ..Default::default() }, limit) => {}
+        }
+    }
+
     async fn ask_leader(&self, request: BackupProgressRequest, limit: Duration) {
         let asking = async {
             let leader = self.replica.leader()?;
             let channel = self.channels.shared(leader.id, &leader.member.as_ref()?.peer_address);
-            let answer = BackupClient::new(channel).progress(request).await.ok()?;
-            serde_json::from_str::<BackupProgress>(&answer.into_inner().status).ok()
+            match BackupClient::new(channel).progress(request).await {
+                Ok(answer) => serde_json::from_str::<BackupProgress>(&answer.into_inner().status).ok(),
+                // The leader runs a release that has no such status.
+                Err(status) if status.code() == Code::Unimplemented => Some(BackupProgress::default()),
+                Err(_) => None,
+            }
         };
         let answer = timeout(limit + ROUND_TRIP, asking).await.ok().flatten();
         if self.replica.leads() {
@@ -205,9 +273,10 @@ impl BackupTracker {
         }
         self.progress.send_modify(|progress| match answer {
             Some(answer) => *progress = answer,
-            // There is no leader, or it has no backup location, or it runs an earlier release.
+            // There is no leader, or it has no backup location. Known problems stay, and good news is no longer vouched for.
             None => {
-                (progress.restorable, progress.upload_error, progress.check_error) = (None, None, None);
+                progress.restorable.take_if(|restorable| restorable.problem.is_none());
+                progress.is_unconfirmed = true;
                 progress.is_stalled |= request.through_us > 0;
             }
         });
@@ -222,10 +291,18 @@ pub fn backup_service(tracker: Arc<BackupTracker>) -> BackupServer<BackupTracker
 #[tonic::async_trait]
 impl Backup for BackupTracker {
     async fn progress(&self, request: Request<BackupProgressRequest>) -> Result<Response<BackupProgressResponse>, Status> {
-        if !self.replica.leads() || !self.is_active() {
+        let BackupProgressRequest { through_us, check, known_check } = request.into_inner();
+        let (role_change, writes_backups) = (self.role_change(), || self.replica.leads() && self.is_active());
+        if let Some(known) = known_check.filter(|_| writes_backups()) {
+            tokio::select! {
+                biased;
+                () = role_change => {}
+                _ = self.wait(LONG_POLL, |progress| progress.check_ended != known || progress.needs_attention()) => {}
+            }
+        }
+        if !writes_backups() {
             return Err(Status::failed_precondition("this node does not write backups"));
         }
-        let BackupProgressRequest { through_us, check } = request.into_inner();
         self.save_through(Stamp(through_us)).await;
         if check {
             self.check().await;

@@ -154,7 +154,7 @@ impl ClusterService {
     async fn health(&self, call: Call<v1::HealthRequest>) -> Reply<v1::HealthResponse> {
         // The cache bounds the work that unauthenticated clients can cause.
         let report = if self.door.is_known(&call) {
-            self.door.backup.check().await;
+            self.door.backup.check_for_health().await;
             self.health.current_report().await.in_full()
         } else {
             self.health.report().await.for_strangers()

@@ -8,6 +8,9 @@ use node_domain::State;
 use node_domain::ids::Stamp;
 use std::time::Duration;
 
+/// From this age on, the result of a check is shown with its age.
+const CHECK_AGE_SHOWN: Duration = Duration::from_secs(2);
+
 /// What the journal knows of snapshots and drills, and how often one is due.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Recovery {
@@ -51,17 +54,23 @@ impl Recovery {
         if self.is_test_copy {
             return ["backup", "drill"].map(|name| pass(name, "a test copy saves no backups".to_owned()));
         }
-        [self.with_location(self.backup(now)), self.drill(now)]
+        [self.with_location(self.backup(now), now), self.drill(now)]
     }
 
     /// Adds what the leader found in the backup location to what the journal says.
-    fn with_location(&self, mut indicator: Indicator) -> Indicator {
+    fn with_location(&self, mut indicator: Indicator, now: Stamp) -> Indicator {
         let (restorable, failure) = (self.progress.restorable.as_ref(), self.progress.failure());
-        if failure.is_some() || restorable.is_some_and(|restorable| restorable.problem.is_some()) {
+        let unconfirmed = self.progress.is_unconfirmed.then(|| "the leader does not report the state of the backup".to_owned());
+        if failure.is_some() || unconfirmed.is_some() || restorable.is_some_and(|restorable| restorable.problem.is_some()) {
             indicator.status = Grade::Warn;
         }
-        let when = if self.progress.is_outdated() { "at the previous check, " } else { "" };
-        let found: Vec<String> = restorable.map(|restorable| format!("{when}{restorable}")).into_iter().chain(failure).collect();
+        let when = match self.progress.checked_at.map(|at| since(at, now)) {
+            _ if self.progress.is_outdated() => "at the previous check, ".to_owned(),
+            Some(age) if age >= CHECK_AGE_SHOWN => format!("{} ago, ", approximate(age)),
+            _ => String::new(),
+        };
+        let found: Vec<String> =
+            restorable.map(|restorable| format!("{when}{restorable}")).into_iter().chain(failure).chain(unconfirmed).collect();
         Indicator { why: (!found.is_empty()).then(|| found.join("; ")), ..indicator }
     }
 
