@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use openraft::async_runtime::watch::WatchReceiver;
 use storage::wal::Wal;
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -22,6 +23,7 @@ use tokio::{
 use crate::{
     config::ReplicaConfig,
     handle::Raft,
+    machine::Machine,
     role::Role,
     state_machine::{StateMachine, blocking},
 };
@@ -32,43 +34,26 @@ pub(crate) type Request = oneshot::Sender<io::Result<Option<u64>>>;
 pub(crate) struct Compaction {
     raft: Raft,
     wal: Wal,
-    entries_max: u64,
-    bytes_max: u64,
-    check: Duration,
-    purging: Purging,
-    taken: Taken,
-}
-
-/// How far the log may be purged.
-struct Purging {
-    /// Entries that stay though a snapshot holds them.
-    kept: u64,
+    machine: Arc<dyn Machine>,
+    config: ReplicaConfig,
     /// The first entry that somebody else needs; `u64::MAX` where nobody does.
     held: Arc<AtomicU64>,
-    /// Beyond so many bytes of log nobody is waited for.
-    held_bytes_max: u64,
-    /// What was asked for last.
-    asked: u64,
-}
-
-/// When the newest snapshot was taken, in terms of the log.
-struct Taken {
-    /// The last entry in it.
-    index: u64,
-    /// Bytes that the log had been given since it was opened.
-    bytes: u64,
-    /// Bytes that it had before that, and that no snapshot is known to hold.
-    carried: u64,
+    /// The last entry that openraft was asked to purge.
+    purged: u64,
+    /// Checks for which the whole log still counts as held.
+    startup_checks: u32,
 }
 
 impl Compaction {
-    pub(crate) fn new(raft: Raft, wal: Wal, config: &ReplicaConfig, snapshot_index: u64, held: Arc<AtomicU64>) -> Compaction {
-        let stats = wal.stats();
-        // As far as is known, nothing of what the log held at the start is in a snapshot.
-        let taken = Taken { index: snapshot_index, bytes: stats.bytes, carried: stats.live_bytes };
-        let ReplicaConfig { snapshot_entries, snapshot_bytes, snapshot_check, .. } = *config;
-        let purging = Purging { kept: config.entries_kept, held, held_bytes_max: config.held_bytes_max, asked: 0 };
-        Compaction { raft, wal, entries_max: snapshot_entries, bytes_max: snapshot_bytes, check: snapshot_check, purging, taken }
+    pub(crate) fn new(
+        raft: Raft,
+        wal: Wal,
+        machine: Arc<dyn Machine>,
+        config: ReplicaConfig,
+        held: Arc<AtomicU64>,
+    ) -> Compaction {
+        let startup_checks = if wal.last().is_some() { STARTUP_CHECKS } else { 0 };
+        Compaction { raft, wal, machine, config, held, purged: 0, startup_checks }
     }
 
     /// Runs until the replica stops or nobody can ask any more.
@@ -78,7 +63,7 @@ impl Compaction {
         mut role: watch::Receiver<Role>,
         applied: watch::Receiver<Option<u64>>,
     ) {
-        let mut checks = time::interval(self.check);
+        let mut checks = time::interval(self.config.snapshot_check);
         checks.set_missed_tick_behavior(time::MissedTickBehavior::Delay);
         let mut stopped = pin!(async move {
             // An error means that nobody tells any more: the same.
@@ -89,6 +74,7 @@ impl Compaction {
                 () = &mut stopped => return,
                 request = requests.recv() => {
                     let Some(answer) = request else { return };
+                    self.startup_checks = 0;
                     // The asker may have gone.
                     let _ = answer.send(self.take().await);
                 }
@@ -98,35 +84,42 @@ impl Compaction {
                         tracing::error!(%error, "snapshot failed; the log is not compacted until one succeeds");
                     }
                     self.purge().await;
+                    self.startup_checks = self.startup_checks.saturating_sub(1);
                 }
             }
         }
     }
 
+    /// The last entry in the newest snapshot, whether this node wrote or received it.
+    fn snapshot_index(&self) -> u64 {
+        self.raft.metrics().borrow_watched().snapshot.map_or(0, |log_id| log_id.index)
+    }
+
     fn is_due(&self, applied: Option<u64>) -> bool {
-        let Taken { index, bytes, carried } = self.taken;
-        let entries = applied.unwrap_or(0).saturating_sub(index);
-        let bytes = carried + self.wal.stats().bytes.saturating_sub(bytes);
+        let (snapshot, applied) = (self.snapshot_index(), applied.unwrap_or(0));
+        let entries = applied.saturating_sub(snapshot);
+        let bytes = self.wal.bytes_after(snapshot).saturating_sub(self.wal.bytes_after(applied));
+        let bytes_max = self.config.snapshot_bytes.min(self.config.log_growth_bytes_max());
+        let is_wanted = self.machine.wants_snapshot();
         // Without a single entry a new snapshot would free nothing.
-        entries > 0 && (entries >= self.entries_max || bytes >= self.bytes_max)
+        entries > 0 && (is_wanted || entries >= self.config.snapshot_entries || bytes >= bytes_max)
     }
 
     /// Captures between two entries, writes beside the task that applies, then lets openraft pick up the file and purge.
     async fn take(&mut self) -> io::Result<Option<u64>> {
         let mut tries = 1;
-        let (bytes, position, path) = loop {
-            let bytes = self.wal.stats().bytes;
+        let (position, path) = loop {
             let capture = self.raft.with_state_machine(|machine: &mut StateMachine| {
                 let captured = machine.capture();
                 Box::pin(async move { captured })
             });
             let Some((position, write)) = capture.await.map_err(io::Error::other)? else { return Ok(None) };
-            match blocking(write).await {
+            match self.purge_during(blocking(write)).await {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted && tries < TRIES_MAX => {
                     tracing::info!(%error, tries, "restarting the snapshot from a newer state");
                     tries += 1;
                 }
-                written => break (bytes, position, written?),
+                written => break (position, written?),
             }
         };
         let index = position.last_log_id.map_or(0, |log_id| log_id.index);
@@ -136,7 +129,6 @@ impl Compaction {
         });
         offer.await.map_err(io::Error::other)?;
         self.raft.trigger().snapshot().await.map_err(io::Error::other)?;
-        self.taken = Taken { index, bytes, carried: 0 };
         let known = |metrics: &openraft::RaftMetrics<_>| metrics.snapshot.is_some_and(|log_id| log_id.index >= index);
         let picked_up = self.raft.wait(Some(PICK_UP_TIMEOUT)).metrics(known, "snapshot picked up").await;
         picked_up.map_err(io::Error::other)?;
@@ -144,23 +136,37 @@ impl Compaction {
         Ok(Some(index))
     }
 
+    /// A large snapshot takes many checks, and a held log must not grow beyond its limit meanwhile.
+    async fn purge_during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        loop {
+            match time::timeout(self.config.snapshot_check, &mut work).await {
+                Ok(done) => return done,
+                Err(_) => self.purge().await,
+            }
+        }
+    }
+
     /// Lets the log go as far as the newest snapshot, those who need more of it, and the space that they may take allow.
     async fn purge(&mut self) {
-        let Purging { kept, ref held, held_bytes_max, asked } = self.purging;
-        let snapshot = self.taken.index;
-        let Some(wanted) = snapshot.checked_sub(kept) else { return };
-        let held = held.load(Ordering::Acquire);
-        let upto = if self.wal.stats().live_bytes > held_bytes_max { wanted } else { wanted.min(held.saturating_sub(1)) };
-        if upto <= asked {
+        let snapshot = self.snapshot_index();
+        let kept_bytes = self.wal.bytes_after(snapshot).saturating_add(self.config.kept_bytes_max());
+        let unneeded = snapshot.saturating_sub(self.config.entries_kept).max(self.wal.last_beyond(kept_bytes).unwrap_or(0));
+        let held = if self.startup_checks > 0 { 0 } else { self.held.load(Ordering::Acquire) };
+        let excess = self.wal.last_beyond(self.config.held_bytes_max()).unwrap_or(0);
+        let upto = unneeded.min(held.saturating_sub(1)).max(excess).min(snapshot);
+        if upto <= self.purged {
             return;
         }
         // A replica that has stopped says so elsewhere.
         if self.raft.trigger().purge_log(upto).await.is_ok() {
-            self.purging.asked = upto;
+            self.purged = upto;
         }
     }
 }
 
+/// A hold is not stored, so its owner gets this many checks to renew it after a restart.
+const STARTUP_CHECKS: u32 = 10;
 /// Maximum tries for one snapshot, each from a newer state.
 const TRIES_MAX: u32 = 5;
 /// openraft only opens the finished file.

@@ -85,8 +85,9 @@ pub struct ReplicaConfig {
     pub snapshot_check: Duration,
     /// Entries kept in the log though a snapshot holds them, so that a node which was away shortly catches up by entries.
     pub entries_kept: u64,
-    /// The log may take so many bytes on disk while somebody else still needs entries that a snapshot holds; beyond it they go.
-    pub held_bytes_max: u64,
+    /// Disk space of the log. It takes precedence over `snapshot_bytes`, `entries_kept` and [`hold_log`](crate::Replica::hold_log).
+    /// Entries that no snapshot contains are never removed, so the log exceeds it while snapshots fail or cannot keep up.
+    pub log_bytes_max: u64,
     /// A learner may be promoted when it lacks at most this many entries.
     pub learner_lag_max: u64,
     /// How long a snapshot may take to be sent, verified and installed; openraft gives three quarters of it. A connection that is dead ends
@@ -112,7 +113,7 @@ impl Default for ReplicaConfig {
             snapshot_bytes: 256 << 20,
             snapshot_check: Duration::from_secs(1),
             entries_kept: 10_000,
-            held_bytes_max: 1 << 30,
+            log_bytes_max: 1 << 30,
             learner_lag_max: 1_000,
             // 100 GB at 50 Mbit/s take four and a half hours.
             snapshot_install_timeout: Duration::from_secs(12 * 60 * 60),
@@ -122,6 +123,23 @@ impl Default for ReplicaConfig {
 }
 
 impl ReplicaConfig {
+    /// Growth of the log after which a snapshot or a backup must begin, so that it ends before the log is at its limit.
+    #[must_use]
+    pub fn log_growth_bytes_max(&self) -> u64 {
+        self.log_bytes_max / 4
+    }
+
+    /// The longest log that is kept for [`hold_log`](crate::Replica::hold_log). The rest of the limit is for the partly used segments
+    /// at both ends, the spare one, and the writes between two checks.
+    pub(crate) fn held_bytes_max(&self) -> u64 {
+        self.log_bytes_max / 4 * 3
+    }
+
+    /// The most that `entries_kept` may take. Every start reads them.
+    pub(crate) fn kept_bytes_max(&self) -> u64 {
+        self.log_bytes_max / 16
+    }
+
     pub(crate) fn openraft(&self) -> Result<Arc<openraft::Config>, openraft::ConfigError> {
         let config = openraft::Config {
             cluster_name: self.cluster.clone(),

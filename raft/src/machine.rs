@@ -35,6 +35,12 @@ pub trait Machine: Send + Sync + 'static {
     /// `index` is the last one folded; of two snapshots the one with the higher index is the newer.
     fn capture(&self, index: u64, position: Vec<u8>) -> SnapshotWrite;
 
+    /// Whether now is a good time for a snapshot that the length of the log does not require yet. Called once in each
+    /// [`snapshot_check`](crate::ReplicaConfig::snapshot_check).
+    fn wants_snapshot(&self) -> bool {
+        false
+    }
+
     /// The disk that its snapshot files are on.
     fn disk(&self) -> Arc<dyn Disk>;
 

@@ -137,7 +137,6 @@ impl Replica {
         let settings = config.openraft()?;
         let state_machine = StateMachine::new(Arc::clone(&machine)).map_err(StartError::Snapshot)?;
         let (applied, newest) = (state_machine.watch_applied(), state_machine.newest());
-        let snapshot_index = applied.borrow().unwrap_or(0);
         let log = LogStore::new(wal.clone());
         let raft = Raft::new(id, settings, transport, log, state_machine).await;
         let raft = raft.map_err(|fatal| StartError::Raft(fatal.to_string()))?;
@@ -147,7 +146,7 @@ impl Replica {
         let (role_sender, role) = watch::channel(role::of(&raft.server_metrics().borrow_watched()));
         let (snapshots, requests) = mpsc::channel(1);
         let held = Arc::new(AtomicU64::new(u64::MAX));
-        let compaction = Compaction::new(raft.clone(), wal.clone(), &config, snapshot_index, held.clone());
+        let compaction = Compaction::new(raft.clone(), wal.clone(), Arc::clone(&machine), config.clone(), held.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(role::follow(raft.clone(), role_sender));
         tasks.spawn(compaction.run(requests, role.clone(), applied.clone()));
@@ -260,9 +259,15 @@ impl Replica {
         tokio::spawn(async move { raft.append_entries(request).await });
     }
 
-    /// Keeps the log from entry `first` on for somebody who still needs it, up to [`ReplicaConfig::held_bytes_max`]; `None` lets go.
+    /// Keeps the log from entry `first` on for somebody who still needs it, within [`ReplicaConfig::log_bytes_max`]; `None` lets go.
     pub fn hold_log(&self, first: Option<u64>) {
         self.inner.held.store(first.unwrap_or(u64::MAX), Ordering::Release);
+    }
+
+    /// Disk space of the entries after `index`.
+    #[must_use]
+    pub fn log_bytes_after(&self, index: u64) -> u64 {
+        self.inner.wal.bytes_after(index)
     }
 
     /// Takes a snapshot now and lets the log be purged to it. Returns the index it holds, none where nothing has been applied.

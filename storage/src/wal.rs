@@ -282,6 +282,18 @@ impl Wal {
         self.shared().watch().take_longest()
     }
 
+    /// Disk space from the frame with the first entry after `index` to the end of the newest written entry.
+    #[must_use]
+    pub fn bytes_after(&self, index: u64) -> u64 {
+        self.shared().state.lock().view.bytes_after(index)
+    }
+
+    /// The entry through which the log must be purged so that the rest takes at most `bytes`. `None` if it already does.
+    #[must_use]
+    pub fn last_beyond(&self, bytes: u64) -> Option<u64> {
+        self.shared().state.lock().view.last_beyond(bytes)
+    }
+
     /// Counters and sizes.
     #[must_use]
     pub fn stats(&self) -> WalStats {

@@ -104,7 +104,7 @@ fn identify(config: &Config, ambient: &Ambient, unsealed: &Unsealed, owner: Owne
 /// Opens the write-ahead log of a node.
 pub(crate) fn open_wal(config: &Config, ambient: &Ambient, local: &Local) -> Result<(Wal, Recovered), BootError> {
     let key = local.storage_key.derive("holdfast/v1/storage/wal", &local.owner.cluster);
-    let (segment_bytes, entropy) = (config.storage.segment_bytes, ambient.entropy.clone());
+    let (segment_bytes, entropy) = (config.replication.log_segment_bytes(config.storage.segment_bytes), ambient.entropy.clone());
     let options = WalOptions { segment_bytes, entropy, ..WalOptions::default() };
     let opened = Wal::open(ambient.disk.clone(), &config.node.data.join("wal"), key, local.owner, options);
     opened.map_err(failed("open the write-ahead log"))

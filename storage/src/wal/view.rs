@@ -205,6 +205,23 @@ impl View {
         self.runs.range(start..).take_while(move |run| run.first < to)
     }
 
+    /// See [`super::Wal::bytes_after`].
+    pub(crate) fn bytes_after(&self, index: u64) -> u64 {
+        self.runs(index.saturating_add(1), u64::MAX).next().map_or(0, |run| self.bytes_from(run.position))
+    }
+
+    /// See [`super::Wal::last_beyond`].
+    pub(crate) fn last_beyond(&self, bytes: u64) -> Option<u64> {
+        let beyond = self.runs.partition_point(|run| self.bytes_from(run.position) > bytes);
+        Some(self.runs[beyond.checked_sub(1)?].end() - 1)
+    }
+
+    fn bytes_from(&self, first: Position) -> u64 {
+        let last = self.runs.back().map_or(first, |run| run.position);
+        let closed: u64 = self.segments.range(first.segment..last.segment).map(|(_, segment)| segment.bytes).sum();
+        (closed + last.offset + u64::from(last.bytes)).saturating_sub(first.offset)
+    }
+
     /// Forgets the segments that hold no entry any more, the one being written excepted, and gives their numbers.
     pub(crate) fn release_segments(&mut self, writing: u64) -> Vec<u64> {
         let oldest = self.runs.front().map_or(writing, |run| run.position.segment.min(writing));

@@ -100,7 +100,9 @@ impl Saving {
                     progress.unsaved_ms = progress.unsaved_ms.min(began.elapsed().as_millis() as u64);
                     (progress.upload_error, progress.is_stalled) = (None, false);
                 });
-                if tail.files.len() >= SNAPSHOT_FILES || tail.bytes() >= SNAPSHOT_BYTES {
+                let replica = &tracker.replica;
+                let is_log_long = replica.log_bytes_after(tail.base.log_index) >= replica.config().log_growth_bytes_max();
+                if tail.files.len() >= SNAPSHOT_FILES || tail.bytes() >= SNAPSHOT_BYTES || is_log_long {
                     *tracker.snapshot_needed_after.lock() = Some(stamp);
                 }
                 *kept = Some(tail);

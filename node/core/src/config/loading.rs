@@ -173,6 +173,9 @@ impl Config {
         if replication.election_min_ms >= replication.election_max_ms {
             return wrong("replication.election_max_ms", "use more than replication.election_min_ms");
         }
+        if replication.log_bytes_max.is_some_and(|bytes| bytes < 4 << 20) {
+            return wrong("replication.log_bytes_max", "use at least 4194304 (4 MiB)");
+        }
         if self.keys.rewrap_per_second == 0 {
             return wrong("keys.rewrap_per_second", "use 1 or more");
         }
@@ -315,6 +318,7 @@ key_file = "seal.key"
     fn values_that_cannot_be_right_are_named() {
         assert!(load(GOOD, &[], &["node.id=0"]).unwrap_err().contains("node.id"));
         assert!(load(GOOD, &[], &["listen.peer=nowhere"]).unwrap_err().contains("listen.peer"));
+        assert!(load(GOOD, &[], &["replication.log_bytes_max=0"]).unwrap_err().contains("4 MiB"));
         assert!(load(GOOD, &[], &["replication.election_max_ms=1"]).unwrap_err().contains("replication.election"));
         assert!(load(GOOD, &[], &["listen.peer=127.0.0.1:7101"]).unwrap_err().contains("another port"));
         assert!(load(GOOD, &[], &["tls.client_crl=a.crl"]).unwrap_err().contains("tls.client_ca"));

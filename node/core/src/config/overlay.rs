@@ -126,7 +126,7 @@ fn every_key() -> Table {
             check_every_ms: Some(300_000),
         },
         log: LogConfig::default(),
-        replication: ReplicationConfig::default(),
+        replication: ReplicationConfig { log_bytes_max: Some(0), ..ReplicationConfig::default() },
         scaling: ScalingConfig { join: Some(text()), token_file: Some(text().into()), ..ScalingConfig::default() },
         storage: StorageConfig::default(),
         keys: KeysConfig::default(),

@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// Space is freed by whole segments, so a log at its limit has at least this many.
+const LOG_SEGMENTS_MIN: u64 = 16;
+
 /// Intervals and sizes of replication.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -18,8 +21,13 @@ pub struct ReplicationConfig {
     pub snapshot_entries: u64,
     /// Size of the Raft log, in bytes, at which the node writes a snapshot earlier. 0 means the default.
     pub snapshot_bytes: u64,
-    /// Entries that stay in the log after a snapshot, for nodes that lag.
+    /// Entries that stay in the log after a snapshot, for nodes that lag. They take at most a sixteenth of `log_bytes_max`.
     pub entries_kept: u64,
+    /// Disk space of the Raft log, in bytes: at least 4 MiB. The node writes a snapshot after a quarter of it at the latest, and removes
+    /// older entries even if a follower, standby or backup still needs them. Without this setting it is 1 GiB, or four times
+    /// `snapshot_bytes` if that is more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log_bytes_max: Option<u64>,
 }
 
 impl Default for ReplicationConfig {
@@ -33,6 +41,7 @@ impl Default for ReplicationConfig {
             snapshot_entries: defaults.snapshot_entries,
             snapshot_bytes: defaults.snapshot_bytes,
             entries_kept: defaults.entries_kept,
+            log_bytes_max: None,
         }
     }
 }
@@ -51,14 +60,28 @@ impl ReplicationConfig {
             snapshot_entries: or_default(self.snapshot_entries, defaults.snapshot_entries),
             snapshot_bytes: or_default(self.snapshot_bytes, defaults.snapshot_bytes),
             entries_kept: self.entries_kept,
+            log_bytes_max: self.log_bytes_max.unwrap_or(defaults.log_bytes_max.max(self.snapshot_bytes.saturating_mul(4))),
             ..defaults
         }
+    }
+
+    /// The size of the Raft log's segments, given `storage.segment_bytes`.
+    pub(crate) fn log_segment_bytes(&self, configured: u64) -> u64 {
+        configured.min(self.replica("").log_bytes_max / LOG_SEGMENTS_MIN)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_explicit_log_limit_overrides_the_snapshot_size() {
+        let rare = ReplicationConfig { snapshot_bytes: 2 << 30, ..ReplicationConfig::default() };
+        assert_eq!((rare.replica("a").log_growth_bytes_max(), rare.log_segment_bytes(16 << 20)), (2 << 30, 16 << 20));
+        let small = ReplicationConfig { log_bytes_max: Some(64 << 20), ..rare };
+        assert_eq!((small.replica("a").log_growth_bytes_max(), small.log_segment_bytes(16 << 20)), (16 << 20, 4 << 20));
+    }
 
     #[test]
     fn nobody_has_a_snapshot_taken_each_second_by_a_zero() {
