@@ -2,7 +2,7 @@
 
 use crate::engine::digests::Digests;
 use crate::engine::materializer::{Applied, Materializer};
-use crate::engine::snapshots::Snapshots;
+use crate::engine::snapshots::{IdleTrigger, Snapshots};
 use crate::engine::standing::Standing;
 use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Published, Sealing, View};
@@ -39,6 +39,7 @@ pub struct Fold {
     digests: Arc<Digests>,
     epoch: Epoch,
     build: Build,
+    idle: Mutex<IdleTrigger>,
 }
 
 impl Fold {
@@ -51,7 +52,19 @@ impl Fold {
         (epoch, build): (Epoch, Build),
     ) -> Fold {
         let folding = Mutex::new(view);
-        Fold { folding, published, journal, values, materializer, snapshots, sealing, digests, epoch, build }
+        Fold {
+            folding,
+            published,
+            journal,
+            values,
+            materializer,
+            snapshots,
+            sealing,
+            digests,
+            epoch,
+            build,
+            idle: Mutex::default(),
+        }
     }
 
     /// Puts the bytes of a version back, which another member had, unless the version has gone meanwhile or has newer ones.
@@ -97,7 +110,9 @@ impl Fold {
         }
         *chain = self.chain_batch(state, *chain, &batch)?;
         let revision = state.revision().0;
+        self.idle.lock().count(batch.record_count(), effects.changes);
         if !effects.is_empty() {
+            self.snapshots.removals.add(effects.removed.iter().map(|(_, key)| *key));
             effects.added.iter().for_each(|(_, key, payload)| self.values.added(*key, payload.clone()));
             effects.rewrapped.iter().for_each(|(_, key, payload)| self.values.rewrapped(*key, payload.clone()));
             effects.removed.iter().for_each(|(_, key)| self.values.removed(*key));
@@ -162,6 +177,8 @@ type Stored = (EnvironmentName, ValueKey, Arc<Payload>);
 /// What a batch does besides changing the state: values to keep or to drop, and whether keys have to be read again.
 #[derive(Default)]
 struct Effects {
+    /// Records that change the state.
+    changes: u64,
     added: Vec<Stored>,
     /// The same values under another key; those that were added in the same batch among them.
     rewrapped: Vec<Stored>,
@@ -178,6 +195,7 @@ impl Effects {
         let mut effects = Effects::default();
         let events = batch.decisions.iter().flat_map(|decision| &decision.events);
         for event in events.filter(|event| event.is_change()) {
+            effects.changes += 1;
             effects.add(state, event);
         }
         effects
@@ -243,7 +261,13 @@ impl Machine for Fold {
         self.published.publish(view);
     }
 
+    fn wants_snapshot(&self) -> bool {
+        let secrets = self.published.view().state.secret_count();
+        self.idle.lock().check(secrets)
+    }
+
     fn capture(&self, _index: u64, position: Vec<u8>) -> SnapshotWrite {
+        *self.idle.lock() = IdleTrigger::default();
         let View { state, chain } = self.folding.lock().clone();
         let (journal, materializer) = (self.journal.clone(), self.materializer.clone());
         let (snapshots, values, published) = (self.snapshots.clone(), self.values.clone(), self.published.clone());
@@ -280,6 +304,7 @@ impl Machine for Fold {
         }
         self.epoch.set(standing.state.epoch());
         self.digests.forget();
+        *self.idle.lock() = IdleTrigger::default();
         *folding = View { state: standing.state, chain: standing.chain };
         self.published.publish(folding.clone());
         Ok(())

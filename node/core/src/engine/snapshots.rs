@@ -3,8 +3,11 @@
 //! A file's records are the chain, then the [`Piece`]s of the state, then the sealed bytes of its versions, in the order in which the writer's
 //! databases hold them. Writing and reading hold a bounded number of records at a time.
 
+mod idle;
+mod removals;
 mod restore;
 
+pub(crate) use idle::IdleTrigger;
 pub(crate) use restore::Restored;
 
 use crate::ambient::Ambient;
@@ -20,6 +23,7 @@ use node_domain::sealed::Payload;
 use node_domain::state::{Environment, EnvironmentAbout, Piece};
 use parking_lot::Mutex;
 use raft::StoredSnapshot;
+use removals::Removals;
 use std::collections::{BTreeSet, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -81,6 +85,7 @@ pub struct Snapshots {
     received: AtomicU64,
     /// One snapshot is written or installed at a time.
     turn: Mutex<()>,
+    pub(crate) removals: Removals,
 }
 
 impl Snapshots {
@@ -102,6 +107,7 @@ impl Snapshots {
             stores,
             received: AtomicU64::new(0),
             turn: Mutex::new(()),
+            removals: Removals::default(),
         };
         snapshots.sweep()?;
         Ok(snapshots)
@@ -154,6 +160,8 @@ impl Snapshots {
     ) -> io::Result<PathBuf> {
         // Nobody may say where the databases stand while they are filled from another snapshot.
         let _turn = self.turn.lock();
+        // The flush takes earlier removals out of the databases.
+        let _recording = self.removals.record();
         materializer.flush_to(&standing.state)?;
         let path = self.name(standing.state.revision().0);
         let created_ms = self.clock.now().as_ms();
@@ -207,7 +215,8 @@ impl Snapshots {
         mut take: impl FnMut(ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<()> {
         let name = &captured.about.name;
-        let mut missing: HashSet<ValueKey> = captured.secrets.values().flat_map(|secret| values_of(secret)).collect();
+        let mut missing: HashSet<ValueKey> = HashSet::with_capacity(captured.secrets.len());
+        missing.extend(captured.secrets.values().flat_map(|secret| values_of(secret)));
         // A value that was destroyed since the state was captured may still be in the databases. It is left out: whoever restores the state
         // and the log after it comes to its destruction as well.
         let is_held = |key: ValueKey| published.view().state.holds_value(name, key.0, key.1);
@@ -215,12 +224,9 @@ impl Snapshots {
             check_key(&captured.about, &payload, published)?;
             take(key, payload)
         };
-        self.stores.each_payload(
-            name,
-            |key, payload| {
-                if missing.remove(&key) && is_held(key) { take(key, payload) } else { Ok(()) }
-            },
-        )?;
+        self.stores.each_payload(name, |key, payload| {
+            if missing.remove(&key) && !self.removals.contains(key) { take(key, payload) } else { Ok(()) }
+        })?;
         for key in missing.into_iter().filter(|key| is_held(*key)).collect::<BTreeSet<_>>() {
             match values.find_uncached(name, key).map_err(io::Error::other)? {
                 Some(payload) => take(key, (*payload).clone())?,
@@ -410,6 +416,7 @@ mod tests {
         };
         Standing::read_values(&snapshots.reader(&path).unwrap(), open).unwrap();
         assert_eq!(opened, [b"hunter2"]);
+        assert_eq!(Standing::read_state(&snapshots.reader(&path).unwrap(), &path).unwrap().point(), newer.point());
         write(&captured, &captured).expect("a key that no state has any more keeps no snapshot from being written");
     }
 }

@@ -37,6 +37,11 @@ impl Record {
     pub fn encode(&self) -> Vec<u8> {
         codec::encode(Kind::StatePiece, self)
     }
+
+    /// Whether these bytes are a [`Record::Value`]: the number of the variant follows the codec's kind and version.
+    fn is_value(encoded: &[u8]) -> bool {
+        matches!(encoded, [_, _, 2, ..])
+    }
 }
 
 impl Standing {
@@ -56,12 +61,26 @@ impl Standing {
     pub fn read(
         reader: &SnapshotReader,
         path: &Path,
+        keep: impl FnMut(EnvironmentName, ValueKey, Payload) -> io::Result<()>,
+    ) -> io::Result<Standing> {
+        Standing::read_records(reader, path, |_| true, keep)
+    }
+
+    /// As [`read`](Standing::read), but values are only authenticated and not decoded.
+    pub(crate) fn read_state(reader: &SnapshotReader, path: &Path) -> io::Result<Standing> {
+        Standing::read_records(reader, path, |encoded| !Record::is_value(encoded), |_, _, _| Ok(()))
+    }
+
+    fn read_records(
+        reader: &SnapshotReader,
+        path: &Path,
+        is_wanted: fn(&[u8]) -> bool,
         mut keep: impl FnMut(EnvironmentName, ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<Standing> {
         let damaged = |why: String| io::Error::other(format!("snapshot {}: {why}", path.display()));
         let mut chain = None;
         let mut state: Option<State> = None;
-        each_record(reader, |record| {
+        each_record(reader, is_wanted, |record| {
             match record {
                 Record::Chain(link) => chain = Some(link),
                 Record::Piece(piece) => match &mut state {
@@ -87,7 +106,7 @@ impl Standing {
         reader: &SnapshotReader,
         mut keep: impl FnMut(EnvironmentName, ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<()> {
-        each_record(reader, |record| match record {
+        each_record(reader, Record::is_value, |record| match record {
             Record::Value(environment, key, payload) => keep(environment, key, payload),
             _ => Ok(()),
         })
@@ -102,21 +121,26 @@ impl Standing {
     }
 }
 
-/// Every record of a snapshot, in order. They are opened and decoded on a thread of their own, while this one does something with those
+/// The wanted records of a snapshot, in order. They are opened and decoded on a thread of their own, while this one does something with those
 /// before.
-fn each_record(reader: &SnapshotReader, mut take: impl FnMut(Record) -> io::Result<()>) -> io::Result<()> {
+fn each_record(
+    reader: &SnapshotReader,
+    is_wanted: fn(&[u8]) -> bool,
+    mut take: impl FnMut(Record) -> io::Result<()>,
+) -> io::Result<()> {
+    let records = move || reader.records().filter(move |record| record.as_deref().map_or(true, is_wanted));
     let decode = |record: Result<Bytes, SnapshotError>| -> io::Result<(usize, Record)> {
         let record = record.map_err(io::Error::other)?;
         Ok((record.len(), codec::decode(Kind::StatePiece, &record)?))
     };
     if workers::are_simulated() {
-        return reader.records().try_for_each(|record| take(decode(record)?.1));
+        return records().try_for_each(|record| take(decode(record)?.1));
     }
     std::thread::scope(|scope| {
         let (sender, receiver) = sync_channel(BUNCHES_AHEAD);
         let reading = move || {
             let (mut bunch, mut bytes) = (Vec::new(), 0);
-            for record in reader.records() {
+            for record in records() {
                 let record = decode(record);
                 // What is wrong ends it.
                 bytes += record.as_ref().map_or(BUNCH_BYTES, |(len, _)| *len);

@@ -86,7 +86,7 @@ impl Snapshots {
         if !self.stores.reach(&[Home::System], header.at.revision) {
             return rebuild();
         }
-        let standing = Standing::read(&self.reader(path)?, path, |_, _, _| Ok(()))?;
+        let standing = Standing::read_state(&self.reader(path)?, path)?;
         let names = standing.state.environments().map(|environment| environment.about.name.clone());
         let homes: Vec<Home> = names.map(Home::Environment).collect();
         if self.stores.reach(&homes, header.at.revision) { Ok(Some(standing)) } else { rebuild() }

@@ -1,0 +1,53 @@
+//! The values that are removed while a snapshot is being written. Looking each value up in the newest state would cost far more.
+
+use crate::engine::values::ValueKey;
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
+
+/// Empty unless a [`Recording`] exists.
+#[derive(Default)]
+pub(crate) struct Removals(Mutex<Option<BTreeSet<ValueKey>>>);
+
+/// Removals are recorded until this is dropped.
+pub(super) struct Recording<'a>(&'a Removals);
+
+impl Removals {
+    /// Only one recording may exist at a time.
+    pub(super) fn record(&self) -> Recording<'_> {
+        *self.0.lock() = Some(BTreeSet::new());
+        Recording(self)
+    }
+
+    pub(crate) fn add(&self, keys: impl IntoIterator<Item = ValueKey>) {
+        if let Some(removed) = &mut *self.0.lock() {
+            removed.extend(keys);
+        }
+    }
+
+    pub(super) fn contains(&self, key: ValueKey) -> bool {
+        self.0.lock().as_ref().is_some_and(|removed| removed.contains(&key))
+    }
+}
+
+impl Drop for Recording<'_> {
+    fn drop(&mut self) {
+        *self.0.0.lock() = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_domain::ids::SecretId;
+
+    #[test]
+    fn removals_are_kept_only_during_a_recording() {
+        let (removals, before, during) = (Removals::default(), (SecretId(1), 1), (SecretId(1), 2));
+        removals.add([before]);
+        let recording = removals.record();
+        removals.add([during]);
+        assert!(removals.contains(during) && !removals.contains(before));
+        drop(recording);
+        assert!(!removals.contains(during));
+    }
+}
