@@ -5,7 +5,7 @@ use bytes::Bytes;
 use node_domain::ids::{EnvironmentName, Revision};
 use node_domain::sealed::Payload;
 use node_domain::secret::{Secret, VersionState};
-use node_domain::state::Piece;
+use node_domain::state::{Piece, StateLoader};
 use node_domain::{Decision, State};
 use proto_record::chain::{self, Link};
 use proto_record::codec::{self, Kind};
@@ -79,19 +79,21 @@ impl Standing {
     ) -> io::Result<Standing> {
         let damaged = |why: String| io::Error::other(format!("snapshot {}: {why}", path.display()));
         let mut chain = None;
-        let mut state: Option<State> = None;
+        let mut state: Option<StateLoader> = None;
         each_record(reader, is_wanted, |record| {
             match record {
                 Record::Chain(link) => chain = Some(link),
                 Record::Piece(piece) => match &mut state {
-                    None => state = Some(State::start(piece).map_err(|error| damaged(error.to_string()))?),
+                    None => state = Some(StateLoader::start(piece).map_err(|error| damaged(error.to_string()))?),
                     Some(state) => state.take(piece).map_err(|error| damaged(error.to_string()))?,
                 },
                 Record::Value(environment, key, payload) => keep(environment, key, payload)?,
             }
             Ok(())
         })?;
-        let (Some(state), Some(chain)) = (state, chain) else { return Err(damaged("the snapshot contains no state".into())) };
+        let (Some(state), Some(chain)) = (state.map(StateLoader::finish), chain) else {
+            return Err(damaged("the snapshot contains no state".into()));
+        };
         state.check_digest().map_err(|error| damaged(error.to_string()))?;
         let standing = Standing { state, chain };
         let header = reader.header();

@@ -2,7 +2,9 @@
 
 use crate::ids::{EnvironmentName, SecretId};
 use crate::secret::{Secret, VersionState};
+use crate::state::dense_map;
 use imbl::OrdMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A keyed hash of a value, the same in every environment.
@@ -33,6 +35,17 @@ impl Key {
 }
 
 impl ReuseIndex {
+    /// The index of all these secrets, built in one pass.
+    pub(crate) fn of(secrets: &BTreeMap<EnvironmentName, Vec<Arc<Secret>>>) -> ReuseIndex {
+        let (mut index, mut entries) = (ReuseIndex::default(), Vec::with_capacity(secrets.values().map(Vec::len).sum()));
+        for (environment, secrets) in secrets {
+            let position = index.position(environment);
+            entries.extend(secrets.iter().filter_map(|secret| Some((Key::new(fingerprint(secret)?, secret.id), position))));
+        }
+        entries.sort_unstable_by_key(|(key, _)| *key);
+        ReuseIndex { entries: dense_map(entries), ..index }
+    }
+
     /// The newest version of `secret` is this from now on.
     pub(crate) fn add(&mut self, environment: &EnvironmentName, secret: &Secret) {
         if let Some(fingerprint) = fingerprint(secret) {

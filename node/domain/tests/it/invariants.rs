@@ -6,7 +6,7 @@ use node_domain::ids::{EnvironmentName, Revision, Stamp};
 use node_domain::keys::KeysEvent;
 use node_domain::limits;
 use node_domain::secret::VersionState;
-use node_domain::state::Piece;
+use node_domain::state::{Piece, StateLoader};
 use node_domain::{Batch, Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
@@ -129,9 +129,18 @@ pub(crate) fn encoded_pieces_round_trip_of(state: &State) {
 
 fn rebuilt(mut pieces: impl Iterator<Item = Piece>) -> State {
     let head = pieces.next().expect("pieces start with a head");
-    let mut state = State::start(head).expect("the first piece is the head");
+    let mut loader = StateLoader::start(head).expect("the first piece is the head");
     for piece in pieces {
-        state.take(piece).expect("every other piece finds its place");
+        loader.take(piece).expect("every other piece finds its place");
+    }
+    let state = loader.finish();
+    for environment in state.environments() {
+        assert!(
+            environment
+                .secrets
+                .values()
+                .all(|secret| environment.secret_by_id(secret.id).is_some_and(|found| found.path == secret.path))
+        );
     }
     assert_eq!(state.check_digest(), Ok(()));
     state
