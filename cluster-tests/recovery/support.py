@@ -53,15 +53,18 @@ class Cluster(testkit.Cluster):
     def get(self, path: str, *flags: str) -> str:
         return self.run("get", path, *flags, "-o", "raw")
 
-    def indicator(self, name: str) -> dict[str, Any]:
-        """A health indicator of the first node."""
-        health = json.loads(self.attempt("--addr", self.addresses[0], "cluster", "health", "-o", "json").stdout)
+    def indicator(self, name: str, node: int | None = None) -> dict[str, Any]:
+        """A health indicator of this node, or of the first."""
+        address = f"https://{self.address(node or self.ids[0])}"
+        health = json.loads(self.attempt("--addr", address, "cluster", "health", "-o", "json").stdout)
         return next((one for one in health["nodes"][0]["indicators"] if one["name"] == name), {"status": "", "says": ""})
 
     def restorable(self) -> tuple[str, int]:
         """The status of the indicator `backup`, and the record that a new check calls restorable, or 0."""
 
         def checked() -> tuple[str, int] | None:
+            # Frequent health requests cause no check, but a listing always does.
+            self.attempt("snapshot", "list")
             backup = self.indicator("backup")
             found = re.search(r"restorable up to record (\d+)|nothing can be restored", backup["says"])
             return (backup["status"], int(found[1] or 0)) if found and "previous check" not in backup["says"] else None
