@@ -9,7 +9,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{WalOptions, core::WalCore, shared::Shared};
+use super::{WalOptions, core::WalCore, records::Record, shared::Shared};
 use crate::workers;
 
 /// After this long without a request, a frame that only carries the watermark is written.
@@ -43,6 +43,10 @@ impl WalDriver {
         let mut mark_due = false;
         loop {
             let mut state = self.shared.state.lock();
+            // A committed position that came during the last write waits for the next entries, as one that comes later does.
+            if !state.closing && matches!(&state.queue[..], [only] if matches!(only.records[..], [Record::Committed(_)])) {
+                self.shared.work.wait_for(&mut state, IDLE);
+            }
             while state.queue.is_empty() && !state.closing {
                 if !mark_due {
                     self.shared.work.wait(&mut state);
