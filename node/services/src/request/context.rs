@@ -310,6 +310,8 @@ impl ServiceContext {
         let view = self.view();
         let command = command.and_then(|command| view.state.check_level(caller.operation).map(|()| command));
         let operation = caller.operation.as_known_at(view.state.members().level());
+        // It would keep everything alive that changes while this call waits.
+        drop(view);
         let malformed = |rejection| {
             let subject = asked.recorded_subject(caller.operation);
             malformed(operation, (asked.environment(), &subject), rejection)
@@ -366,7 +368,8 @@ impl ServiceContext {
                 let command = caller.sending(command);
                 return Ok(self.conduit.submit_for_caller(caller.ask.clone(), command, (caller.deadline, caller.patience)).await);
             }
-            self.submit_unknown(caller, command).await
+            // Boxed, so that the future of every other call is smaller.
+            Box::pin(self.submit_unknown(caller, command)).await
         }
     }
 
