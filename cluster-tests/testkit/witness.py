@@ -84,6 +84,7 @@ class FakeWitness(Witness):
         self.public = self.run("openssl", "pkey", "-in", "key", "-pubout", "-outform", "der")[-32:]
         self.trees: dict[str, tuple[int, bytes]] = {}
         self.both_roots = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))["both_roots"]
+        self.fixed_answer: tuple[int, str] | None = None
         self.server: http.server.HTTPServer | None = None
 
     def register(self, origin: str, keys: list[str]) -> None:
@@ -110,6 +111,8 @@ class FakeWitness(Witness):
             self.server.server_close()
 
     def add_checkpoint(self, request: str) -> tuple[int, str]:
+        if self.fixed_answer:
+            return self.fixed_answer
         proof, head, _ = request.split("\n\n")
         (old, *path), (origin, size, encoded) = proof.split("\n"), head.split("\n")
         if origin not in self.trees:

@@ -10,9 +10,11 @@ from harness import REPOSITORY, Case, testkit, until
 VERIFIERS = {"holdfast audit verify": 8, f"python3 {REPOSITORY}/ops/audit/verify-audit.py": 1}
 
 
-class Witnesses(Case):
+class WitnessCase(Case):
+    litewitness = os.environ.get("LITEWITNESS_BIN")
+
     def start_cluster(self):
-        programs = os.environ.get("LITEWITNESS_BIN")
+        programs = self.litewitness
         self.witness = self.enterContext(testkit.LiteWitness(Path(programs)) if programs else testkit.FakeWitness())
         cluster = testkit.Cluster(1, "checkpoints.every_ms=3600000")
         self.policy = cluster.home / "policy"
@@ -59,6 +61,32 @@ class Witnesses(Case):
             self.sh(f"{verifier} --keys keys {files}")
             self.fails(code, words, f"{verifier} --keys keys --policy {self.policy} {files}")
 
+
+class FaultyWitness(WitnessCase):
+    litewitness = None
+
+    def test_each_refusal_raises_its_alert_and_adds_no_cosignature(self):
+        self.register()
+        last = self.cosigned("before")
+        stale_signature = self.read("before").splitlines(keepends=True)[-1]
+        for cause, answer, words in [
+            ("unknown keys", (403, ""), "register their keys"),
+            ("rejected", (400, ""), "HTTP status 400"),
+            ("bad signature", (200, stale_signature), "without a valid cosignature"),
+        ]:
+            self.witness.fixed_answer = answer
+            self.spawn("holdfast audit checkpoint")  # It waits for the cosignature.
+            self.assertIn(words, self.alert(cause))
+            self.assertIn(words, self.attempt("holdfast cluster health").stdout)
+            self.assertEqual(self.json("holdfast audit checkpoint --latest")["witnesses"], [])
+
+        self.witness.trees = dict.fromkeys(self.witness.trees, (0, b""))
+        self.witness.fixed_answer = None
+        self.cosigned("after")
+        self.assertIn(f"has lost the checkpoint at record {last} ", self.alert("forgotten"))
+
+
+class Witnesses(WitnessCase):
     def test_both_verifiers_accept_only_what_the_witnesses_vouch_for(self):
         self.assertIn("has not cosigned", self.attempt("holdfast audit checkpoint --out early").stderr)
         self.alert("unknown log")
