@@ -43,13 +43,14 @@ def write_history(kit: Path, records: int, logins: int) -> int:
         for number in range(first, logins // ROUNDS, 4):
             own.send("POST", "/login/machine", machines[number % MACHINES])
 
-    written = 0
+    written, began = 0, time.monotonic()
     with ThreadPoolExecutor(4) as pool:
         for number in range(1, ROUNDS + 1):
             put_policies(Connection(kit), number)
             running = pool.map(log_in, range(4))
             written = fill(kit, records * number // ROUNDS)
             list(running)
+            print(f"round {number} of {ROUNDS}: {written:,} records after {time.monotonic() - began:.0f} s", file=sys.stderr)
     return written
 
 

@@ -3,11 +3,11 @@
 #
 #   ops/bench/access.sh [RECORDS [LOGINS]]      default: 10000000 records, among them 20000 logins
 #
-# HOLDFAST_BIN names a directory with holdfastd and holdfast (default: target/release).
+# HOLDFAST_BIN names a directory with holdfastd and holdfast (default: target/release). The default size needs 2 GB in TMPDIR.
 cargo_profile=release
 # shellcheck source=cluster-tests/testkit/kit.sh
 . "$(dirname "$(realpath "$0")")/../../cluster-tests/testkit/kit.sh"
 export HOLDFAST_TIMEOUT=60s
 cd "$home"
 start_cluster 1
-PYTHONPATH=$root/cluster-tests/drills/proofs python3 -B "$root/ops/bench/access.py" kit "${nodes[1]}" "${1:-10000000}" "${2:-20000}"
+PYTHONPATH=$root/cluster-tests/drills/proofs python3 -uB "$root/ops/bench/access.py" kit "${nodes[1]}" "${1:-10000000}" "${2:-20000}"
