@@ -5,7 +5,7 @@ import { Message } from "./Text";
 /** How much of the audit log an answer is based on. An older node does not say. */
 export interface Coverage {
   complete: boolean;
-  gaps: { kind: string; text: string }[];
+  gaps: { kind?: string; text: string }[];
   notes: string[];
 }
 

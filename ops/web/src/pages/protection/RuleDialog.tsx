@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { api, change, collect } from "../../api/client";
 import { useViewer } from "../../api/session";
+import { CoverageNotice } from "../../components/Coverage";
 import { FormDialog } from "../../components/Dialog";
 import { Checkbox, Checkboxes, Field, formValues, type FormValues } from "../../components/Form";
 import { Notice } from "../../components/Layout";
@@ -74,6 +75,7 @@ function Findings({ findings }: { findings: Finding[] }) {
 export function RuleDialog({ rule }: { rule: DetectionRule }) {
   const [isEnabled, setEnabled] = useState(rule.enabled);
   const [findings, setFindings] = useState<Finding[] | undefined>(undefined);
+  const [gaps, setGaps] = useState<{ text: string }[]>([]);
   const [replaying, viewer] = [useAction(), useViewer()];
   const field = (name: Setting, hint?: string) =>
     rule[name] !== undefined && <Field label={LABELS[name]} name={name} initial={textOf(name, rule[name])} hint={hint} />;
@@ -82,8 +84,9 @@ export function RuleDialog({ rule }: { rule: DetectionRule }) {
     if (!form) return;
     const { enabled: _enabled, ...edits } = editsOf(formValues(form), rule);
     const body = { from: new Date(Date.now() - REPLAY_DAYS * 86_400_000).toISOString(), rule: { name: rule.name, ...edits } };
-    const events = await collect<{ finding?: Finding; progress?: { done: boolean } }>("/detection/replay", body);
+    const events = await collect<{ finding?: Finding; progress?: { done: boolean }; gaps?: string[] }>("/detection/replay", body);
     if (!events.at(-1)?.progress?.done) throw new Error("The replay ended early. Try again.");
+    setGaps(events.flatMap((event) => event.gaps ?? []).map((text) => ({ text })));
     setFindings(events.flatMap(({ finding }) => finding ?? []));
   }
   async function submit(form: FormValues) {
@@ -137,6 +140,7 @@ export function RuleDialog({ rule }: { rule: DetectionRule }) {
         </div>
       )}
       <Problem error={replaying.error} />
+      {findings && <CoverageNotice coverage={{ complete: gaps.length === 0, gaps, notes: [] }} />}
       {findings && <Findings findings={findings} />}
     </FormDialog>
   );
