@@ -3,19 +3,17 @@
 //! Where a value or a key may be found all the same is written down in `ops/docs/audit/memory.md`, and searched for by
 //! `cluster-tests/tests/it/timed/memory.rs` in a core file of a node that was told not to protect itself.
 
-use std::time::Duration;
-use zeroizing_alloc::ZeroAlloc;
+mod allocator;
 
-/// The allocator of every program that runs a node: mimalloc (measured: a fifth less CPU for each operation than with the C
-/// library's), which zeroes what is freed, so that a value is gone when the last buffer that held it is.
-pub type Allocator = ZeroAlloc<mimalloc::MiMalloc>;
+pub use allocator::Allocator;
+use std::time::Duration;
 
 /// How long an idle thread for blocking work waits before it ends. Idle threads take jobs in turn, so with the usual 10 s all threads of a
 /// burst would stay. Each holds megabytes that it has freed.
 pub const IDLE_THREAD: Duration = Duration::from_secs(1);
 
 /// The allocator itself, to be named as `#[global_allocator]`.
-pub const ALLOCATOR: Allocator = ZeroAlloc(mimalloc::MiMalloc);
+pub const ALLOCATOR: Allocator = Allocator;
 
 /// Turns transparent huge pages off for this process, unless `MIMALLOC_ALLOW_THP` is set: mimalloc then acts on that variable itself.
 ///

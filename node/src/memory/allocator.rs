@@ -1,0 +1,114 @@
+//! The global allocator: it zeroes what is freed, without making untouched pages resident.
+//!
+//! Each sled database allocates 6 MiB of zeroed page tables and a write buffer of 512 KiB, and uses a few KiB of them. Writing zeroes over
+//! them, when they are allocated or freed, would take 1.6 GiB with 250 environments.
+
+#![allow(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
+
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
+use std::ptr::null_mut;
+use zeroizing_alloc::ZeroAlloc;
+
+/// The smallest page size of Linux.
+const PAGE_BYTES: usize = 4096;
+/// From this size on, only the pages of a block that hold something are overwritten.
+const SPARSE_BYTES: usize = 256 << 10;
+/// From this size on, a block is a mapping of its own. mimalloc would clear a reused block by writing to it.
+const MAPPED_BYTES: usize = 2 << 20;
+
+/// The allocator of every program that runs a node: mimalloc (measured: a fifth less CPU for each operation than with the C library's).
+/// Freed memory is zeroed, so that a value is gone when the last buffer that held it is.
+pub struct Allocator;
+
+// SAFETY: the layout alone decides where a block comes from, so it is returned to the same place. Mappings are aligned to pages and zeroed.
+// The default `realloc` allocates, copies and frees, so it zeroes the old block too.
+unsafe impl GlobalAlloc for Allocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller's guarantees are passed on.
+        if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc(layout) } }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller's guarantees are passed on.
+        if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc_zeroed(layout) } }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the caller owns the block, which this allocator returned for this layout.
+        unsafe {
+            if layout.size() < SPARSE_BYTES {
+                return ZeroAlloc(MiMalloc).dealloc(block, layout);
+            }
+            zero_used_pages(block, layout.size());
+            if is_mapped(layout) {
+                libc::munmap(block.cast(), layout.size());
+            } else {
+                MiMalloc.dealloc(block, layout);
+            }
+        }
+    }
+}
+
+#[inline]
+fn is_mapped(layout: Layout) -> bool {
+    layout.size() >= MAPPED_BYTES && layout.align() <= PAGE_BYTES
+}
+
+fn map(bytes: usize) -> *mut u8 {
+    let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    // SAFETY: a new anonymous mapping at an address that the kernel chooses affects no existing memory.
+    let block = unsafe { libc::mmap(null_mut(), bytes, access, flags, -1, 0) };
+    if block == libc::MAP_FAILED { null_mut() } else { block.cast() }
+}
+
+/// Reading a page that was never written takes no memory.
+///
+/// # Safety
+/// `block` must be valid for reading and writing `bytes` bytes.
+#[cold]
+unsafe fn zero_used_pages(block: *mut u8, bytes: usize) {
+    static ZEROES: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
+    // SAFETY: all accesses are within the block. The volatile read hides the block's origin from the optimizer, so that it can assume nothing
+    // about bytes that the program did not initialize.
+    unsafe {
+        let block = std::ptr::read_volatile(&raw const block);
+        for offset in (0..bytes).step_by(PAGE_BYTES) {
+            let (page, length) = (block.add(offset).cast::<libc::c_void>(), PAGE_BYTES.min(bytes - offset));
+            if libc::memcmp(page, ZEROES.as_ptr().cast(), length) != 0 {
+                libc::explicit_bzero(page, length);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_byte_of_a_block_is_zeroed_and_none_beyond_it() {
+        let bytes = 3 * PAGE_BYTES + 5;
+        for used in [0, PAGE_BYTES - 1, PAGE_BYTES, bytes - 1] {
+            let mut block = vec![0_u8; bytes + 1];
+            (block[used], block[bytes]) = (1, 1);
+            // SAFETY: the vector is longer than `bytes`.
+            unsafe { zero_used_pages(block.as_mut_ptr(), bytes) };
+            assert_eq!(block.iter().position(|byte| *byte != 0), Some(bytes));
+        }
+    }
+
+    #[test]
+    fn a_large_block_that_was_never_written_is_freed_without_a_write() {
+        let layout = Layout::from_size_align(MAPPED_BYTES, 8).unwrap();
+        // SAFETY: the block is a mapping of its own, and is freed with its layout. A write to it would end the test with SIGSEGV.
+        unsafe {
+            let block = Allocator.alloc_zeroed(layout);
+            assert_eq!(libc::mprotect(block.cast(), MAPPED_BYTES, libc::PROT_READ), 0);
+            Allocator.dealloc(block, layout);
+        }
+    }
+}
