@@ -256,6 +256,11 @@ impl Journal {
         self.0.stats()
     }
 
+    /// Evicts the oldest written blocks until at most `keep_bytes` are cached. Returns the bytes that remain.
+    pub fn shrink_cache(&self, keep_bytes: usize) -> usize {
+        self.0.shrink_cache(keep_bytes)
+    }
+
     /// Writes and syncs what is queued, and ends the thread.
     pub fn close(self) {
         self.0.close();

@@ -27,7 +27,7 @@ pub mod workers;
 pub use disk::{Disk, DiskFile, RealDisk, memory::MemoryDisk, unhurried::Pace, unhurried::UnhurriedDisk};
 pub use identity::{DataDirLock, Identity, IdentityError};
 pub use journal::{Block, Journal, JournalError, JournalHead, JournalOptions, JournalSpan, JournalStats, StoredRecord};
-pub use materialized::{Database, DatabaseOptions, MaterializedError, RowOp};
+pub use materialized::{Database, DatabaseOptions, MaterializedError, PageCache, RowOp};
 pub use segment::{Owner, SegmentError};
 pub use snapshot::{Contents, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotSummary, SnapshotWriter, StatePoint};
 pub use storage_crypto::planted;

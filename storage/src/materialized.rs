@@ -4,8 +4,12 @@
 //! database that did not open. So nothing here is believed durable before [`Database::make_durable`], and a database that does not open is
 //! [`MaterializedError::Unusable`]: the caller moves it aside and rebuilds it.
 
+mod files;
 mod filling;
+mod handle;
+mod page_cache;
 mod shelf;
+mod usage;
 
 use std::{
     fs::{File, TryLockError},
@@ -22,6 +26,8 @@ use std::{
 };
 
 pub use filling::Filling;
+use handle::Handle;
+pub use page_cache::{PageCache, PageCacheStats};
 use parking_lot::Mutex;
 use shelf::{Lying, Shelf};
 use sled::IVec;
@@ -40,16 +46,12 @@ const LET_GO_LOOK: Duration = Duration::from_millis(5);
 const CLOSE: Duration = Duration::from_secs(5);
 /// Whether a database did not close in that time. What all databases of a process share in sled is locked from then on.
 static IS_STUCK: AtomicBool = AtomicBool::new(false);
-/// Free bytes below which sled is given nothing to write: twice its write buffer.
-const FREE_BYTES_MIN: u64 = 1 << 20;
-/// What fails before anything was synced.
-const OPENING: &str = "opening";
 
 /// How a database is kept.
 #[derive(Clone)]
 pub struct DatabaseOptions {
-    /// Bytes of sled's page cache.
-    pub cache_bytes: u64,
+    /// The memory budget that it shares with other databases.
+    pub cache: Arc<PageCache>,
     /// Where nonces come from.
     pub entropy: Arc<dyn Entropy>,
     /// Whether rows lie in memory, for a node whose disk and threads are simulated: the directory is no more than what the database is called in
@@ -59,7 +61,7 @@ pub struct DatabaseOptions {
 
 impl Default for DatabaseOptions {
     fn default() -> Self {
-        DatabaseOptions { cache_bytes: 32 * 1024 * 1024, entropy: Arc::new(OsEntropy), in_memory: false }
+        DatabaseOptions { cache: Arc::default(), entropy: Arc::new(OsEntropy), in_memory: false }
     }
 }
 
@@ -136,13 +138,7 @@ impl Database {
         let shelf = if options.in_memory {
             Shelf::Memory(Mutex::default())
         } else {
-            if IS_STUCK.load(Relaxed) {
-                let cause = "the database could not be closed earlier because the disk was full: restart the node";
-                return Err(MaterializedError::Io { doing: OPENING, path: dir.to_owned(), source: io::Error::other(cause) });
-            }
-            wait_until_let_go(dir);
-            let config = sled::Config::default().path(dir).flush_every_ms(None).cache_capacity(options.cache_bytes);
-            Shelf::Sled(guard(dir, || config.open())?)
+            Shelf::Sled(guard(dir, || Handle::open(dir, options.cache))?)
         };
         let database = Database {
             shelf,
@@ -158,7 +154,7 @@ impl Database {
 
     fn check_format(&self) -> Result<(), MaterializedError> {
         match self.guarded(|| self.shelf.get(&FORMAT_KEY))? {
-            None => self.guarded(|| self.shelf.insert(&FORMAT_KEY, &FORMAT.to_be_bytes())),
+            None => self.guarded(|| self.shelf.set(&FORMAT_KEY, Some(IVec::from(&FORMAT.to_be_bytes())), 1)),
             Some(stored) => match stored.as_ref().try_into().map(u32::from_be_bytes) {
                 Ok(FORMAT) => Ok(()),
                 Ok(format) if format > FORMAT => Err(MaterializedError::Newer { path: self.dir.clone(), format }),
@@ -172,6 +168,10 @@ impl Database {
     /// # Errors
     /// When sled fails; the database has to be rebuilt then.
     pub fn apply(&self, ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
+        // Spares a closed database from being reopened.
+        if ops.is_empty() && self.is_evicted() && self.marker() == Some(marker) {
+            return Ok(());
+        }
         let mut rows: Vec<_> = ops.into_iter().map(|op| self.lying(op)).collect();
         rows.push((IVec::from(&MARKER_KEY), Some(self.keyspace.seal_marker(marker, &*self.entropy).into())));
         self.check_free_space(rows.iter().map(|(_, blob)| blob.as_ref().map_or(0, |blob| blob.len())).sum())?;
@@ -189,16 +189,18 @@ impl Database {
     pub fn apply_in_order(&self, mut ops: Vec<RowOp>, marker: u64) -> Result<(), MaterializedError> {
         self.check_free_space(ops.iter().map(|op| op.value.as_ref().map_or(0, |value| value.len())).sum())?;
         ops.sort_by_cached_key(|op| self.keyspace.place(&op.key));
+        let rows = ops.len();
         for op in ops {
             let (place, blob) = self.lying(op);
-            self.guarded(|| blob.map_or_else(|| self.shelf.remove(&place), |blob| self.shelf.insert(&place, blob)))?;
+            self.guarded(|| self.shelf.set(&place, blob, rows))?;
         }
         self.apply(Vec::new(), marker)
     }
 
     /// Lays one sealed row down, and leaves the marker as it is.
     fn insert(&self, place: &Place, blob: &[u8]) -> Result<(), MaterializedError> {
-        self.guarded(|| self.shelf.insert(place, blob))
+        // All rows of the database come in order.
+        self.guarded(|| self.shelf.set(place, Some(blob.into()), usize::MAX))
     }
 
     /// The value of the row with this key.
@@ -253,14 +255,12 @@ impl Database {
     pub fn make_durable(&self) -> Result<Option<u64>, MaterializedError> {
         self.check_free_space(0)?;
         let applied = self.applied.lock();
+        if self.is_evicted() {
+            return Ok(*applied);
+        }
         self.guarded(|| self.shelf.flush())?;
         if let Shelf::Sled(_) = self.shelf {
-            self.sync().map_err(|error| match error {
-                // Where no file can be opened now, nothing was synced, and nothing is lost.
-                MaterializedError::Io { doing: OPENING, .. } => error,
-                // What a sync that failed has left behind, nobody knows.
-                _ => self.unusable(&error.to_string()),
-            })?;
+            files::sync(&self.dir)?;
         }
         let stored = self.stored_marker()?;
         if stored == *applied {
@@ -270,33 +270,14 @@ impl Database {
         }
     }
 
-    /// Fails as a full disk does, before sled meets one: sled can block for ever after a failed write (see [`is_stuck`]).
-    fn check_free_space(&self, bytes: usize) -> Result<(), MaterializedError> {
-        let Shelf::Sled(_) = self.shelf else { return Ok(()) };
-        if crate::disk::free_bytes(&self.dir).is_none_or(|free| free >= FREE_BYTES_MIN + bytes as u64) {
-            return Ok(());
-        }
-        Err(MaterializedError::Io { doing: "writing", path: self.dir.clone(), source: rustix::io::Errno::NOSPC.into() })
+    /// Whether the page cache has closed it, which makes it durable.
+    fn is_evicted(&self) -> bool {
+        matches!(&self.shelf, Shelf::Sled(handle) if handle.is_evicted())
     }
 
-    /// Makes its files durable.
-    fn sync(&self) -> Result<(), MaterializedError> {
-        // `flush` hands everything to the operating system; only this makes it durable.
-        for name in ["db", "conf"] {
-            self.sync_file(&self.dir.join(name))?;
-        }
-        self.sync_files_starting_with(&self.dir, "snap.")?;
-        // Values too long for a page lie in files of their own.
-        let blobs = self.dir.join("blobs");
-        if blobs.is_dir() {
-            self.sync_files_starting_with(&blobs, "")?;
-            self.sync_file(&blobs)?;
-        }
-        self.sync_file(&self.dir)?;
-        if let Some(parent) = self.dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-            self.sync_file(parent)?;
-        }
-        Ok(())
+    fn check_free_space(&self, bytes: usize) -> Result<(), MaterializedError> {
+        let Shelf::Sled(_) = self.shelf else { return Ok(()) };
+        files::check_free_space(&self.dir, bytes)
     }
 
     fn stored_marker(&self) -> Result<Option<u64>, MaterializedError> {
@@ -315,28 +296,6 @@ impl Database {
         self.keyspace.open_row(place, blob).map_err(|error| self.damaged(&error.to_string()))
     }
 
-    fn sync_files_starting_with(&self, dir: &Path, prefix: &str) -> Result<(), MaterializedError> {
-        let io = |source| unopened(dir, source);
-        for entry in std::fs::read_dir(dir).map_err(io)? {
-            let entry = entry.map_err(io)?;
-            if entry.file_name().to_string_lossy().starts_with(prefix) {
-                self.sync_file(&entry.path())?;
-            }
-        }
-        Ok(())
-    }
-
-    /// A file that is gone was removed by sled since it was listed, and needs no sync.
-    fn sync_file(&self, path: &Path) -> Result<(), MaterializedError> {
-        match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(unopened(path, error)),
-            Ok(file) => {
-                file.sync_all().map_err(|source| MaterializedError::Io { doing: "syncing", path: path.to_owned(), source })
-            }
-        }
-    }
-
     fn guarded<T>(&self, work: impl FnOnce() -> sled::Result<T>) -> Result<T, MaterializedError> {
         guard(&self.dir, work)
     }
@@ -353,14 +312,11 @@ impl Database {
 impl Drop for Database {
     /// Where the disk is full, sled waits for ever to write what is left. A node that ends must not wait with it.
     fn drop(&mut self) {
-        let shelf = std::mem::replace(&mut self.shelf, Shelf::Memory(Mutex::default()));
-        if let Shelf::Memory(_) = shelf {
-            return;
-        }
+        let Shelf::Sled(handle) = std::mem::replace(&mut self.shelf, Shelf::Memory(Mutex::default())) else { return };
         let (closed, waiting) = mpsc::channel::<()>();
         // Where there is no thread to be had, it is closed here.
         let _ = thread::Builder::new().name("close".to_owned()).spawn(move || {
-            drop(shelf);
+            handle.close();
             drop(closed);
         });
         // The thread says so by its end, also where sled panics. Behind one that is stuck, no other closes.
@@ -376,12 +332,6 @@ impl Drop for Database {
 #[must_use]
 pub fn is_stuck() -> bool {
     IS_STUCK.load(Relaxed)
-}
-
-/// A file or folder that was to be synced and could not be opened.
-fn unopened(path: &Path, source: io::Error) -> MaterializedError {
-    let doing = if is_loss(&source) { "reading" } else { OPENING };
-    MaterializedError::Io { doing, path: path.to_owned(), source }
 }
 
 /// Whether something on the disk is not what was written. Where there is no space, or no handle, all that was there still is.

@@ -300,6 +300,11 @@ impl Wal {
         self.shared().stats()
     }
 
+    /// Evicts the oldest written entries until at most `keep_bytes` are cached. Returns the bytes that remain.
+    pub fn shrink_cache(&self, keep_bytes: usize) -> usize {
+        self.shared().state.lock().view.shrink_cache(keep_bytes)
+    }
+
     /// Writes what is queued, and ends the threads. Requests made after that are answered with an error.
     pub fn close(self) {
         self.0.close();

@@ -78,6 +78,10 @@ impl Inner {
         JournalStats { queued_bytes: state.queued_bytes as u64, segments: state.index.segments.len() as u64, ..state.stats }
     }
 
+    pub(crate) fn shrink_cache(&self, keep_bytes: usize) -> usize {
+        self.shared.state.lock().shrink_cache(keep_bytes)
+    }
+
     pub(crate) fn append(&self, block: Block) -> Result<(), JournalError> {
         let mut state = self.shared.state.lock();
         while state.queued_bytes > self.queue_bytes_max && state.failed.is_none() && !state.closing && self.driven.is_none() {

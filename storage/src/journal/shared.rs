@@ -53,6 +53,8 @@ pub(crate) struct State {
     /// Invariant: holds the newest blocks without a gap, and every block that is not in the index yet.
     pub(crate) cache: VecDeque<Cached>,
     pub(crate) cache_bytes: usize,
+    /// The newest append that can be read from the disk.
+    pub(crate) written_op: Option<u64>,
     pub(crate) queue: Vec<Task>,
     pub(crate) queued_bytes: usize,
     pub(crate) next_op: u64,
@@ -91,6 +93,7 @@ impl State {
             index,
             cache: VecDeque::new(),
             cache_bytes: 0,
+            written_op: None,
             queue: Vec::new(),
             queued_bytes: 0,
             next_op: 1,
@@ -105,6 +108,16 @@ impl State {
     pub(crate) fn may_gather(&self) -> bool {
         let only_blocks = self.queue.iter().all(|task| matches!(task, Task::Append(..)));
         !self.closing && only_blocks && self.queued_bytes < GATHERED_BYTES
+    }
+
+    /// See [`super::Journal::shrink_cache`].
+    pub(crate) fn shrink_cache(&mut self, keep_bytes: usize) -> usize {
+        while self.cache_bytes > keep_bytes
+            && let Some(evicted) = self.cache.pop_front_if(|cached| Some(cached.op) <= self.written_op)
+        {
+            self.cache_bytes -= super::leaf_bytes(&evicted.block.leaves);
+        }
+        self.cache_bytes
     }
 }
 

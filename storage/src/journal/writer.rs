@@ -175,10 +175,8 @@ impl Writer {
         state.stats.records += u64::from(count);
         state.stats.leaf_bytes += leaf_bytes(&block.leaves) as u64;
         state.stats.written_bytes += u64::from(position.bytes);
-        while state.cache_bytes > self.shared.cache_bytes_max && state.cache.front().is_some_and(|cached| cached.op <= op) {
-            let Some(evicted) = state.cache.pop_front() else { break };
-            state.cache_bytes -= leaf_bytes(&evicted.block.leaves);
-        }
+        state.written_op = Some(op);
+        state.shrink_cache(self.shared.cache_bytes_max);
         Ok(())
     }
 

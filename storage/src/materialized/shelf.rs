@@ -1,9 +1,11 @@
 //! What rows lie in: sled, or, for the nodes of a simulation, memory.
 
+use super::handle::Handle;
 use parking_lot::Mutex;
 use sled::IVec;
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::Arc;
 
 /// A row as it lies: its place and its sealed bytes.
 pub(super) type Lying = (IVec, IVec);
@@ -11,7 +13,7 @@ pub(super) type Lying = (IVec, IVec);
 /// Places and sealed bytes, in the order of places.
 pub(super) enum Shelf {
     /// On a disk.
-    Sled(sled::Db),
+    Sled(Arc<Handle>),
     /// Gone with its owner, as what sled has not made durable may be.
     Memory(Mutex<BTreeMap<IVec, IVec>>),
 }
@@ -24,39 +26,18 @@ impl Shelf {
         }
     }
 
-    pub(super) fn insert(&self, place: &[u8], blob: impl Into<IVec>) -> sled::Result<()> {
+    /// Writes or removes one of `rows` rows that are written in the order of their places.
+    pub(super) fn set(&self, place: &[u8], blob: Option<IVec>, rows: usize) -> sled::Result<()> {
         match self {
-            Shelf::Sled(db) => db.insert(place, blob).map(drop),
-            Shelf::Memory(rows) => {
-                rows.lock().insert(place.into(), blob.into());
-                Ok(())
-            }
-        }
-    }
-
-    pub(super) fn remove(&self, place: &[u8]) -> sled::Result<()> {
-        match self {
-            Shelf::Sled(db) => db.remove(place).map(drop),
-            Shelf::Memory(rows) => {
-                rows.lock().remove(place);
-                Ok(())
-            }
+            Shelf::Sled(db) => db.set(place, blob, rows),
+            Shelf::Memory(_) => self.apply(vec![(place.into(), blob)]),
         }
     }
 
     /// Lays rows down and takes others away, all or nothing.
-    pub(super) fn apply(&self, rows: impl IntoIterator<Item = (IVec, Option<IVec>)>) -> sled::Result<()> {
+    pub(super) fn apply(&self, rows: Vec<(IVec, Option<IVec>)>) -> sled::Result<()> {
         match self {
-            Shelf::Sled(db) => {
-                let mut batch = sled::Batch::default();
-                for (place, blob) in rows {
-                    match blob {
-                        Some(blob) => batch.insert(place, blob),
-                        None => batch.remove(place),
-                    }
-                }
-                db.apply_batch(batch)
-            }
+            Shelf::Sled(db) => db.apply(&rows),
             Shelf::Memory(lying) => {
                 let mut lying = lying.lock();
                 for (place, blob) in rows {
@@ -71,22 +52,29 @@ impl Shelf {
     }
 
     /// Everything whose place begins with `prefix`, while others may lay down more.
-    pub(super) fn scan(&self, prefix: &[u8]) -> Box<dyn Iterator<Item = sled::Result<Lying>> + '_> {
+    pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = sled::Result<Lying>> + use<'_> {
+        let prefix = IVec::from(prefix);
+        let mut from = Bound::Included(prefix.clone());
+        let mut read = Vec::new().into_iter();
+        std::iter::from_fn(move || {
+            if read.as_slice().is_empty() {
+                match self.next_rows(&prefix, from.clone()) {
+                    Ok(rows) => read = rows.into_iter(),
+                    Err(error) => return Some(Err(error)),
+                }
+            }
+            let (place, blob) = read.next()?;
+            from = Bound::Excluded(place.clone());
+            Some(Ok((place, blob)))
+        })
+    }
+
+    fn next_rows(&self, prefix: &[u8], from: Bound<IVec>) -> sled::Result<Vec<Lying>> {
         match self {
-            Shelf::Sled(db) => Box::new(db.scan_prefix(prefix)),
+            Shelf::Sled(db) => db.scan(prefix, from),
             Shelf::Memory(rows) => {
-                let prefix = prefix.to_vec();
-                let mut from = Bound::Included(IVec::from(prefix.as_slice()));
-                Box::new(std::iter::from_fn(move || {
-                    let next = rows
-                        .lock()
-                        .range((from.clone(), Bound::Unbounded))
-                        .next()
-                        .map(|(place, blob)| (place.clone(), blob.clone()));
-                    let (place, blob) = next.filter(|(place, _)| place.starts_with(&prefix))?;
-                    from = Bound::Excluded(place.clone());
-                    Some(Ok((place, blob)))
-                }))
+                let next = rows.lock().range((from, Bound::Unbounded)).next().map(|(place, blob)| (place.clone(), blob.clone()));
+                Ok(Vec::from_iter(next.filter(|(place, _)| place.starts_with(prefix))))
             }
         }
     }
@@ -94,7 +82,7 @@ impl Shelf {
     /// Hands everything to the operating system.
     pub(super) fn flush(&self) -> sled::Result<()> {
         match self {
-            Shelf::Sled(db) => db.flush().map(drop),
+            Shelf::Sled(db) => db.flush(),
             Shelf::Memory(_) => Ok(()),
         }
     }

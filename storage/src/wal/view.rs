@@ -185,12 +185,18 @@ impl View {
     /// Everything up to request `op` is reflected in the index of frames: older payloads may leave the memory.
     pub(crate) fn written_through(&mut self, op: u64) {
         self.written_op = op;
-        while self.cache_bytes > self.cache_bytes_max
+        self.shrink_cache(self.cache_bytes_max);
+    }
+
+    /// Evicts written entries until at most `keep_bytes` are cached, but never the last entry. Returns the bytes that remain.
+    pub(crate) fn shrink_cache(&mut self, keep_bytes: usize) -> usize {
+        while self.cache_bytes > keep_bytes
             && self.cache.len() > 1
-            && self.cache.front().is_some_and(|cached| cached.op <= op)
+            && self.cache.front().is_some_and(|cached| cached.op <= self.written_op)
         {
             self.evict();
         }
+        self.cache_bytes
     }
 
     fn evict(&mut self) {

@@ -93,6 +93,17 @@ fn records_are_read_back_with_their_links_before_and_after_reopening() {
 }
 
 #[test]
+fn shrinking_the_cache_loses_no_record_whether_it_is_written_or_not() {
+    let (journal, _) = open_gathering(&MemoryDisk::new(), 16 * 1024, Duration::from_millis(20)).unwrap();
+    append_until(&journal, 2);
+    journal.shrink_cache(0);
+    assert_eq!(read_all(&journal).unwrap(), journal.head().next_seq);
+    journal.sync_blocking().unwrap();
+    assert_eq!(journal.shrink_cache(0), 0);
+    assert_eq!(read_all(&journal).unwrap(), journal.head().next_seq);
+}
+
+#[test]
 fn blocks_that_come_close_together_are_written_as_one_and_read_back_from_memory_and_disk() {
     let (disk, segment_bytes) = (MemoryDisk::new(), 16 * 1024);
     let gathering = Duration::from_millis(20);

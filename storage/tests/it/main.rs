@@ -8,6 +8,7 @@ mod journal_index;
 mod journal_leaving;
 mod journal_mend;
 mod materialized;
+mod page_cache;
 mod power_cut;
 mod segments;
 mod snapshot;

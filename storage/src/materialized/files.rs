@@ -1,0 +1,69 @@
+//! What sled does not do for its files: syncing them, and checking for free space.
+
+use std::{fs::File, io, path::Path};
+
+use super::{MaterializedError, is_loss};
+
+/// Free bytes below which sled is given nothing to write: twice its write buffer.
+const FREE_BYTES_MIN: u64 = 1 << 20;
+/// What fails before anything was synced.
+const OPENING: &str = "opening";
+
+/// Fails as a full disk does, before sled meets one: sled can block for ever after a failed write (see [`super::is_stuck`]).
+pub(super) fn check_free_space(dir: &Path, bytes: usize) -> Result<(), MaterializedError> {
+    if crate::disk::free_bytes(dir).is_none_or(|free| free >= FREE_BYTES_MIN + bytes as u64) {
+        return Ok(());
+    }
+    Err(MaterializedError::Io { doing: "writing", path: dir.to_owned(), source: rustix::io::Errno::NOSPC.into() })
+}
+
+/// Makes the files of a database durable. sled's `flush` only hands them to the operating system.
+pub(super) fn sync(dir: &Path) -> Result<(), MaterializedError> {
+    sync_all_files(dir).map_err(|error| match error {
+        // If a file cannot be opened now, it was not synced, and nothing is lost.
+        MaterializedError::Io { doing: OPENING, .. } => error,
+        // After a failed sync, the contents of the file are unknown.
+        _ => MaterializedError::Unusable { path: dir.to_owned(), why: error.to_string() },
+    })
+}
+
+fn sync_all_files(dir: &Path) -> Result<(), MaterializedError> {
+    for name in ["db", "conf"] {
+        sync_file(&dir.join(name))?;
+    }
+    sync_files_starting_with(dir, "snap.")?;
+    // Values too long for a page have their own files.
+    let blobs = dir.join("blobs");
+    if blobs.is_dir() {
+        sync_files_starting_with(&blobs, "")?;
+        sync_file(&blobs)?;
+    }
+    sync_file(dir)?;
+    dir.parent().filter(|parent| !parent.as_os_str().is_empty()).map_or(Ok(()), sync_file)
+}
+
+fn sync_files_starting_with(dir: &Path, prefix: &str) -> Result<(), MaterializedError> {
+    let io = |source| unopened(dir, source);
+    for entry in std::fs::read_dir(dir).map_err(io)? {
+        let entry = entry.map_err(io)?;
+        if entry.file_name().to_string_lossy().starts_with(prefix) {
+            sync_file(&entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// A file that is gone was removed by sled since it was listed, and needs no sync.
+fn sync_file(path: &Path) -> Result<(), MaterializedError> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(unopened(path, error)),
+        Ok(file) => file.sync_all().map_err(|source| MaterializedError::Io { doing: "syncing", path: path.to_owned(), source }),
+    }
+}
+
+/// A file or folder that was to be synced and could not be opened.
+fn unopened(path: &Path, source: io::Error) -> MaterializedError {
+    let doing = if is_loss(&source) { "reading" } else { OPENING };
+    MaterializedError::Io { doing, path: path.to_owned(), source }
+}

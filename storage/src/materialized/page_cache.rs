@@ -1,0 +1,121 @@
+//! One memory budget for the pages of all sled databases of a node.
+//!
+//! sled has a cache per database, which never shrinks below 256 pages. So the budget is enforced by closing databases. A closed database
+//! reopens on its next use.
+
+use std::cmp::Reverse;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+
+use super::handle::Handle;
+
+/// Memory of an open database without pages: its write buffer of 512 KiB and the queues of its cache.
+const OVERHEAD_BYTES: u64 = 768 << 10;
+/// A database is idle after this many ticks in which no row was looked up or written. Scans do not count.
+const IDLE_TICKS: u64 = 10;
+
+/// The budget, and the databases that share it.
+pub struct PageCache {
+    budget_bytes: u64,
+    databases: Mutex<Vec<Weak<Handle>>>,
+    evictions: AtomicU64,
+}
+
+/// What a [`PageCache`] holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PageCacheStats {
+    /// Estimated memory that is charged to the budget.
+    pub bytes: u64,
+    /// Databases that are open.
+    pub open_databases: usize,
+    /// How often a database was closed to stay within the budget.
+    pub evictions: u64,
+}
+
+struct OpenDatabase {
+    handle: Arc<Handle>,
+    bytes: u64,
+    /// `None` while it is in use.
+    idle_ticks: Option<u64>,
+}
+
+impl Default for PageCache {
+    fn default() -> PageCache {
+        PageCache::new(32 << 20)
+    }
+}
+
+impl PageCache {
+    /// An empty cache.
+    #[must_use]
+    pub fn new(budget_bytes: u64) -> PageCache {
+        PageCache { budget_bytes, databases: Mutex::default(), evictions: AtomicU64::new(0) }
+    }
+
+    /// Enforces the budget. Call it once per second. It blocks while databases are synced and closed.
+    pub fn tick(&self) {
+        self.handles().iter().for_each(|handle| handle.usage().tick());
+        self.evict();
+        // sled frees evicted pages and old write buffers during later operations, which an idle node does not have. A call frees up to
+        // eight batches of them.
+        for _ in 0..16 {
+            sled::crossbeam_pin().flush();
+        }
+    }
+
+    /// What it holds now.
+    #[must_use]
+    pub fn stats(&self) -> PageCacheStats {
+        let open = self.open_databases();
+        let bytes = open.iter().map(|database| database.bytes).sum();
+        PageCacheStats { bytes, open_databases: open.len(), evictions: self.evictions.load(Relaxed) }
+    }
+
+    /// sled's capacity for one database. A busy one takes about twice as much, so four of them fit without being closed.
+    pub(super) fn capacity_bytes(&self) -> u64 {
+        (self.budget_bytes / 8).max(64 << 10)
+    }
+
+    pub(super) fn register(&self, handle: &Arc<Handle>) {
+        let mut databases = self.databases.lock();
+        databases.retain(|known| known.strong_count() > 0);
+        databases.push(Arc::downgrade(handle));
+    }
+
+    /// Closes databases until all fit into the budget, and the idle ones into half of it.
+    pub(super) fn evict(&self) {
+        let half = self.budget_bytes / 2;
+        let mut open = self.open_databases();
+        let mut total: u64 = open.iter().map(|database| database.bytes).sum();
+        let mut idle: u64 = open.iter().filter(|database| database.idle_ticks.is_some()).map(|database| database.bytes).sum();
+        // First any that would displace most others, then the longest idle, then the largest.
+        open.sort_by_key(|database| Reverse((database.bytes > half, database.idle_ticks, database.bytes)));
+        for OpenDatabase { handle, bytes, idle_ticks } in open {
+            let idle_bytes = idle_ticks.map_or(0, |_| bytes);
+            if total <= self.budget_bytes && (idle <= half || idle_bytes == 0) {
+                continue;
+            }
+            // One that cannot be closed now is tried again at the next tick. Others are not closed in its place.
+            self.evictions.fetch_add(u64::from(handle.evict()), Relaxed);
+            total -= bytes;
+            idle -= idle_bytes;
+        }
+    }
+
+    fn open_databases(&self) -> Vec<OpenDatabase> {
+        let describe = |handle: Arc<Handle>| {
+            let usage = *handle.usage();
+            let idle_ticks = Some(usage.unused_ticks()).filter(|ticks| *ticks >= IDLE_TICKS);
+            // The overhead of a database in use is not charged: with many of them, each request would have to reopen one.
+            let bytes = usage.cached_bytes()? + idle_ticks.map_or(0, |_| OVERHEAD_BYTES);
+            Some(OpenDatabase { handle, bytes, idle_ticks })
+        };
+        self.handles().into_iter().filter_map(describe).collect()
+    }
+
+    fn handles(&self) -> Vec<Arc<Handle>> {
+        self.databases.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+}
