@@ -12,6 +12,7 @@ pub mod ambient;
 pub mod archive;
 pub mod backups;
 pub mod bootstrap;
+pub mod caches;
 pub mod certificates;
 pub mod clock;
 pub mod concern;

@@ -24,7 +24,7 @@ use std::sync::{Arc, Weak};
 use storage::journal::{Journal, JournalError, JournalOptions};
 use storage::journal_index::{CHAPTER_RECORDS, IndexKeeper, IndexOptions, JournalIndex};
 use storage::wal::{Wal, WalOptions};
-use storage::{DataDirLock, Identity, Owner, Recovered};
+use storage::{DataDirLock, Identity, Owner, PageCache, Recovered};
 use storage_crypto::key::Key;
 use storage_crypto::signing::Signer;
 
@@ -52,6 +52,7 @@ pub struct Opened {
     pub journal: Journal,
     pub index: IndexKeeper,
     pub values: Arc<Values>,
+    pub pages: Arc<PageCache>,
     pub materializer: Arc<Materializer>,
     pub published: Arc<Published>,
     pub fold: Arc<Fold>,
@@ -105,7 +106,8 @@ fn identify(config: &Config, ambient: &Ambient, unsealed: &Unsealed, owner: Owne
 pub(crate) fn open_wal(config: &Config, ambient: &Ambient, local: &Local) -> Result<(Wal, Recovered), BootError> {
     let key = local.storage_key.derive("holdfast/v1/storage/wal", &local.owner.cluster);
     let (segment_bytes, entropy) = (config.replication.log_segment_bytes(config.storage.segment_bytes), ambient.entropy.clone());
-    let options = WalOptions { segment_bytes, entropy, ..WalOptions::default() };
+    let cache_bytes = config.storage.cache_budget().log as usize;
+    let options = WalOptions { segment_bytes, cache_bytes, entropy, ..WalOptions::default() };
     let opened = Wal::open(ambient.disk.clone(), &config.node.data.join("wal"), key, local.owner, options);
     opened.map_err(failed("open the write-ahead log"))
 }
@@ -114,18 +116,20 @@ pub(crate) fn open_wal(config: &Config, ambient: &Ambient, local: &Local) -> Res
 pub(crate) fn open_journal(config: &Config, ambient: &Ambient, local: &Local) -> Result<Journal, JournalError> {
     let key = local.identity.journal_key();
     let (segment_bytes, entropy) = (config.storage.segment_bytes, ambient.entropy.clone());
-    let options = JournalOptions { segment_bytes, entropy, ..JournalOptions::default() };
+    let cache_bytes = config.storage.cache_budget().journal as usize;
+    let options = JournalOptions { segment_bytes, cache_bytes, entropy, ..JournalOptions::default() };
     let opened = Journal::open(ambient.disk.clone(), &config.node.data.join("journal"), key, local.owner, options);
     opened.map(|(journal, _)| journal)
 }
 
 /// The index of a node's journal, with the thread that works on it.
-fn index_journal(config: &Config, local: &Local, journal: &Journal) -> Result<IndexKeeper, BootError> {
+fn index_journal(config: &Config, local: &Local, journal: &Journal, cache: Arc<PageCache>) -> Result<IndexKeeper, BootError> {
     let options = IndexOptions {
         directory: config.node.data.join("index"),
         key: local.storage_key.derive("holdfast/v1/storage/index", &local.owner.cluster),
         owner: local.owner,
         chapter_records: CHAPTER_RECORDS,
+        cache,
     };
     let index = JournalIndex::new(journal.clone(), options);
     IndexKeeper::start(Arc::new(index)).map_err(failed("start the thread that indexes the journal"))
@@ -169,8 +173,10 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
     let (wal, recovered) = open_wal(config, ambient, local)?;
     let journal = rescue.open_journal(|| open_journal(config, ambient, local))?;
     let key = local.storage_key.derive("holdfast/v1/storage/state", &local.owner.cluster);
-    let stores = Arc::new(Stores::new(data.join("state"), key, local.owner));
-    let values = Arc::new(Values::new(stores.clone(), config.storage.value_cache_bytes));
+    let budget = config.storage.cache_budget();
+    let pages = Arc::new(PageCache::new(budget.pages));
+    let stores = Arc::new(Stores::new(data.join("state"), key, local.owner).with_cache(pages.clone()));
+    let values = Arc::new(Values::new(stores.clone(), budget.values));
     let materializer = Arc::new(Materializer::start(stores.clone(), values.clone()).map_err(failed("start the materializer"))?);
     let snapshots = Snapshots::open(ambient, data.join("snapshots"), local.sealing.clone(), local.owner, stores.clone())
         .map_err(failed("open the snapshots"))?;
@@ -205,6 +211,6 @@ pub fn open_stores(config: &Config, ambient: &Ambient, local: &Local, rescue: &R
     let digests = Arc::new(Digests::new(ambient.disk.clone(), data.clone()));
     let fold = Fold::new(view, published.clone(), behind, sealing, digests.clone(), (epoch.clone(), ambient.build.clone()));
     let stores = Arc::downgrade(&stores);
-    let (fold, repairs, index) = (Arc::new(fold), rescue.repairs.clone(), index_journal(config, local, &journal)?);
-    Ok(Opened { wal, journal, index, values, materializer, published, fold, snapshots, stores, repairs, digests, epoch })
+    let (fold, repairs, index) = (Arc::new(fold), rescue.repairs.clone(), index_journal(config, local, &journal, pages.clone())?);
+    Ok(Opened { wal, journal, index, values, pages, materializer, published, fold, snapshots, stores, repairs, digests, epoch })
 }

@@ -1,6 +1,7 @@
 //! What a running node does to keep itself whole.
 
 use node_core::ambient::Ambient;
+use node_core::caches::CacheTask;
 use node_core::config::Config;
 use node_core::opening::Opened;
 use node_core::repair::records::RecordRepair;
@@ -36,6 +37,7 @@ pub(super) fn start(
     until(stop, tasks, checks::settle(opened.digests.clone(), repairs.clone()));
     until(stop, tasks, repair::snapshots::renew(replica.clone(), repairs.clone()));
     until(stop, tasks, address_book::keep(ambient.disk.clone(), config.node.data.clone(), replica.clone()));
+    until(stop, tasks, CacheTask::new(config, opened).run());
     let engine = mending.engine.clone();
     until(stop, tasks, async move { repairs.tell(&engine).await });
 }

@@ -185,9 +185,7 @@ impl Config {
         if self.limits.streams_per_principal == 0 {
             return wrong("limits.streams_per_principal", "use at least 1");
         }
-        if self.storage.segment_bytes < 1 << 18 || self.storage.segment_bytes > 1 << 30 {
-            return wrong("storage.segment_bytes", "use 256 KiB to 1 GiB");
-        }
+        self.storage.check()?;
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
             return wrong("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
         }

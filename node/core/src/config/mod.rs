@@ -12,11 +12,14 @@ mod overlay;
 mod replication;
 mod scaling;
 mod scrub;
+mod storage;
 mod telemetry;
 pub(crate) mod text;
 mod ui;
 mod vault;
 
+pub(crate) use self::storage::CacheBudget;
+pub use self::storage::StorageConfig;
 pub use backup::BackupConfig;
 pub use checkpoints::CheckpointsConfig;
 pub use http::HttpConfig;
@@ -248,16 +251,6 @@ impl Default for LogConfig {
     }
 }
 
-/// Memory and disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct StorageConfig {
-    /// Size of the in-memory cache of recently used encrypted values, in bytes.
-    pub value_cache_bytes: u64,
-    /// Size of one file of the log and of the journal, in bytes: 256 KiB to 1 GiB.
-    pub segment_bytes: u64,
-}
-
 /// Rate limits and connection limits. 0 means no limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -284,12 +277,6 @@ impl Default for LimitsConfig {
             connections_max: 10_000,
             streams_per_principal: 64,
         }
-    }
-}
-
-impl Default for StorageConfig {
-    fn default() -> StorageConfig {
-        StorageConfig { value_cache_bytes: 64 << 20, segment_bytes: storage::segment::SEGMENT_BYTES }
     }
 }
 

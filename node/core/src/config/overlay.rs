@@ -128,7 +128,7 @@ fn every_key() -> Table {
         log: LogConfig::default(),
         replication: ReplicationConfig { log_bytes_max: Some(0), ..ReplicationConfig::default() },
         scaling: ScalingConfig { join: Some(text()), token_file: Some(text().into()), ..ScalingConfig::default() },
-        storage: StorageConfig::default(),
+        storage: StorageConfig { cache_bytes: Some(0), value_cache_bytes: Some(0), ..StorageConfig::default() },
         keys: KeysConfig::default(),
         limits: LimitsConfig::default(),
         login: LoginConfig::default(),

@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 use storage::Owner;
-use storage::materialized::{Database, DatabaseOptions, Filling, MaterializedError, RowOp};
+use storage::materialized::{Database, DatabaseOptions, Filling, MaterializedError, PageCache, RowOp};
 use storage::workers;
 use storage_crypto::key::Key;
 use tokio::sync::watch;
@@ -28,6 +28,7 @@ pub struct Stores {
     directory: PathBuf,
     key: Key,
     owner: Owner,
+    cache: Arc<PageCache>,
     open: RwLock<HashMap<String, Arc<Database>>>,
     lost: watch::Sender<Option<String>>,
 }
@@ -60,7 +61,12 @@ pub(crate) mod row {
 
 impl Stores {
     pub fn new(directory: PathBuf, key: Key, owner: Owner) -> Stores {
-        Stores { directory, key, owner, open: RwLock::default(), lost: watch::Sender::new(None) }
+        Stores { directory, key, owner, cache: Arc::default(), open: RwLock::default(), lost: watch::Sender::new(None) }
+    }
+
+    /// Makes the databases share this budget.
+    pub(crate) fn with_cache(self, cache: Arc<PageCache>) -> Stores {
+        Stores { cache, ..self }
     }
 
     /// The sealed bytes of one version, from the environment's database.
@@ -178,7 +184,8 @@ impl Stores {
     }
 
     fn open_database(&self, name: &str) -> Result<Database, MaterializedError> {
-        let options = DatabaseOptions { in_memory: workers::are_simulated(), ..DatabaseOptions::default() };
+        let options =
+            DatabaseOptions { cache: self.cache.clone(), in_memory: workers::are_simulated(), ..DatabaseOptions::default() };
         Database::open(&self.directory.join(name), &self.key, self.owner, name, options)
     }
 

@@ -1,4 +1,4 @@
-//! Sealed values by secret and version: those not yet in sled, a bounded cache of the others, and sled behind both.
+//! Sealed values by secret and version: those not yet in sled, a bounded cache of those that were read, and sled behind both.
 
 use crate::engine::stores::Stores;
 use moka::sync::Cache;
@@ -12,6 +12,8 @@ use storage::materialized::MaterializedError;
 
 /// Memory of a cached value besides its bytes: its `Payload`, the counters of its two buffers, and the cache's entry and queue node.
 const ENTRY_BYTES: usize = 448;
+/// Capacity that the table of waiting values keeps when it is empty.
+const PENDING_CAPACITY: usize = 16_384;
 
 /// Which value.
 pub type ValueKey = (SecretId, u64);
@@ -64,9 +66,10 @@ impl Values {
             let mut pending = self.pending.write();
             if pending.get(&key).is_some_and(|waiting| Arc::ptr_eq(waiting, payload)) {
                 pending.remove(&key);
-                self.cache.insert(key, payload.clone());
             }
         }
+        // A bulk load grows the table to megabytes.
+        self.pending.write().shrink_to(PENDING_CAPACITY);
     }
 
     /// Forgets what is cached of a version that does not open: what is on the disk may be newer.
@@ -92,6 +95,7 @@ impl Values {
         if let Some(payload) = self.find_in_memory(key) {
             return Ok(Some(payload));
         }
+        metrics::counter!("holdfast_value_cache_misses_total").increment(1);
         let rewraps = self.rewraps.load(Ordering::Relaxed);
         let payload = self.stores.payload(environment, key)?.map(Arc::new);
         if let Some(payload) = &payload {
@@ -120,9 +124,48 @@ impl Values {
         Ok(self.stores.payload(environment, key)?.map_or(Row::Missing, Row::There))
     }
 
+    /// Every readable value in an environment's database, in the order of its pages.
+    pub(crate) fn each_on_disk(
+        &self,
+        environment: &EnvironmentName,
+        take: impl FnMut(ValueKey, Payload) -> std::io::Result<()>,
+    ) -> std::io::Result<()> {
+        self.stores.each_payload(environment, take)
+    }
+
+    /// Memory of the cache, after the evictions that are due.
+    pub(crate) fn cached_bytes(&self) -> u64 {
+        self.cache.run_pending_tasks();
+        self.cache.weighted_size()
+    }
+
     /// Forgets everything: the state was replaced.
     pub fn clear(&self) {
         self.pending.write().clear();
         self.cache.invalidate_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::{materializer::row_of_value, stores::Home};
+    use storage::Owner;
+    use storage_crypto::key::Key;
+
+    #[test]
+    fn a_value_is_cached_when_it_is_read_and_not_when_it_is_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let owner = Owner { cluster: [1; 16], node: 1 };
+        let stores = Arc::new(Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner));
+        let values = Values::new(stores.clone(), 1 << 20);
+        let (name, key) = (EnvironmentName::parse("production").unwrap(), (SecretId(7), 1));
+        let payload = Arc::new(Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() });
+        values.added(key, payload.clone());
+        stores.write(&Home::Environment(name.clone()), vec![row_of_value(key, Some(&payload))], 1).unwrap();
+        values.stored([(key, &payload)]);
+        assert_eq!(values.cached_bytes(), 0);
+        assert!(values.find(&name, key).unwrap().is_some());
+        assert_eq!(values.cached_bytes(), 1100 + ENTRY_BYTES as u64);
     }
 }

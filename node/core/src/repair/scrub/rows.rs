@@ -30,15 +30,42 @@ impl Scrub {
         drop(view);
         let mut is_whole = true;
         for name in names {
+            let intact = self.intact_rows(&name)?;
             let mut cursor = String::new();
             loop {
-                let (named, next) = self.named(&name, &cursor);
+                self.unless_stopping()?;
+                let (mut named, next) = self.named(&name, &cursor);
+                named.retain(|named| intact.binary_search(&named.key).is_err());
                 is_whole &= self.check_rows(&named)?;
                 let Some(next) = next else { break };
                 cursor = next.to_string();
             }
         }
         Ok(is_whole)
+    }
+
+    /// The sorted keys of the rows that match the state. A scan reads each page once, where a lookup per row would read it a dozen times.
+    fn intact_rows(&self, name: &EnvironmentName) -> Result<Vec<ValueKey>, Ended> {
+        let engine = &self.holdings.mending.engine;
+        let mut intact = Vec::new();
+        if matches!(self.named(name, ""), (first, None) if first.is_empty()) {
+            return Ok(intact);
+        }
+        let scanned = engine.values.each_on_disk(name, |key, payload| {
+            let fits = |seal: &SealRef| payload.digest(seal.key_version, &seal.value_id) == seal.digest;
+            if engine.view().state.held_version(name, key.0, key.1).is_some_and(|version| fits(&version.seal)) {
+                intact.push(key);
+            }
+            let bytes = payload.ciphertext.len() + payload.wrapped_key.len();
+            self.keep_pace(bytes as u64).map_err(|Ended| std::io::ErrorKind::Interrupted.into())
+        });
+        match scanned {
+            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => return Err(Ended),
+            Err(error) => tracing::debug!(%error, "the scan of a database failed: its remaining rows are looked up one by one"),
+            Ok(()) => {}
+        }
+        intact.sort_unstable();
+        Ok(intact)
     }
 
     /// Values of the next secrets, and where to go on.
