@@ -19,6 +19,8 @@ pub(crate) struct Watched {
 pub(crate) struct Memory {
     pub(crate) now: f64,
     pub(crate) peak: f64,
+    /// The part of `now` that no file backs.
+    pub(crate) anonymous: f64,
 }
 
 impl Watched {
@@ -34,7 +36,11 @@ impl Watched {
         let mut largest = Memory::default();
         for id in &self.ids {
             let memory = of(*id).ok_or_else(|| Fault::Unexpected(format!("server {id} has ended")))?;
-            largest = Memory { now: largest.now.max(memory.now), peak: largest.peak.max(memory.peak) };
+            largest = Memory {
+                now: largest.now.max(memory.now),
+                peak: largest.peak.max(memory.peak),
+                anonymous: largest.anonymous.max(memory.anonymous),
+            };
         }
         Ok(largest)
     }
@@ -77,7 +83,7 @@ fn parse(status: &str) -> Option<Memory> {
         let kib: f64 = line.trim_start_matches(':').trim().strip_suffix(" kB")?.parse().ok()?;
         Some(kib / 1024.0)
     };
-    Some(Memory { now: field("VmRSS")?, peak: field("VmHWM")? })
+    Some(Memory { now: field("VmRSS")?, peak: field("VmHWM")?, anonymous: field("RssAnon")? })
 }
 
 #[cfg(test)]
@@ -86,8 +92,8 @@ mod tests {
 
     #[test]
     fn memory_is_read_as_the_kernel_writes_it() {
-        let memory = parse("Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\n").unwrap();
-        assert_eq!((memory.now, memory.peak), (1.0, 2.0));
+        let memory = parse("Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\nRssAnon:\t     512 kB\n").unwrap();
+        assert_eq!((memory.now, memory.peak, memory.anonymous), (1.0, 2.0, 0.5));
         assert!(parse("Name:\tx\n").is_none());
         assert!(of(std::process::id()).unwrap().peak > 1.0);
     }

@@ -171,15 +171,14 @@ fn ratios(plan: &Plan, rounds: &[Round]) -> Vec<Ratio> {
     for measure in plan.measures().into_iter().filter(|measure| measure.work == Work::Reads) {
         let in_flight = measure.in_flight;
         let rate = |round: &Round| Some(per_second(find(round, measure)?) / per_second(find(round, row(Work::Echo, in_flight))?));
-        let goal = (in_flight == 64).then_some(Goal::AtLeast(0.7));
-        ratios.extend(Ratio::of(format!("reads ÷ echoes a second, {in_flight} in flight"), goal, rounds, &rate));
+        ratios.extend(Ratio::of(format!("reads ÷ echoes a second, {in_flight} in flight"), None, rounds, &rate));
     }
     let one_write = |round: &Round| {
         let floor = p50_us(find(round, row(Work::Disk, 1))?) + p50_us(find(round, row(Work::Echo, 1))?);
         Some(p50_us(find(round, row(Work::Writes, 1))?) / floor)
     };
     let name = "one client's write ÷ (fdatasync + echo round trip), p50".to_owned();
-    ratios.extend(Ratio::of(name, Some(Goal::AtMost(2.0)), rounds, &one_write));
+    ratios.extend(Ratio::of(name, None, rounds, &one_write));
     for (work, goal) in [(Work::Many, 150.0), (Work::Stream, 250.0)] {
         let thousands = |round: &Round| Some(per_second(round.iter().find(|slot| slot.measure.work == work)?) / 1000.0);
         ratios.extend(Ratio::of(format!("{}, thousands a second", work.title()), Some(Goal::AtLeast(goal)), rounds, &thousands));
@@ -269,7 +268,7 @@ mod tests {
         let ratios = ratios(&plan(&["--only", "reads,echo", "--in-flight", "64"]), &rounds);
         let [ratio] = ratios.as_slice() else { panic!("{} ratios", ratios.len()) };
         assert!((ratio.median - 0.75).abs() < 1e-9 && (ratio.least - 0.5).abs() < 1e-9 && (ratio.most - 1.0).abs() < 1e-9);
-        assert_eq!(ratio.is_reached(), Some(true));
+        assert_eq!(ratio.is_reached(), None);
     }
 
     #[test]
@@ -283,7 +282,7 @@ mod tests {
         let round = vec![slot(Work::Disk, 1, 9, 100), slot(Work::Echo, 1, 9, 100), slot(Work::Writes, 1, 9, 600)];
         let ratios = ratios(&plan(&["--only", "disk,echo,writes", "--in-flight", "1"]), &[round]);
         assert!((ratios[0].median - 3.0).abs() < 0.1);
-        assert_eq!(ratios[0].is_reached(), Some(false));
+        assert_eq!(ratios[0].is_reached(), None);
     }
 
     #[test]

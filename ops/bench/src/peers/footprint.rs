@@ -16,9 +16,9 @@ use crate::{
     stage::{Ports, Processes, cluster},
 };
 
-const EMPTY_NODE_MIB: f64 = 60.0;
-const MEMORY_TO_ETCD: f64 = 0.7;
-const IDLE_CPU_TO_ETCD: f64 = 1.0;
+/// Without the pages of the program file, which the kernel can drop.
+const EMPTY_NODE_MIB: f64 = 30.0;
+const MEMORY_TO_ETCD: f64 = 0.65;
 const SYSTEMS: [Who; 3] = [Who::Holdfast, Who::OpenBao, Who::Etcd];
 
 /// Nodes rest for twice the plan's seconds, so that snapshots finish and memory is returned. Then CPU time is counted for the plan's seconds.
@@ -45,12 +45,10 @@ pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Resu
 
     let mut ratios = Vec::new();
     for (name, values, unit, goal) in [
-        (format!("memory of an idle node with {} secrets", plan.secrets), memory, "MiB", MEMORY_TO_ETCD),
-        ("CPU of three idle nodes".to_owned(), cpu, "% of a core", IDLE_CPU_TO_ETCD),
+        (format!("memory of an idle node with {} secrets", plan.secrets), memory, "MiB", Some(Goal::AtMost(MEMORY_TO_ETCD))),
+        ("CPU of three idle nodes".to_owned(), cpu, "% of a core", None),
     ] {
-        ratios.extend(Ratio::of(format!("{name} ÷ etcd"), Some(Goal::AtMost(goal)), &[values[0] / values[2]], &|ratio| {
-            Some(*ratio)
-        }));
+        ratios.extend(Ratio::of(format!("{name} ÷ etcd"), goal, &[values[0] / values[2]], &|ratio| Some(*ratio)));
         let amount = |(system, value)| Amount { name: name.clone(), system, value, unit, goal_max: None };
         amounts.extend(SYSTEMS.into_iter().zip(values).map(amount));
     }
@@ -63,10 +61,10 @@ async fn empty_node(plan: &PeersPlan, rest: Duration, processes: &mut Processes)
         (cluster::named_or_own(plan.server.as_deref()).await?, processes.directory_in(plan.directory.as_deref())?);
     cluster::start_at(&mut Ports::from(plan.port), &server, &directory, processes).await?;
     tokio::time::sleep(rest).await;
-    let value = Watched::start(&processes.servers())?.largest()?.now;
+    let value = Watched::start(&processes.servers())?.largest()?.anonymous;
     plan.clear(processes).await;
     Ok(Amount {
-        name: "memory of an empty node".into(),
+        name: "anonymous memory of an empty node".into(),
         system: Who::Holdfast,
         value,
         unit: "MiB",

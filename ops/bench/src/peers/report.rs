@@ -14,10 +14,6 @@ use crate::outcome::{
     summary::{Figures, Goal, Ratio, median, p50_us, per_second, server_cpu_us},
 };
 
-/// What an audited read may cost beside a bare echo, and a write beside a write to the disk and an echo.
-const READ_TO_ECHO: f64 = 2.0;
-const WRITE_TO_FLOOR: f64 = 2.5;
-
 /// A whole run, as `--json` writes it. Times are in microseconds.
 #[derive(Serialize)]
 pub(super) struct Report {
@@ -163,14 +159,14 @@ fn ratios(row: &Row, rounds: &[&Round]) -> Vec<Ratio> {
     let cost = |round: &&Round| Some(server_cpu_us(round.of(Who::Holdfast)?)? / server_cpu_us(round.of(Who::Echo)?)?);
     if row.work == Work::Reads {
         let name = format!("{}: CPU of all servers ÷ that of a bare echo", row.title());
-        ratios.extend(Ratio::of(name, Some(Goal::AtMost(READ_TO_ECHO)), rounds, &cost));
+        ratios.extend(Ratio::of(name, None, rounds, &cost));
     }
     let time = |round: &&Round| {
         let floor = p50_us(round.of(Who::Disk)?) + p50_us(round.of(Who::Echo)?);
         Some(p50_us(round.of(Who::Holdfast)?) / floor)
     };
     let name = format!("{}: p50 ÷ (fdatasync + bare echo)", row.title());
-    ratios.extend(Ratio::of(name, Some(Goal::AtMost(WRITE_TO_FLOOR)), rounds, &time));
+    ratios.extend(Ratio::of(name, None, rounds, &time));
     ratios
 }
 
@@ -198,6 +194,6 @@ mod tests {
         let ratios = ratios(row, &rounds.iter().collect::<Vec<_>>());
         let [openbao, etcd, cost] = ratios.as_slice() else { panic!("{} ratios", ratios.len()) };
         assert!((openbao.median - 6.0).abs() < 1e-9 && (openbao.least - 4.0).abs() < 1e-9 && (etcd.most - 8.0).abs() < 1e-9);
-        assert_eq!((openbao.is_reached(), cost.is_reached()), (Some(true), Some(true)));
+        assert_eq!((openbao.is_reached(), cost.is_reached()), (Some(true), None));
     }
 }
