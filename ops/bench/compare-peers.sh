@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Holdfast beside OpenBao and etcd at the same work, three nodes of each on this machine, and prints the ratios with their aims.
-# Each row gets new servers. Without --only, `ops-bench scale` follows.
+# Each row gets new servers. Without --only, `ops-bench scale` and `ops-bench costs` follow.
 # It asks no other servers than those that it has started.
 #
 #   ops/bench/compare-peers.sh                                   everything, about half an hour
@@ -18,5 +18,5 @@ etcd=${ETCD:-$(command -v etcd)} || etcd=$(tool etcd)/bin/etcd || fail "etcd is 
 
 "$bin/ops-bench" peers --bao "$bao" --etcd "$etcd" "$@"
 
-# The memory of a node with a million secrets (target: 1,000 MiB) needs no other system.
-case " $* " in *" --only"* | *" --help "* | *" -h "*) ;; *) "$bin/ops-bench" scale ;; esac
+# Memory by number of secrets and environments, and the other costs of a large node.
+case " $* " in *" --only"* | *" --help "* | *" -h "*) ;; *) "$bin/ops-bench" scale && "$bin/ops-bench" costs --etcd "$etcd" ;; esac

@@ -3,7 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::{
-    failover::FailoverPlan, peers::PeersPlan, plan::Plan, protocols::ProtocolsPlan, read_nodes::ReadNodesPlan,
+    costs::CostsPlan, failover::FailoverPlan, peers::PeersPlan, plan::Plan, protocols::ProtocolsPlan, read_nodes::ReadNodesPlan,
     restore::RestorePlan, scale::ScalePlan, strangers::StrangersPlan,
 };
 
@@ -24,6 +24,7 @@ const EXAMPLES: &str = "Examples:
   ops-bench failover --secrets 1000 --rounds 3       the leader lost in every way that loopback allows
   ops-bench restore --secrets 20000                  everything lost, and brought back
   ops-bench scale --secrets 100000                   how memory, start and p99 grow with a cluster
+  ops-bench costs --only environments,mounts         what a node pays for things that a request does not use
   ops-bench read-nodes                               the leader's CPU per read with 0, 2 and 4 read nodes
   ops-bench strangers --seconds 30                   what callers without a token cost
   ops-bench protocols                                what a read costs over HTTP, beside gRPC
@@ -38,6 +39,8 @@ pub(crate) enum Other {
     Restore(RestorePlan),
     /// Fill a cluster with secrets, policies, tokens and connections, and measure how memory, start and p99 grow
     Scale(ScalePlan),
+    /// Measure what secrets, environments, mounts and rules cost a node in memory, CPU time and disk space
+    Costs(CostsPlan),
     /// Measure the leader's CPU time per read with and without read nodes, and project the cluster's capacity
     ReadNodes(ReadNodesPlan),
     /// Have strangers do what they can for five minutes, and measure what callers with a token notice

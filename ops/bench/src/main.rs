@@ -8,6 +8,7 @@
 //! retries: an error is counted, shown, and makes the run fail. It ends only processes that it started.
 
 mod arguments;
+mod costs;
 mod failover;
 mod fault;
 mod measure;
@@ -55,6 +56,7 @@ async fn act(arguments: Arguments) -> Result<ExitCode, Fault> {
         Some(Other::Echo { port }) => echo::serve(port).await.map(|()| ExitCode::SUCCESS),
         Some(Other::Crowd) => strangers::noise::crowd().await.map(|()| ExitCode::SUCCESS),
         Some(Other::Restore(plan)) => clearing_up(async |processes| restore::run(&plan, processes).await).await,
+        Some(Other::Costs(plan)) => clearing_up(async |processes| costs::run(&plan, processes).await).await,
         Some(Other::Scale(plan)) => clearing_up(async |processes| scale::run(&plan, processes).await).await,
         Some(Other::ReadNodes(plan)) => clearing_up(async |processes| read_nodes::run(&plan, processes).await).await,
         Some(Other::Failover(plan)) => clearing_up(async |processes| failover::run(&plan, processes).await).await,

@@ -19,6 +19,7 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::Args;
 
 use crate::{fault::Fault, outcome::showing::show, say, stage::Processes};
+pub(crate) use etcd::Etcd;
 use report::Report;
 use rows::Part;
 

@@ -93,7 +93,7 @@ async fn build(wanted: &Path) -> Result<(), Fault> {
 }
 
 /// Asks every node for a record until it is made.
-async fn ready(config: &ClientConfig, processes: &mut Processes) -> Result<(), Fault> {
+pub(crate) async fn ready(config: &ClientConfig, processes: &mut Processes) -> Result<(), Fault> {
     let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
     for (address, node) in client.each_node() {
         let node = node.with_timeout(ASKED);

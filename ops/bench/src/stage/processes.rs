@@ -75,6 +75,22 @@ impl Processes {
         }
     }
 
+    /// Stops the servers with SIGTERM, and calls `sample` every millisecond meanwhile. Fails unless they exit cleanly.
+    pub(crate) async fn stop_servers(&mut self, mut sample: impl FnMut()) -> Result<(), Fault> {
+        let deadline = Instant::now() + READY;
+        for mut server in self.servers.drain(..) {
+            server.signal(Signal::TERM);
+            while server.ended().is_none() && Instant::now() < deadline {
+                sample();
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            if !server.ends_within(Duration::ZERO).await?.success() {
+                server.runs()?;
+            }
+        }
+        Ok(())
+    }
+
     /// Complains when one of them has ended by itself.
     pub(crate) fn all_run(&mut self) -> Result<(), Fault> {
         for (what, child) in &mut self.helpers {

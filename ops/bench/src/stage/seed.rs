@@ -171,13 +171,24 @@ pub(crate) async fn sow_many(
     value_bytes: usize,
     path: impl Fn(u64) -> String,
 ) -> Result<(), Fault> {
+    put_range(client, environment, 0..count, value_bytes, path).await
+}
+
+/// As [`sow_many`], for the secrets with these numbers.
+pub(crate) async fn put_range(
+    client: &Client,
+    environment: &str,
+    numbers: std::ops::Range<u64>,
+    value_bytes: usize,
+    path: impl Fn(u64) -> String,
+) -> Result<(), Fault> {
     let put = |number: u64| {
         let value = Some(numbered_value(number, value_bytes));
         let change = v1::transact_item::Change::Put(v1::TransactPut { value, metadata: None });
         v1::TransactItem { path: path(number), expect: None, change: Some(change) }
     };
-    let transactions = (0..count).step_by(TRANSACTION as usize).map(|first| {
-        let items = (first..count.min(first + TRANSACTION)).map(put).collect();
+    let transactions = numbers.clone().step_by(TRANSACTION as usize).map(|first| {
+        let items = (first..numbers.end.min(first + TRANSACTION)).map(put).collect();
         let request = v1::TransactRequest { environment: environment.to_owned(), items };
         let client = client.clone();
         Ok::<_, ClientError>(async move { client.secrets().transact(request).await.map(drop) })

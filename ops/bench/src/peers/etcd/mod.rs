@@ -31,15 +31,15 @@ use crate::{
 /// More than a run writes. The default of 2 GiB is a limit, not a setting for speed.
 const QUOTA_BYTES: u64 = 8 << 30;
 
-pub(super) struct Etcd {
-    pub(super) version: String,
+pub(crate) struct Etcd {
+    pub(crate) version: String,
     /// Several to each member.
     channels: Vec<Vec<Channel>>,
 }
 
 impl Etcd {
     /// Starts the members, and puts all secrets.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         program: &Path,
         directory: &Path,
         ports: &mut Ports,
@@ -67,7 +67,7 @@ impl Etcd {
         Ok(etcd)
     }
 
-    pub(super) async fn leader(&self) -> Result<usize, Fault> {
+    pub(crate) async fn leader(&self) -> Result<usize, Fault> {
         for (position, member) in self.route(0, 1, None) {
             let status = status(member).await?;
             if status.header.is_some_and(|header| header.member_id == status.leader) {
@@ -78,7 +78,7 @@ impl Etcd {
     }
 
     /// Stores `count` more secrets.
-    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
+    pub(crate) async fn fill(&self, count: u64) -> Result<(), Fault> {
         let member = &Grpc::new(self.channels[self.leader().await?][0].clone());
         let puts = (0..count)
             .map(|number| async move { store(member.clone(), &filler_path(number), fresh_value(&mut Dice::new(number))).await });

@@ -1,0 +1,105 @@
+//! `ops-bench costs`: what secrets, environments, mounts and rules cost a node in memory, CPU time and disk space.
+//!
+//! Each row gets new servers. No row measures elapsed time, so other work on the machine matters little.
+
+mod memory;
+mod node;
+mod report;
+mod restart;
+mod vault;
+
+use std::{path::PathBuf, process::ExitCode};
+
+use clap::{Args, ValueEnum};
+
+use self::{
+    node::Node,
+    report::{Figure, Report},
+};
+use crate::{
+    fault::Fault,
+    outcome::showing::show,
+    stage::{Processes, cluster},
+};
+
+/// A run.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct CostsPlan {
+    /// Measure only these rows
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "ROW")]
+    only: Vec<Row>,
+    /// Scale the workloads down to this percentage. Goals are judged only at 100
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
+    percent: u64,
+    /// Seconds that a server is idle before its memory is measured
+    #[arg(long, default_value_t = 25, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=3600))]
+    rest: u64,
+    /// Holdfast's server (default: the one beside this program)
+    #[arg(long, value_name = "PROGRAM")]
+    server: Option<PathBuf>,
+    /// An earlier server that the row `start` is compared with
+    #[arg(long, value_name = "PROGRAM")]
+    baseline: Option<PathBuf>,
+    /// etcd's program
+    #[arg(long, value_name = "PROGRAM", default_value = "etcd")]
+    etcd: PathBuf,
+    /// The first of 12 ports that the servers listen on (default: free ones)
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+    /// Write the figures to this file as well
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Where the servers' data is put
+    #[arg(long, value_name = "DIRECTORY")]
+    directory: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Row {
+    /// The leader's memory with 100,000 secrets, beside etcd's
+    Etcd,
+    /// Memory with the same secrets in 100 environments and in one
+    Environments,
+    /// The leader's memory with a million secrets
+    Million,
+    /// Peak memory while a node with 250 environments stops
+    Stop,
+    /// CPU time of a Vault API read with 1,000 mounts
+    Mounts,
+    /// CPU time of a Vault API read with 2,000 rules
+    Rules,
+    /// CPU time until the first answer with a million secrets
+    Start,
+    /// Size of the Raft log after rewriting large secrets
+    Log,
+}
+
+impl CostsPlan {
+    fn scaled(&self, count: u64) -> u64 {
+        (count * self.percent).div_ceil(100)
+    }
+
+    async fn server(&self) -> Result<PathBuf, Fault> {
+        cluster::named_or_own(self.server.as_deref()).await
+    }
+}
+
+/// Runs it. Fails when a row cannot be measured or misses its goal.
+pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+    let mut report = Report { percent: plan.percent, figures: Vec::new() };
+    for row in Row::value_variants().iter().filter(|row| plan.only.is_empty() || plan.only.contains(row)) {
+        report.figures.extend(match row {
+            Row::Etcd => memory::beside_etcd(plan, processes).await?,
+            Row::Environments => memory::environments(plan, processes).await?,
+            Row::Million => memory::million(plan, processes).await?,
+            Row::Stop => memory::stop(plan, processes).await?,
+            Row::Mounts => vault::mounts(plan, processes).await?,
+            Row::Rules => vault::rules(plan, processes).await?,
+            Row::Start => restart::start(plan, processes).await?,
+            Row::Log => restart::log(plan, processes).await?,
+        });
+        std::mem::take(processes).clear().await;
+    }
+    show(&report, Report::write, plan.json.as_deref())?;
+    Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}

@@ -1,0 +1,56 @@
+//! A cluster of one node.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use chaos_rig::{kit, node_arguments};
+use proto_client::{Client, ClientConfig};
+
+use super::CostsPlan;
+use crate::{
+    fault::Fault,
+    stage::{Ports, Processes, cluster, settings},
+};
+
+pub(super) struct Node {
+    /// With the root token.
+    pub(super) config: ClientConfig,
+    pub(super) client: Client,
+    pub(super) pid: u32,
+    /// The directory with its settings and `data`.
+    pub(super) home: PathBuf,
+    server: PathBuf,
+    overrides: Vec<String>,
+}
+
+impl Node {
+    /// Ends earlier servers and deletes their data. Returns at the new node's first answer.
+    pub(super) async fn start(
+        plan: &CostsPlan,
+        server: &Path,
+        overrides: &[&str],
+        processes: &mut Processes,
+    ) -> Result<Node, Fault> {
+        std::mem::take(processes).clear().await;
+        let directory = processes.directory_in(plan.directory.as_deref())?.join("kit");
+        kit::lay_out(server, &directory, &[], (1..).zip(Ports::from(plan.port).addresses(1)?)).await?;
+        let config = settings::read(&directory.join("client.toml"))?;
+        let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the node"))?;
+        let overrides = ["log.level=warn"].iter().chain(overrides).map(|setting| (*setting).to_owned()).collect();
+        let mut node = Node { config, client, pid: 0, home: kit::home(&directory, 1), server: server.to_owned(), overrides };
+        node.restart(processes).await?;
+        Ok(node)
+    }
+
+    /// Kills the node and starts it. Returns at its first answer.
+    pub(super) async fn restart(&mut self, processes: &mut Processes) -> Result<(), Fault> {
+        processes.end_servers().await;
+        let mut command = Command::new(&self.server);
+        command.arg("server").args(node_arguments(&self.home, &self.overrides));
+        processes.start_server("holdfastd".to_owned(), command, &self.home.with_extension("log"))?;
+        self.pid = processes.servers()[0];
+        cluster::ready(&self.config, processes).await
+    }
+}

@@ -1,0 +1,66 @@
+//! The figures of a run, with their goals.
+
+use std::io::{self, Write};
+
+use serde::Serialize;
+
+use crate::outcome::report::write_table;
+
+#[derive(Serialize)]
+pub(super) struct Report {
+    pub(super) percent: u64,
+    pub(super) figures: Vec<Figure>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Figure {
+    name: String,
+    value: f64,
+    /// Empty for a ratio.
+    unit: &'static str,
+    goal_max: Option<f64>,
+}
+
+impl Figure {
+    pub(super) fn new(name: impl Into<String>, value: f64, unit: &'static str) -> Figure {
+        Figure { name: name.into(), value, unit, goal_max: None }
+    }
+
+    pub(super) fn at_most(self, goal: f64) -> Figure {
+        Figure { goal_max: Some(goal), ..self }
+    }
+}
+
+impl Report {
+    pub(super) fn is_good(&self) -> bool {
+        self.figures.iter().all(|figure| self.goal(figure).is_none_or(|goal| figure.value <= goal))
+    }
+
+    pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let cells = |figure: &Figure| {
+            let Figure { name, value, unit, .. } = figure;
+            let shown = if unit.is_empty() { format!("{value:.2}") } else { format!("{value:.1} {unit}") };
+            let judged = |goal: f64| (format!("≤ {goal}"), if *value <= goal { "reached" } else { "not reached" });
+            let (goal, verdict) = self.goal(figure).map(judged).unwrap_or_default();
+            vec![name.clone(), shown, goal, verdict.to_owned()]
+        };
+        write_table(out, &["FIGURE", "VALUE", "GOAL", ""], self.figures.iter().map(cells))
+    }
+
+    /// Goals apply to the full workload.
+    fn goal(&self, figure: &Figure) -> Option<f64> {
+        figure.goal_max.filter(|_| self.percent == 100)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_run_fails_if_a_figure_misses_its_goal_or_is_not_a_number() {
+        let is_good = |percent, value| Report { percent, figures: vec![Figure::new("a", value, "").at_most(1.2)] }.is_good();
+        assert!(is_good(100, 1.2) && is_good(10, 1.3));
+        assert!(!is_good(100, 1.3) && !is_good(100, f64::NAN));
+    }
+}
