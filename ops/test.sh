@@ -29,9 +29,11 @@ export HOLDFAST_BIN=$target/debug NODE_PATH=$target/tools/node-readers/node_modu
 # information, and linted on the way. Cargo has to see the arguments of clippy too, or each of its commands builds them again.
 export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 export RUSTC_WORKSPACE_WRAPPER=$PWD/ops/checks/lint.sh CLIPPY_ARGS=-D__CLIPPY_HACKERY__warnings
+# With huge pages for its allocator, the compiler is about 5 % faster.
+compiler_memory=thp:always,metadata_thp:always
 
 # Programs and tests are built together: apart, each would get other features of its dependencies.
-phase_build() { cargo build --workspace --bins --tests --examples --keep-going; }
+phase_build() { MALLOC_CONF=$compiler_memory cargo build --workspace --bins --tests --examples --keep-going; }
 phase_verify() { "$HOLDFAST_BIN/ops-xtask" verify --except clippy,doc; }
 phase_scripts() { ops/checks/scripts.sh; }
 phase_packages() { partly "security advisories; ops/checks/deny.sh says why" ops/checks/deny.sh; }
