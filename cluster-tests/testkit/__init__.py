@@ -7,6 +7,7 @@ from .cluster import Cluster, node_flags
 from .openbao import OpenBao
 from .postgres import Postgres
 from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
+from .regions import Regions
 from .witness import FakeWitness, LiteWitness
 
 __all__ = [
@@ -19,6 +20,7 @@ __all__ = [
     "LiteWitness",
     "OpenBao",
     "Postgres",
+    "Regions",
     "free_ports",
     "node_flags",
     "until",

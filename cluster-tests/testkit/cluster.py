@@ -29,6 +29,8 @@ class Cluster:
     ) -> None:
         self.ids, self.settings, self.programs = range(first, first + size), list(settings), programs
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
+        # Added to the environment of a node at its next start.
+        self.node_variables: dict[int, dict[str, str]] = {}
         self.home = home or Path(tempfile.mkdtemp(prefix="holdfast-test-"))
         if not home:
             atexit.register(shutil.rmtree, self.home)
@@ -67,9 +69,9 @@ class Cluster:
     def addresses(self) -> list[str]:
         return [f"https://{self.address(node)}" for node in self.ids]
 
-    def address(self, node: int) -> str:
-        """The host and port for clients."""
-        return re.findall(r'(?m)^client = "(.+:\d+)"', self.config(node).read_text())[0]
+    def address(self, node: int, kind: str = "client") -> str:
+        """The host and port for clients, or for a `peer`."""
+        return re.findall(rf'(?m)^{kind} = "(.+:\d+)"', self.config(node).read_text())[0]
 
     def config(self, node: int) -> Path:
         return self.kit / f"node{node}/holdfast.toml"
@@ -91,11 +93,12 @@ class Cluster:
         settings = [f"--set={setting}" for setting in self.settings]
         return [*TIED, str(self.programs / "holdfastd"), "server", "--config", str(self.config(node)), *settings]
 
-    def launch(self) -> None:
-        """Starts the nodes that do not run, without waiting."""
-        for node in set(self.ids) - self.nodes.keys():
+    def launch(self, *nodes: int) -> None:
+        """Starts those of these nodes, or of all, that do not run, without waiting."""
+        for node in set(nodes or self.ids) - self.nodes.keys():
             with self.log(node).open("ab") as log:
-                self.nodes[node] = subprocess.Popen(self.command(node), stdout=log, stderr=log)
+                variables = os.environ | self.node_variables.get(node, {})
+                self.nodes[node] = subprocess.Popen(self.command(node), env=variables, stdout=log, stderr=log)
 
     def start(self) -> None:
         """Starts the nodes that do not run. If others run, it waits only for those, so that tests overlap the recovery."""
