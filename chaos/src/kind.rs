@@ -58,6 +58,10 @@ pub(crate) enum Kind {
     SaveAndRestore,
     /// One node's clock is minutes off.
     Clock,
+    /// The votes move to the standbys.
+    RegionSwitch,
+    /// All voters are killed, and the standbys are promoted.
+    RegionLoss,
 }
 
 impl Kind {
@@ -87,6 +91,8 @@ impl Kind {
         Kind::Certificates,
         Kind::SaveAndRestore,
         Kind::Clock,
+        Kind::RegionSwitch,
+        Kind::RegionLoss,
     ];
 
     /// The word in plans and reports.
@@ -117,6 +123,8 @@ impl Kind {
             Kind::Certificates => "certificates",
             Kind::SaveAndRestore => "save-and-restore",
             Kind::Clock => "clock",
+            Kind::RegionSwitch => "region-switch",
+            Kind::RegionLoss => "region-loss",
         }
     }
 
@@ -148,6 +156,8 @@ impl Kind {
             Kind::Certificates => "nodes get new certificates while they run",
             Kind::SaveAndRestore => "a snapshot is saved, verified, and restored beside the cluster",
             Kind::Clock => "one node's clock is minutes off (debug builds of the server)",
+            Kind::RegionSwitch => "the votes move to the standbys; a node is killed meanwhile",
+            Kind::RegionLoss => "all voters are lost, and the standbys are promoted; one is killed meanwhile",
         }
     }
 
@@ -156,7 +166,7 @@ impl Kind {
         match self {
             Kind::Kill | Kind::KillAll | Kind::RollingRestart | Kind::Restart => &[Need::Processes],
             Kind::Pause | Kind::Member | Kind::Certificates => &[Need::OwnProcesses],
-            Kind::SaveAndRestore => &[Need::OwnProcesses, Need::CommandLine],
+            Kind::SaveAndRestore | Kind::RegionSwitch | Kind::RegionLoss => &[Need::OwnProcesses, Need::CommandLine],
             Kind::Clock => &[Need::OwnProcesses, Need::ClockOffset],
             Kind::PowerCut | Kind::PowerCutAll | Kind::HungDisk | Kind::FullDisk => &[Need::Disks],
             Kind::SlowDisk => &[Need::Disks, Need::Throttle],
@@ -164,6 +174,11 @@ impl Kind {
             Kind::Isolate | Kind::IsolateOneWay | Kind::Ring | Kind::Flap | Kind::Delay | Kind::Loss => &[Need::Network],
             Kind::HandOver | Kind::Snapshot | Kind::RotateKey | Kind::SealEnvironment => &[],
         }
+    }
+
+    /// Whether it needs a plan with standbys.
+    pub(crate) fn is_regional(self) -> bool {
+        matches!(self, Kind::RegionSwitch | Kind::RegionLoss)
     }
 
     /// Why it cannot strike here.

@@ -10,6 +10,7 @@
 mod areas;
 mod ending;
 mod floors;
+mod fork;
 mod judgement;
 mod kind;
 mod logs;

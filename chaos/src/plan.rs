@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{kind::Kind, trouble::Trouble};
+use crate::{kind::Kind, stage::means::Need, trouble::Trouble};
 
 /// Plans that come with the program, by name.
 pub(crate) const BUILT_IN: &[(&str, &str)] = &[
@@ -13,6 +13,7 @@ pub(crate) const BUILT_IN: &[(&str, &str)] = &[
     ("power", include_str!("../plans/power.toml")),
     ("network", include_str!("../plans/network.toml")),
     ("disk", include_str!("../plans/disk.toml")),
+    ("regions", include_str!("../plans/regions.toml")),
     ("staging", include_str!("../plans/staging.toml")),
 ];
 
@@ -28,6 +29,9 @@ pub(crate) struct Plan {
     /// Nodes at the start.
     #[serde(default = "three")]
     pub(crate) nodes: u64,
+    /// Standby members at the start, besides `nodes`.
+    #[serde(default)]
+    pub(crate) standbys: u64,
     /// How many faults may be under way at once.
     #[serde(default = "one")]
     pub(crate) hands: usize,
@@ -120,6 +124,14 @@ impl Plan {
         if plan.fault.is_empty() {
             return Err(wrong("name at least one fault".into()));
         }
+        let has = |is_so: fn(Kind) -> bool| plan.fault.iter().any(|fault| is_so(fault.kind));
+        if plan.standbys > 9 || (has(Kind::is_regional) && (plan.standbys == 0 || plan.hands > 1)) {
+            return Err(wrong("use at most 9 standbys; faults of a region need at least one, and one hand".into()));
+        }
+        // The checks of `areas` allow no lost change, and a replacement cannot take over an address in another network namespace.
+        if has(|kind| kind == Kind::RegionLoss) && (workload.areas || has(|kind| kind.needs().contains(&Need::Network))) {
+            return Err(wrong("region-loss cannot be combined with `areas` or with network faults".into()));
+        }
         Ok(plan)
     }
 }
@@ -185,9 +197,9 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_with_everything_has_every_fault() {
-        let plan = Plan::find("everything").unwrap();
+    fn the_plan_with_everything_has_every_fault_of_one_region() {
         for kind in Kind::ALL {
+            let plan = Plan::find(if kind.is_regional() { "regions" } else { "everything" }).unwrap();
             assert!(plan.fault.iter().any(|fault| fault.kind == *kind), "{kind:?} is missing");
         }
     }

@@ -6,16 +6,18 @@ use std::{
     time::Duration,
 };
 
+use chaos_history::{Operation, line_of};
 use chaos_rig::evidence;
 use proto_client::Client;
 
 use crate::{
     areas::Areas,
     ending::{self, Journal},
+    fork,
     judgement::{self, Seen},
     kind::Skipped,
     logs,
-    nemesis::{self, Members, Owed, Scene, Strike},
+    nemesis::{self, Members, Owed, Scene, Strike, Trial},
     order::Order,
     plan::{FaultPlan, Plan, Span},
     played::{End, Played},
@@ -33,6 +35,7 @@ use crate::{
     workload::{Keys, Workload},
 };
 
+const HISTORY: &str = "history.jsonl";
 /// Clients work so long before the first fault, …
 const WARM_UP: Duration = Duration::from_secs(2);
 /// … and after the last.
@@ -153,6 +156,9 @@ async fn start_stage(order: &Order, means: &Means, set: &mut Option<Arc<Stage>>)
     *set = Some(stage.clone());
     stage.set_up(plan.nodes, order.seed).await?;
     stage.all_answer().await?;
+    for id in plan.nodes + 1..=plan.nodes + plan.standbys {
+        nemesis::add_standby(&stage, id, None).await?;
+    }
     Ok(stage)
 }
 
@@ -164,9 +170,8 @@ async fn play(
     owed: Arc<Owed>,
 ) -> Result<Played, Trouble> {
     let began = jiff::Timestamp::now();
-    let (recorder, kept) = recorder::start(&order.out.join("history.jsonl"))?;
-    let run = format!("{}-{}", order.seed, began.as_second());
-    let keys = Keys::new(&order.environment, &run, &order.plan.workload);
+    let (recorder, kept) = recorder::start(&order.out.join(HISTORY))?;
+    let keys = Keys::new(&order.environment, &format!("{}-{}", order.seed, began.as_second()), &order.plan.workload);
     // Where the journal of somebody else's cluster stands before we add to it.
     let from_seq = match order.attach {
         Some(_) => client.audit().head(Default::default()).await.map_err(Trouble::call("ask for the journal's head"))?.seq,
@@ -198,7 +203,7 @@ async fn play(
         (Some(stage), Some(window)) => Some(window.close(stage.cpu().await)),
         _ => None,
     };
-    let mut trials = scene.trials();
+    let (mut trials, forks) = (scene.trials(), scene.forks.lock().await.clone());
     if let Some(areas) = areas {
         say("checking the feature areas");
         trials.extend(areas.finish().await);
@@ -212,10 +217,11 @@ async fn play(
     let doubted = recorder.doubted();
     drop(recorder);
     let deaths = deaths(watch, stage.as_deref()).await?;
+    let operations = excuse_losses(order, &forks, kept.all().await?, &mut trials)?;
     Ok(Played {
         began,
         took_ms: u64::try_from(began.duration_until(jiff::Timestamp::now()).as_millis()).unwrap_or(0),
-        operations: kept.all().await?,
+        operations,
         strikes,
         deaths,
         trials,
@@ -225,6 +231,21 @@ async fn play(
         alive_after_ms: alive.ok().map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
         end: end.map_err(|trouble| trouble.to_string()),
     })
+}
+
+/// Marks what promotions lost, also in the file that `check` reads.
+fn excuse_losses(
+    order: &Order,
+    forks: &[fork::Fork],
+    mut operations: Vec<Operation>,
+    trials: &mut Vec<Trial>,
+) -> Result<Vec<Operation>, Trouble> {
+    if !forks.is_empty() {
+        trials.extend(forks.iter().map(|one| Trial { promise: fork::PROMISE, flaw: one.excuse(&mut operations).err() }));
+        let (path, lines) = (order.out.join(HISTORY), operations.iter().map(|operation| line_of(operation) + "\n"));
+        std::fs::write(&path, lines.collect::<String>()).map_err(Trouble::io("write", &path))?;
+    }
+    Ok(operations)
 }
 
 async fn start_areas(
@@ -251,9 +272,10 @@ fn scene(order: &Order, client: &Client, recorder: &Recorder, stage: Option<&Arc
         recorder: recorder.clone(),
         owed: owed.clone(),
         network: Default::default(),
-        members: Members { next_id: order.plan.nodes + 1, extra: Vec::new() }.into(),
+        members: Members { next_id: order.plan.nodes + order.plan.standbys + 1, extra: Vec::new() }.into(),
         keys: Default::default(),
         trials: Default::default(),
+        forks: Default::default(),
     }
 }
 

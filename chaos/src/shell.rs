@@ -9,7 +9,13 @@ use crate::trouble::Trouble;
 /// Runs a program to its end; what it wrote to its standard output.
 pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = S>) -> Result<String, Trouble> {
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
+    command.args(arguments).stdin(Stdio::null());
+    output(command).await
+}
+
+/// Runs a prepared command. Dropping the future kills it.
+pub(crate) async fn output(mut command: Command) -> Result<String, Trouble> {
+    command.kill_on_drop(true);
     let told = shown(&command);
     let failed = |why: String| Trouble::Program { command: told.clone(), why };
     let output = command.output().await.map_err(|error| failed(error.to_string()))?;

@@ -94,7 +94,7 @@ pub(super) async fn member(scene: &Scene, lasts: Duration, chance: &mut ChaCha8R
     }
     let id = members.next_id;
     members.next_id += 1;
-    let (_, place) = stage.add_node(id).await?;
+    let (_, place) = stage.add_node(id, None).await?;
     members.extra.push(id);
     let began = Instant::now();
     add(scene, &place).await?;

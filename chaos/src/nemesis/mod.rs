@@ -10,6 +10,7 @@ mod hooks;
 mod network;
 mod owed;
 mod process;
+mod regions;
 mod scene;
 mod staging;
 
@@ -19,6 +20,7 @@ pub(crate) use self::{
     conductor::conduct,
     hooks::{Hooks, START, STOP},
     owed::Owed,
+    regions::add_standby,
     scene::{Members, Scene, Trial},
 };
 use crate::kind::Kind;

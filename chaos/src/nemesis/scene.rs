@@ -12,6 +12,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::owed::Owed;
 use crate::{
+    fork::Fork,
     recorder::Recorder,
     stage::{Stage, node::Node},
     trouble::Trouble,
@@ -56,6 +57,8 @@ pub(crate) struct Scene {
     pub(crate) keys: Mutex<()>,
     /// How that came out which must not go wrong whatever else goes on.
     pub(crate) trials: StdMutex<Vec<Trial>>,
+    /// The promotions so far, oldest first.
+    pub(crate) forks: Mutex<Vec<Fork>>,
 }
 
 /// Something that operators do under way, and that must come out well: what went wrong is no miss, it fails the run.

@@ -197,10 +197,13 @@ impl Stage {
     }
 
     /// Lays out and starts one more node, which the cluster still has to be told of. Ids are never used twice.
-    pub(crate) async fn add_node(&self, id: u64) -> Result<(SharedNode, Place), Trouble> {
-        let place = self.place(id).await?;
+    /// It can take over the `client` address of a node that is gone.
+    pub(crate) async fn add_node(&self, id: u64, client: Option<String>) -> Result<(SharedNode, Place), Trouble> {
+        let mut place = self.place(id).await?;
         self.make_kit(std::slice::from_ref(&place), &["--add"]).await?;
+        place.client = client.unwrap_or(place.client);
         let node = self.furnish(place.clone()).await?;
+        node.lock().await.settings.push(format!("listen.client={}", place.client));
         node.lock().await.start()?;
         Ok((node, place))
     }

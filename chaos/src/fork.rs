@@ -1,0 +1,60 @@
+//! What a promotion may lose. Standbys replicate asynchronously, so the last responses of a lost region are checked as unknown.
+
+use chaos_history::{Operation, Outcome};
+
+pub(crate) const PROMISE: &str = "a promotion loses at most the last 5 s of the lost region";
+const LOSS_NS_MAX: u64 = 5_000_000_000;
+
+/// One promotion. Times are those of the recorder.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Fork {
+    /// The last record that was kept.
+    pub(crate) record: u64,
+    /// When the voters were killed.
+    pub(crate) lost_ns: u64,
+    /// When the promotion began. Nothing was committed in between.
+    pub(crate) promoted_ns: u64,
+}
+
+impl Fork {
+    /// Marks the old timeline's responses after the fork as unknown, and fails if one of them is too old to be lost.
+    pub(crate) fn excuse(&self, operations: &mut [Operation]) -> Result<(), String> {
+        // Reads on a stream are reported together, and are never retried.
+        let is_old = |one: &Operation| self.promoted_ns > if one.request.is_nil() { one.called_ns } else { one.returned_ns };
+        let old: Vec<&mut Operation> = operations.iter_mut().filter(|one| one.is_answered() && is_old(one)).collect();
+        // A refusal names no record. It was kept if it came before a call that was kept.
+        let kept = old.iter().filter(|one| one.record.is_some_and(|record| record <= self.record));
+        let kept_ns = kept.map(|one| one.called_ns).max().unwrap_or(0);
+        let mut verdict = Ok(());
+        for lost in old.into_iter().filter(|one| one.record.map_or(one.returned_ns >= kept_ns, |record| record > self.record)) {
+            if lost.record.is_some() && lost.returned_ns + LOSS_NS_MAX < self.lost_ns {
+                verdict = verdict.and(Err(format!("the promotion at record {} lost {lost}", self.record)));
+            }
+            (lost.outcome, lost.record) = (Outcome::Unknown, None);
+            lost.words = format!("answered by a region that was lost after record {}", self.record);
+        }
+        verdict
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    fn answered((second, record): (u64, Option<u64>)) -> Operation {
+        let (request, call, outcome) = (uuid::Uuid::from_u128(1), chaos_history::Call::Get, Outcome::Refused { found: None });
+        let (called_ns, key, words) = (second * SECOND, String::new(), String::new());
+        Operation { client: 1, request, record, called_ns, returned_ns: called_ns + 1, key, call, outcome, words }
+    }
+
+    #[test]
+    fn only_recent_responses_of_the_old_timeline_after_the_fork_are_excused() {
+        let fork = Fork { record: 7, lost_ns: 10 * SECOND, promoted_ns: 12 * SECOND };
+        let mut history = [(6, None), (7, Some(7)), (8, None), (9, Some(9)), (13, Some(9))].map(answered);
+        assert_eq!(fork.excuse(&mut history), Ok(()));
+        assert_eq!(history.map(|one| one.is_answered()), [true, true, false, false, true]);
+        assert!(fork.excuse(&mut [answered((4, Some(8)))]).is_err());
+    }
+}
