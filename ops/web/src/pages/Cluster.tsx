@@ -19,6 +19,9 @@ interface Member {
   leader: boolean;
   lag?: number;
   silent_ms?: number;
+  standby?: boolean;
+  lag_ms?: number;
+  in_sync?: boolean;
 }
 
 interface Status {
@@ -39,6 +42,13 @@ function TransferButton({ node_id }: Member) {
       </FormDialog>
     </DialogButton>
   );
+}
+
+function Replication({ lag, lag_ms, silent_ms, standby, in_sync }: Member) {
+  if (silent_ms) return <Badge tone="bad">{`silent for ${duration(silent_ms)}`}</Badge>;
+  if (!standby) return lag === undefined ? <span class="muted">known to the leader</span> : <>{number(lag)} behind</>;
+  if (lag_ms === undefined) return <Badge tone="bad">not replicating yet</Badge>;
+  return in_sync ? <>in sync, {number(lag_ms)} ms behind</> : <Badge tone="bad">{`${duration(lag_ms)} behind`}</Badge>;
 }
 
 function Members() {
@@ -66,19 +76,12 @@ function Members() {
                     <strong>Node {node_id}</strong> {node_id === status.node_id && <span class="muted">(this one)</span>}
                   </>
                 ),
-                Role: ({ leader, voter, read_node }) => (
-                  <Badge>{leader ? "leader" : voter ? "voter" : read_node ? "read node" : "learner"}</Badge>
+                Role: ({ leader, voter, read_node, standby }) => (
+                  <Badge>{leader ? "leader" : voter ? "voter" : read_node ? "read node" : standby ? "standby" : "learner"}</Badge>
                 ),
                 Zone: ({ zone }) => zone,
                 Address: ({ client_address }) => <code>{client_address}</code>,
-                Replication: ({ lag, silent_ms }) =>
-                  silent_ms ? (
-                    <Badge tone="bad">{`silent for ${duration(silent_ms)}`}</Badge>
-                  ) : lag === undefined ? (
-                    <span class="muted">known to the leader</span>
-                  ) : (
-                    `${number(lag)} behind`
-                  ),
+                Replication: (member) => <Replication {...member} />,
                 Actions: (member) => member.voter && !member.leader && <TransferButton {...member} />,
               }}
             />
