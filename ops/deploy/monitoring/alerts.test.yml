@@ -50,6 +50,34 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="HoldfastNodeDown"}', value: 1 }]
+  - name: one standby falls behind
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_standbys{job="holdfast",instance="node1"}', values: '0x5 3x55' }
+      - { series: 'holdfast_standbys_in_sync{job="holdfast",instance="node1"}', values: '0x5 3x5 2x50' }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS[10m])
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="HoldfastStandbyOutOfSync"}', value: 1 }]
+  - name: the standby region becomes unreachable
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_ready{job="holdfast",instance="node1"}', values: '1x60' }
+      - { series: 'holdfast_standbys{job="holdfast",instance="node1"}', values: '0x5 3x55' }
+      - { series: 'holdfast_standbys_in_sync{job="holdfast",instance="node1"}', values: '0x5 3x5 0x50' }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS[10m])
+        eval_time: 10m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="HoldfastNoStandbyInSync"}', value: 1 }]
   - name: one of two pods is pending
     interval: 1m
     input_series:

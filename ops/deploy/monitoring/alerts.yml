@@ -61,6 +61,20 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value }} elections within 15 minutes"
           manual: operate/alerts.md#frequent-leader-elections
+      - alert: HoldfastStandbyOutOfSync
+        expr: (max by (job) (holdfast_standbys_in_sync) > 0) < max by (job) (holdfast_standbys)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A standby of {{ $labels.job }} is unreachable or behind"
+          manual: operate/alerts.md#a-standby-is-out-of-sync
+      - alert: HoldfastNoStandbyInSync
+        expr: max by (job) (holdfast_standbys_in_sync) == 0 and max by (job) (holdfast_standbys) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "No standby of {{ $labels.job }} is in sync"
+          manual: operate/alerts.md#a-standby-is-out-of-sync
       - alert: HoldfastLagging
         expr: holdfast_indicator_status{indicator="lag"} > 0
         for: 10m
