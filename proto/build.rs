@@ -85,6 +85,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.ConfirmRekeyRequest",
     "holdfast.v1.RootTokenRequest",
     "holdfast.v1.RootTokenResponse",
+    "holdfast.v1.PromoteStandbysRequest",
     "holdfast.v1.WrapToken",
     "holdfast.v1.LoginPasswordRequest",
     "holdfast.v1.LoginMachineRequest",

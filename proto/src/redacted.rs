@@ -70,6 +70,7 @@ redacted! {
     ConfirmRekeyRequest;
     RootTokenRequest shows ttl_ms;
     RootTokenResponse shows accessor;
+    PromoteStandbysRequest shows accept_loss;
 }
 
 redacted! {

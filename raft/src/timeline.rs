@@ -69,21 +69,38 @@ pub fn next_position(before: &[u8], id: u64, members: BTreeMap<u64, Member>) -> 
 /// # Errors
 /// When the log is not empty, `position` is not one, or the disk fails.
 pub fn begin(wal: &Wal, position: &[u8], payload: Bytes) -> io::Result<()> {
-    if wal.last().is_some() || wal.vote().is_some() {
-        return Err(io::Error::other("the log is not empty: a new epoch must start with an empty log"));
-    }
     let meta = decode_position(position)?;
-    let log_id = meta.last_log_id.ok_or_else(|| io::Error::other("the position is before every entry"))?;
+    let log_id = meta.last_log_id.ok_or_else(no_entry)?;
     let leader = *log_id.committed_leader_id();
     let members: BTreeMap<u64, Member> = meta.last_membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
     let all_vote = Membership::new(vec![members.keys().copied().collect()], members).map_err(io::Error::other)?;
     let entries = (log_id.index + 1..).zip([EntryPayload::Normal(Payload(payload)), EntryPayload::Membership(all_vote)]);
     let entries = entries.map(|(index, payload)| (index, entry::encode(&Entry { log_id: LogId::new(leader, index), payload })));
+    start_after(wal, log_id)?;
+    durably(|done| wal.append(entries.collect(), done))
+}
+
+/// Prepares an empty log for a node that has copied the timeline's snapshot at `position`. Blocking; durable on return.
+///
+/// # Errors
+/// As [`begin`].
+pub fn follow(wal: &Wal, position: &[u8]) -> io::Result<()> {
+    start_after(wal, decode_position(position)?.last_log_id.ok_or_else(no_entry)?)
+}
+
+fn start_after(wal: &Wal, log_id: LogId) -> io::Result<()> {
+    if wal.last().is_some() || wal.vote().is_some() {
+        return Err(io::Error::other("the log is not empty: a new epoch must start with an empty log"));
+    }
+    let leader = *log_id.committed_leader_id();
     let purged = Bytes::from(codec::encode(Kind::RaftLogId, &log_id));
     let vote = Bytes::from(codec::encode(Kind::RaftVote, &Vote::new(leader.term(), *leader.node_id())));
     durably(|done| wal.save_vote(vote, done))?;
-    durably(|done| wal.purge_through(log_id.index, purged, done))?;
-    durably(|done| wal.append(entries.collect(), done))
+    durably(|done| wal.purge_through(log_id.index, purged, done))
+}
+
+fn no_entry() -> io::Error {
+    io::Error::other("the position is before every entry")
 }
 
 fn durably(request: impl FnOnce(Done)) -> io::Result<()> {

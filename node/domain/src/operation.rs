@@ -340,6 +340,14 @@ table! {
     TimelineForked = 760 "timeline.forked" nothing,
     /// Reserve the version numbers that a restore has lost, so that they are not used again.
     VersionsReserved = 761 "versions.reserved" nothing,
+    /// Promote the standbys by force, after the loss of the primary region. The seal authorizes it.
+    StandbyPromote = 870 "standby.promote" nothing,
+    /// Upload audit records that an old primary wrote after a promotion.
+    BranchUpload = 871 "branch.upload" Cluster,
+    /// Record the last of those records and its chain hash. Recorded by the node that verified them.
+    BranchKept = 872 "branch.kept" nothing,
+    /// Declare that the remaining nodes of an old primary are gone.
+    BranchClose = 873 "branch.close" Cluster,
     /// Record which audit records were archived to the backup store, so that nodes can delete their copies. Recorded by the leader.
     JournalArchived = 240 "journal.archived" nothing,
     // 250 to 269: members and their work.

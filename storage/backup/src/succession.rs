@@ -32,6 +32,9 @@ pub struct Succession {
     pub since_us: u64,
     /// The epochs that must stop serving: its ancestors, and earlier restores that it replaces.
     pub supersedes: Vec<u32>,
+    /// The standbys that a promotion made its voters. They join it instead of stopping.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub promoted: Vec<u64>,
     /// The public key that signs the cluster's snapshots.
     pub signer: String,
 }
@@ -104,6 +107,7 @@ mod tests {
             chain: "ab".into(),
             since_us: 5,
             supersedes: vec![1, 7],
+            promoted: vec![4],
             signer: signer.public().to_string(),
         };
         let signed = record.sign(&signer);

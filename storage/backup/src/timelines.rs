@@ -118,6 +118,7 @@ mod tests {
             chain,
             since_us: 0,
             supersedes: supersedes.to_vec(),
+            promoted: Vec::new(),
             signer,
         }
     }

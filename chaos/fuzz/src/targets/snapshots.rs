@@ -150,6 +150,7 @@ pub(super) fn successions() -> Vec<Vec<u8>> {
         chain: "ab".into(),
         since_us: 5,
         supersedes: vec![1, 7],
+        promoted: Vec::new(),
         signer: signer().public().to_string(),
     };
     let signed = record.sign(&signer());

@@ -30,6 +30,7 @@ impl Announcer {
         self.published.check_live().ok()?;
         let view = self.published.view();
         let (fork, (own, earlier)) = (view.state.recovery().fork()?, view.state.recovery().timelines().split_last()?);
+        let promoted = view.state.recovery().failback_into(own.epoch).into_iter().flat_map(|failback| &failback.failover.voters);
         Some(Succession {
             cluster: hex::encode(view.state.cluster()),
             epoch: own.epoch,
@@ -38,6 +39,7 @@ impl Announcer {
             chain: hex::encode(&fork.chain),
             since_us: own.since.0,
             supersedes: fork.supersedes.clone(),
+            promoted: promoted.copied().filter(|node| !view.state.members().has_left(*node)).collect(),
             signer: self.sealing.signer().public().to_string(),
         })
     }

@@ -7,15 +7,13 @@ use crate::ids::EnvironmentName;
 use crate::limits;
 use crate::operation::Operation;
 use crate::policy::Capability;
-use crate::recovery::{Drill, RecoveryCommand, RecoveryEvent, RecoveryUpkeep};
+use crate::recovery::{BRANCHES, Drill, Failback, RecoveryCommand, RecoveryEvent, RecoveryUpkeep};
 use crate::rejection::Rejection;
 use crate::state::State;
 
 impl Desk<'_> {
     pub(crate) fn decide_recovery(&self, command: RecoveryCommand) -> Decided {
-        let (RecoveryCommand::Ask { subject, .. }
-        | RecoveryCommand::Restore { subject, .. }
-        | RecoveryCommand::ReportDrill(Drill { from: subject, .. })) = &command;
+        let (_, _, subject) = command.describe();
         // The caller chooses the subject, and the permission of read nodes must not cover a directory of that name.
         if subject == READ_NODES {
             self.permit_system(Capability::Cluster, "")?;
@@ -24,6 +22,11 @@ impl Desk<'_> {
             RecoveryCommand::Ask { operation, subject } => self.ask_for_snapshots(operation, subject),
             RecoveryCommand::Restore { environment, subject } => self.restore_in_place(environment, subject),
             RecoveryCommand::ReportDrill(drill) => self.report_drill(drill),
+            RecoveryCommand::UploadBranch => {
+                let observed = self.observe_system(Capability::Cluster, Operation::BranchUpload, subject)?;
+                self.state.check_level(Operation::BranchUpload).map(|()| observed)
+            }
+            RecoveryCommand::CloseBranch { epoch } => self.close_branch(epoch),
         }
     }
 
@@ -49,11 +52,22 @@ impl Desk<'_> {
         Ok((vec![Event::Observed { operation, environment, subject: permit.subject }], Answer::Done))
     }
 
+    fn close_branch(&self, epoch: u32) -> Decided {
+        self.permit_system(Capability::Cluster, BRANCHES)?;
+        self.state.check_level(Operation::BranchClose)?;
+        failback(self.state, epoch)?;
+        Ok((vec![Event::Recovery(RecoveryEvent::BranchClosed { epoch })], Answer::Done))
+    }
+
     fn report_drill(&self, drill: Drill) -> Decided {
         self.permit_system(Capability::Cluster, &drill.from)?;
         check_text(&drill.from)?;
         Ok((vec![Event::Recovery(RecoveryEvent::DrillReported(Box::new(drill)))], Answer::Done))
     }
+}
+
+fn failback(state: &State, epoch: u32) -> Result<&Failback, Rejection> {
+    state.recovery().failback_from(epoch).ok_or_else(|| Rejection::invalid(format!("no promotion has replaced epoch {epoch}")))
 }
 
 fn check_text(text: &str) -> Result<(), Rejection> {
@@ -64,13 +78,21 @@ fn check_text(text: &str) -> Result<(), Rejection> {
 }
 
 /// What the cluster asks of itself: what became of a snapshot.
-pub(crate) fn upkeep(_state: &State, _context: &Context, command: &RecoveryUpkeep) -> Decided {
+pub(crate) fn upkeep(state: &State, _context: &Context, command: &RecoveryUpkeep) -> Decided {
     let cut = |text: &str| limits::cut(text.to_owned(), limits::TEXT_BYTES_MAX);
     let event = match command {
         RecoveryUpkeep::Saved(saved) => {
             let mut saved = saved.clone();
             (saved.file, saved.to, saved.note) = (cut(&saved.file), cut(&saved.to), cut(&saved.note));
             RecoveryEvent::SnapshotSaved(Box::new(saved))
+        }
+        RecoveryUpkeep::KeepBranch(branch) => {
+            state.check_level(Operation::BranchKept)?;
+            let others = failback(state, branch.epoch)?.nodes.iter().filter(|node| **node != branch.node).count();
+            if others >= limits::MEMBERS_MAX || branch.voters.len() > limits::MEMBERS_MAX {
+                return Err(Rejection::invalid(format!("a branch comes from at most {} nodes", limits::MEMBERS_MAX)));
+            }
+            RecoveryEvent::BranchKept(Box::new(branch.clone()))
         }
         RecoveryUpkeep::Failed { to, why } => RecoveryEvent::SnapshotFailed { to: cut(to), why: cut(why) },
         RecoveryUpkeep::Pruned { from, count, bytes } => {

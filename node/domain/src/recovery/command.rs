@@ -1,6 +1,6 @@
 //! What can be asked about snapshots and restores.
 
-use super::{Drill, SavedSnapshot};
+use super::{BRANCHES, Branch, Drill, SavedSnapshot};
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,10 @@ pub enum RecoveryCommand {
         subject: String,
     },
     ReportDrill(Drill),
+    UploadBranch,
+    CloseBranch {
+        epoch: u32,
+    },
 }
 
 /// What the cluster asks of itself.
@@ -29,6 +33,7 @@ pub enum RecoveryUpkeep {
     Saved(SavedSnapshot),
     Failed { to: String, why: String },
     Pruned { from: String, count: u64, bytes: u64 },
+    KeepBranch(Branch),
 }
 
 impl RecoveryCommand {
@@ -41,6 +46,8 @@ impl RecoveryCommand {
                 (Operation::SnapshotRestore, environment.to_string(), subject.clone())
             }
             RecoveryCommand::ReportDrill(drill) => (Operation::DrillReport, String::new(), drill.from.clone()),
+            RecoveryCommand::UploadBranch => (Operation::BranchUpload, String::new(), BRANCHES.to_owned()),
+            RecoveryCommand::CloseBranch { .. } => (Operation::BranchClose, String::new(), BRANCHES.to_owned()),
         }
     }
 }
@@ -53,6 +60,7 @@ impl RecoveryUpkeep {
             RecoveryUpkeep::Saved(saved) => (Operation::SnapshotSaved, String::new(), saved.file.clone()),
             RecoveryUpkeep::Failed { to, .. } => (Operation::SnapshotFailed, String::new(), to.clone()),
             RecoveryUpkeep::Pruned { from, .. } => (Operation::SnapshotPruned, String::new(), from.clone()),
+            RecoveryUpkeep::KeepBranch(_) => (Operation::BranchKept, String::new(), BRANCHES.to_owned()),
         }
     }
 }

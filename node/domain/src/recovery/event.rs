@@ -1,6 +1,6 @@
 //! What happened to snapshots, and what a cluster came back from.
 
-use super::{Fork, ReservedVersions};
+use super::{BRANCHES, Branch, Failover, Fork, ReservedVersions};
 use crate::ids::{Revision, Stamp};
 use crate::operation::Operation;
 use crate::record::What;
@@ -37,6 +37,15 @@ pub enum RecoveryEvent {
     Forked(Box<Fork>),
     /// Version numbers that a restore lost are not used again.
     VersionsReserved(Box<ReservedVersions>),
+    /// Follows `Forked` if standbys were promoted by force.
+    StandbyPromoted(Box<Failover>),
+    /// The last records of an old node are in the backup location, and continue the chain.
+    BranchKept(Box<Branch>),
+    /// An operator declares that no node of an old primary runs any more.
+    BranchClosed {
+        /// Its epoch.
+        epoch: u32,
+    },
 }
 
 /// A snapshot in a backup set.
@@ -132,6 +141,9 @@ impl RecoveryEvent {
             RecoveryEvent::SnapshotsPruned { .. } => Operation::SnapshotPruned,
             RecoveryEvent::Forked(_) => Operation::TimelineForked,
             RecoveryEvent::VersionsReserved(_) => Operation::VersionsReserved,
+            RecoveryEvent::StandbyPromoted(_) => Operation::StandbyPromote,
+            RecoveryEvent::BranchKept(_) => Operation::BranchKept,
+            RecoveryEvent::BranchClosed { .. } => Operation::BranchClose,
         }
     }
 
@@ -154,6 +166,9 @@ impl RecoveryEvent {
             RecoveryEvent::DrillReported(drill) => drill.from.len(),
             RecoveryEvent::SnapshotsPruned { from, .. } => from.len(),
             RecoveryEvent::Forked(fork) => fork.supersedes.len() * 5,
+            RecoveryEvent::StandbyPromoted(failover) => failover.voters.len() * 9,
+            RecoveryEvent::BranchKept(branch) => branch.voters.len() * 9,
+            RecoveryEvent::BranchClosed { .. } => 0,
             RecoveryEvent::VersionsReserved(reserved) => {
                 let (secrets, keys) = (reserved.secrets.iter(), reserved.transit_keys.iter());
                 secrets.map(|(path, ..)| path).chain(keys.map(|(key, _)| key)).map(|path| path.as_str().len() + 24).sum()
@@ -172,6 +187,9 @@ impl RecoveryEvent {
             RecoveryEvent::DrillReported(drill) => What::system(&drill.from),
             RecoveryEvent::SnapshotsPruned { from, .. } => What::system(from),
             RecoveryEvent::Forked(fork) => What::system(fork.role().word()),
+            RecoveryEvent::StandbyPromoted(failover) => What { version: failover.epoch.into(), ..What::system("epoch") },
+            RecoveryEvent::BranchKept(branch) => What { version: branch.epoch.into(), ..What::system(BRANCHES) },
+            RecoveryEvent::BranchClosed { epoch } => What { version: (*epoch).into(), ..What::system(BRANCHES) },
             RecoveryEvent::VersionsReserved(reserved) => What { environment: reserved.environment.as_str(), ..What::system("") },
         }
     }

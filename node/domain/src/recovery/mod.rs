@@ -2,10 +2,12 @@
 
 mod command;
 mod event;
+mod failover;
 mod state;
 mod timeline;
 
 pub use command::{RecoveryCommand, RecoveryUpkeep};
 pub use event::{Drill, Recovered, RecoveryEvent, Restored, SavedSnapshot};
+pub use failover::{BRANCHES, Branch, ChainPoint, Failback, Failover};
 pub use state::{DrillAt, RecoveryPiece, RecoveryState, SavedAt, Timeline};
 pub use timeline::{FOUNDING_EPOCH, Fork, ReservedVersions, TimelineRole};

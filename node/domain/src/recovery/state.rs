@@ -1,10 +1,11 @@
 //! What the state knows of snapshots, restores and drills.
 
-use super::{Drill, FOUNDING_EPOCH, Fork, RecoveryEvent, SavedSnapshot};
+use super::{Drill, FOUNDING_EPOCH, Failback, Fork, RecoveryEvent, SavedSnapshot};
 use crate::ids::{Revision, Stamp};
 use crate::limits;
 use crate::record::{At, Digest};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Kinds of rows in the digest: 112 to 119 are of recovery.
@@ -26,6 +27,8 @@ pub struct RecoveryState {
     /// Where timelines started, oldest first. Invariant: at most `limits::TIMELINES_MAX`.
     timelines: Vec<Timeline>,
     fork: Option<Arc<Fork>>,
+    /// Oldest first, one for each of `timelines` that began with a promotion.
+    failbacks: Vec<Arc<Failback>>,
 }
 
 /// A snapshot, and when the journal heard of it.
@@ -70,6 +73,8 @@ pub enum RecoveryPiece {
     /// Oldest first.
     Timeline(Timeline),
     Fork(Arc<Fork>),
+    /// Oldest first.
+    Failback(Arc<Failback>),
 }
 
 impl RecoveryState {
@@ -121,6 +126,30 @@ impl RecoveryState {
         self.fork().is_some_and(|fork| fork.is_test_copy)
     }
 
+    /// The forced promotions, oldest first.
+    #[must_use]
+    pub fn failbacks(&self) -> &[Arc<Failback>] {
+        &self.failbacks
+    }
+
+    /// The promotion that replaced an epoch.
+    #[must_use]
+    pub fn failback_from(&self, epoch: u32) -> Option<&Failback> {
+        self.failbacks.iter().map(Arc::as_ref).find(|failback| failback.failover.parent == epoch)
+    }
+
+    /// The promotion that started an epoch.
+    #[must_use]
+    pub fn failback_into(&self, epoch: u32) -> Option<&Failback> {
+        self.failbacks.iter().map(Arc::as_ref).find(|failback| failback.failover.epoch == epoch)
+    }
+
+    fn change_failback(&mut self, parent: u32, change: impl FnOnce(&mut Failback)) {
+        if let Some(failback) = self.failbacks.iter_mut().find(|failback| failback.failover.parent == parent) {
+            change(Arc::make_mut(failback));
+        }
+    }
+
     pub(crate) fn fold(&mut self, event: &RecoveryEvent, at: &At<'_>, digest: &mut Digest) {
         // There are a handful of rows: all of them out, and in again.
         self.pieces().for_each(|piece| digest.subtract(row::PIECE, &piece));
@@ -143,6 +172,12 @@ impl RecoveryState {
                 self.start_timeline(Timeline { epoch: recovered.epoch, after: recovered.revision, since: at.stamp, anew: false });
             }
             RecoveryEvent::Forked(fork) => self.fork = Some(Arc::new(Fork::clone(fork))),
+            RecoveryEvent::StandbyPromoted(failover) => {
+                let failback = Failback { failover: (**failover).clone(), branch: None, nodes: BTreeSet::new(), closed: None };
+                self.failbacks.push(Arc::new(failback));
+            }
+            RecoveryEvent::BranchKept(branch) => self.change_failback(branch.epoch, |failback| failback.add(branch)),
+            RecoveryEvent::BranchClosed { epoch } => self.change_failback(*epoch, |failback| failback.closed = Some(at.stamp)),
             RecoveryEvent::SnapshotsPruned { .. } | RecoveryEvent::VersionsReserved(_) => {}
         }
         self.pieces().for_each(|piece| digest.add(row::PIECE, &piece));
@@ -154,6 +189,7 @@ impl RecoveryState {
         self.timelines.push(timeline);
         let beyond = self.timelines.len().saturating_sub(limits::TIMELINES_MAX);
         self.timelines.drain(..beyond);
+        self.failbacks.retain(|failback| self.timelines.iter().any(|timeline| timeline.epoch == failback.failover.epoch));
     }
 
     /// All pieces, lazily.
@@ -165,6 +201,7 @@ impl RecoveryState {
             .chain(self.failed.map(RecoveryPiece::Failed))
             .chain(self.timelines.iter().cloned().map(RecoveryPiece::Timeline))
             .chain(self.fork.iter().cloned().map(RecoveryPiece::Fork))
+            .chain(self.failbacks.iter().cloned().map(RecoveryPiece::Failback))
     }
 
     /// Takes in one piece of a snapshot.
@@ -176,6 +213,7 @@ impl RecoveryState {
             RecoveryPiece::Failed(at) => self.failed = Some(at),
             RecoveryPiece::Timeline(timeline) => self.timelines.push(timeline),
             RecoveryPiece::Fork(fork) => self.fork = Some(fork),
+            RecoveryPiece::Failback(failback) => self.failbacks.push(failback),
         }
     }
 

@@ -59,6 +59,7 @@ asked_of_system! {
 asked_of_system! {
     v1::KeyStatusRequest, v1::RotateRootRequest, v1::DropRootsRequest, v1::RekeyRequest, v1::ConfirmRekeyRequest, v1::SealFileRequest,
     v1::SealRequest, v1::RootTokenRequest,
+    v1::PromoteStandbysRequest, v1::ListBranchesRequest, v1::UploadBranchRequest, v1::BranchRequest,
 }
 
 // What does not parse as an accessor is not quoted: people paste the token itself.

@@ -42,9 +42,10 @@ fn description() -> Value {
 }
 
 /// Services and calls that need no token.
-const OPEN: [&str; 8] = [
+const OPEN: [&str; 9] = [
     "Login",
     "Seal",
+    "Failover",
     "Cluster.Health",
     "Wrapping.Lookup",
     "Wrapping.Unwrap",
