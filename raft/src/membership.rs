@@ -208,6 +208,15 @@ impl Replica {
         self.change(ChangeMembers::ReplaceAllVoters(voters), true).await
     }
 
+    /// Completes a change of voters that was interrupted in joint consensus. Does nothing otherwise.
+    ///
+    /// # Errors
+    /// When this node does not lead, or the joint membership has not been committed yet.
+    pub async fn finish_change(&self) -> Result<(), MembershipError> {
+        let is_joint = self.raft().server_metrics().borrow_watched().membership_config.membership().get_joint_config().len() > 1;
+        if is_joint { self.change(ChangeMembers::AddVoterIds(BTreeSet::new()), true).await } else { Ok(()) }
+    }
+
     /// Gives `by`, a learner that has caught up, the vote of `old`, in one change, so that there is never one vote fewer; then removes `old`
     /// for good.
     ///

@@ -43,6 +43,10 @@ pub enum MembersEvent {
     MemberAnnounced { node: NodeName, build: Build },
     /// All members understand this level: what needs it may happen from now on, and a build that does not understand it may not join.
     LevelRaised { level: u32 },
+    /// A member is a standby whenever it has no vote. A planned switch marks the voters before it takes their votes.
+    StandbyMarked { node: NodeName },
+    /// A voter has lost that mark.
+    StandbyUnmarked { node: NodeName },
 }
 
 /// A node's number as records name it: `node-<number>`.
@@ -92,6 +96,11 @@ pub enum MembersUpkeep {
         node: u64,
         build: Build,
     },
+    /// Sets or clears the standby mark of members.
+    MarkStandbys {
+        nodes: Vec<u64>,
+        is_marked: bool,
+    },
 }
 
 /// One member.
@@ -115,6 +124,8 @@ pub struct MembersState {
     pub(crate) announced: OrdMap<u64, Build>,
     /// The feature level of the cluster; 0 before anybody has said anything.
     pub(crate) level: u32,
+    /// Members with the standby mark. Invariant: all of them are in `members`.
+    pub(crate) marked_standbys: OrdSet<u64>,
 }
 
 /// One piece of it in a snapshot.
@@ -125,6 +136,7 @@ pub enum MembersPiece {
     Gone(u64),
     Announced(u64, Build),
     Level(u32),
+    Standby(u64),
 }
 
 impl MembersEvent {
@@ -136,6 +148,8 @@ impl MembersEvent {
             MembersEvent::MemberLeft { .. } => Operation::MemberLeft,
             MembersEvent::MemberAnnounced { .. } => Operation::MemberAnnounced,
             MembersEvent::LevelRaised { .. } => Operation::LevelRaised,
+            MembersEvent::StandbyMarked { .. } => Operation::StandbyMarked,
+            MembersEvent::StandbyUnmarked { .. } => Operation::StandbyUnmarked,
         }
     }
 
@@ -145,7 +159,9 @@ impl MembersEvent {
         match self {
             MembersEvent::MemberSeen { node, seat } => node.0.len() + seat.zone.len(),
             MembersEvent::MemberAnnounced { node, build } => node.0.len() + build.version.len(),
-            MembersEvent::MemberLeft { node } => node.0.len(),
+            MembersEvent::MemberLeft { node } | MembersEvent::StandbyMarked { node } | MembersEvent::StandbyUnmarked { node } => {
+                node.0.len()
+            }
             MembersEvent::LevelRaised { .. } => 0,
         }
     }
@@ -156,6 +172,8 @@ impl MembersEvent {
         match self {
             MembersEvent::MemberSeen { node, .. }
             | MembersEvent::MemberLeft { node }
+            | MembersEvent::StandbyMarked { node }
+            | MembersEvent::StandbyUnmarked { node }
             | MembersEvent::MemberAnnounced { node, .. } => What::system(&node.0),
             MembersEvent::LevelRaised { level } => What { version: u64::from(*level), ..What::system("features") },
         }
@@ -169,6 +187,8 @@ impl MembersUpkeep {
         let operation = match self {
             MembersUpkeep::See { .. } => Operation::MemberSeen,
             MembersUpkeep::Announce { .. } => Operation::MemberAnnounced,
+            MembersUpkeep::MarkStandbys { is_marked: true, .. } => Operation::StandbyMarked,
+            MembersUpkeep::MarkStandbys { is_marked: false, .. } => Operation::StandbyUnmarked,
         };
         (operation, String::new(), "members".to_owned())
     }
@@ -178,6 +198,23 @@ impl MembersState {
     /// All members by their number.
     pub fn members(&self) -> impl Iterator<Item = (u64, &Member)> {
         self.members.iter().map(|(node, member)| (*node, member))
+    }
+
+    /// Whether a node has the standby mark. During a planned switch, the members of both regions have it.
+    #[must_use]
+    pub fn is_marked_standby(&self, node: u64) -> bool {
+        self.marked_standbys.contains(&node)
+    }
+
+    /// Whether a node is a standby: it has the mark, and no vote.
+    #[must_use]
+    pub fn is_standby(&self, node: u64) -> bool {
+        self.is_marked_standby(node) && self.members.get(&node).is_some_and(|member| !member.seat.voter)
+    }
+
+    /// The ids of all standbys.
+    pub fn standbys(&self) -> impl Iterator<Item = u64> + '_ {
+        self.marked_standbys.iter().copied().filter(|node| self.is_standby(*node))
     }
 
     /// Whether a node was a member and is none any more.
@@ -244,6 +281,7 @@ impl MembersState {
             MembersEvent::MemberLeft { node } => {
                 let node = number(node)?;
                 self.members.remove(&node);
+                self.marked_standbys.remove(&node);
                 self.announced.remove(&node);
                 // Autoscaling would make this set grow without a bound.
                 if at.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
@@ -264,6 +302,14 @@ impl MembersState {
             }
             MembersEvent::LevelRaised { level } if *level <= self.level => return Err("a feature level never goes back"),
             MembersEvent::LevelRaised { level } => self.level = *level,
+            MembersEvent::StandbyMarked { node } => {
+                let node = number(node)?;
+                if !self.members.contains_key(&node) || READ_NODE_IDS.contains(&node) {
+                    return Err("only a member that is not a read node can be a standby");
+                }
+                self.marked_standbys.insert(node);
+            }
+            MembersEvent::StandbyUnmarked { node } => drop(self.marked_standbys.remove(&number(node)?)),
         }
         Ok(())
     }
@@ -275,6 +321,7 @@ impl MembersState {
             .chain(self.gone.iter().copied().map(MembersPiece::Gone))
             .chain(self.announced.iter().map(|(node, build)| MembersPiece::Announced(*node, build.clone())))
             .chain((self.level > 0).then_some(MembersPiece::Level(self.level)))
+            .chain(self.marked_standbys.iter().copied().map(MembersPiece::Standby))
     }
 
     /// Takes in one piece of a snapshot.
@@ -284,6 +331,7 @@ impl MembersState {
             MembersPiece::Gone(node) => drop(self.gone.insert(node)),
             MembersPiece::Announced(node, build) => drop(self.announced.insert(node, build)),
             MembersPiece::Level(level) => self.level = level,
+            MembersPiece::Standby(node) => drop(self.marked_standbys.insert(node)),
         }
     }
 

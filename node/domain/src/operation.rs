@@ -367,6 +367,14 @@ table! {
     MemberAnnounced = 257 "member.announced" nothing,
     /// Raise the cluster's feature level, once all members support it. Recorded by the leader.
     LevelRaised = 258 "level.raised" nothing,
+    /// Make a learner a standby member.
+    ClusterAddStandby = 860 "cluster.add-standby" Cluster,
+    /// Move all votes to standby members, and make the former voters standbys.
+    ClusterSwitch = 861 "cluster.switch" Cluster,
+    /// Record that a member is a standby, or becomes one when a switch takes its vote. Recorded by the leader.
+    StandbyMarked = 862 "standby.marked" nothing,
+    /// Record that a member is not a standby, because it votes. Recorded by the leader.
+    StandbyUnmarked = 863 "standby.unmarked" nothing,
     // 270 to 279: self-repair.
     /// Record that a node found damage and is repairing it.
     RepairBegin = 270 "repair.began" nothing,

@@ -16,10 +16,12 @@ use node_core::fencing::{Announcer, Fence, timelines_service};
 use node_core::gate::Gate;
 use node_core::members::AdmittedPeers;
 use node_core::members::greetings::{Greetings, greetings_service};
+use node_core::members::standby::{Standbys, lag_service};
 use node_core::opening::{Local, Opened};
 use node_core::repair::peers::RepairPeers;
 use node_core::repair::service::repair_service;
 use node_core::repair::values::ValueRepair;
+use node_core::seal::kms::Keeper;
 use node_core::seal::peers::{Holdings, keys_service};
 use node_core::strangers::threads;
 use node_services::authn::Authn;
@@ -154,7 +156,7 @@ pub(super) fn open_health(
     (config, clock): (&Config, &Arc<AgreedClock>),
     opened: &Opened,
     (door, features): (&ServiceContext, &Arc<Features>),
-    replica: &Replica,
+    (replica, standbys): (&Replica, &Arc<Standbys>),
     certificates: &Arc<Certificates>,
 ) -> Arc<Health> {
     let watched = Watched {
@@ -167,6 +169,7 @@ pub(super) fn open_health(
         certificates: certificates.clone(),
         rotation: door.rotation.clone(),
         archive: door.archive.clone(),
+        standbys: standbys.clone(),
         features: features.clone(),
     };
     Arc::new(Health::new(watched, config))
@@ -192,9 +195,9 @@ pub(super) fn for_features(
 
 /// The services for other nodes: replication, commands for the leader, seal files, repair, greetings and fencing.
 pub(super) fn peer_routes(
-    greetings: &Greetings,
+    (greetings, standbys): (&Greetings, &Arc<Standbys>),
     desk: &mpsc::Sender<Submission>,
-    holdings: &Holdings,
+    (holdings, keeper): (&Holdings, &Keeper),
     opened: &Opened,
     backups: &Backups,
 ) -> tonic::service::Routes {
@@ -205,7 +208,8 @@ pub(super) fn peer_routes(
     let repair = repair_service(journal.clone(), values.clone(), snapshots.clone(), replica.clone(), digests.clone());
     tonic::service::Routes::new(InterceptedService::new(raft_service(replica.inbox(), epoch.clone()), all))
         .add_service(InterceptedService::new(forward, members.clone()))
-        .add_service(InterceptedService::new(keys_service(holdings.clone()), members.clone()))
+        .add_service(InterceptedService::new(keys_service(holdings.clone(), keeper.clone()), members.clone()))
+        .add_service(InterceptedService::new(lag_service(standbys.clone()), members.clone()))
         .add_service(InterceptedService::new(backup_service(backups.tracker.clone()), members.clone()))
         .add_service(InterceptedService::new(repair, members.clone()))
         .add_service(InterceptedService::new(greetings_service(greetings.clone()), members))

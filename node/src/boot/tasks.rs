@@ -15,14 +15,14 @@ use node_core::engine::stores::Stores;
 use node_core::journal_index;
 use node_core::leadership;
 use node_core::lost_log;
-use node_core::members::{self, greetings::Greetings, silence::Silence};
+use node_core::members::{self, greetings::Greetings, silence::Silence, standby::Standbys};
 use node_core::opening::Local;
 use node_services::counted;
 use node_services::health::Health;
 use node_services::request::{ServiceContext, refusals};
 use node_services::tasks::{Areas, concerns, snapshots, until};
 use raft::Replica;
-use raft::transport::Acknowledged;
+use raft::transport::{Acknowledged, AwaitedCommits};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -109,6 +109,18 @@ pub(super) fn keep_time_and_places(
     let timeout = Duration::from_millis(config.scaling.remove_after_ms);
     until(stop, tasks, members::read_nodes::remove_silent(greetings.replica().clone(), timeout));
     until(stop, tasks, greetings.keep_up());
+}
+
+/// Measures the lag of the standbys, and finishes interrupted switches.
+pub(super) fn watch_standbys(
+    standbys: &Arc<Standbys>,
+    transport: AwaitedCommits,
+    engine: &Arc<Engine>,
+    tasks: &mut JoinSet<Result<(), String>>,
+    stop: &CancellationToken,
+) {
+    until(stop, tasks, standbys.clone().monitor(transport));
+    until(stop, tasks, standbys.clone().finish_switches(engine.clone()));
 }
 
 /// Has people know before it hurts.

@@ -297,6 +297,10 @@ service! {
         drain(MemberRequest) -> MembershipResponse;
         /// Lets a drained node take calls again.
         resume(MemberRequest) -> MembershipResponse;
+        /// Makes a learner a standby.
+        add_standby(AddStandbyRequest) -> MembershipResponse;
+        /// Moves all votes to standbys, and makes the former voters standbys.
+        switch_voters(SwitchVotersRequest) -> MembershipResponse;
     }
     streams {}
 }

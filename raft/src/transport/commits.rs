@@ -7,6 +7,7 @@
 //!   place of several. If a node of the majority fails, this one has the entries a few milliseconds later, and can take its place.
 //!
 //! Entries that change the state go to all nodes at once. The news of their commit waits a moment for the next ones of the same caller.
+//! Standbys are the exception: no commit waits for them, so they get everything in groups unless their own callers wait.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,6 +36,8 @@ const NEWS_WAIT: Duration = Duration::from_millis(10);
 const CHANGE_WAIT: Duration = Duration::from_millis(2);
 /// How long entries wait for more. Callers notice it when a node of the majority fails.
 const ENTRIES_WAIT: Duration = Duration::from_millis(5);
+/// How long anything waits that goes to a standby. It adds to what a promotion can lose, and saves the leader most messages.
+const STANDBY_WAIT: Duration = Duration::from_millis(25);
 /// So many entries, and so many bytes of them, are worth a message.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 256 << 10;
@@ -72,6 +75,7 @@ struct Payloads {
     under_way: usize,
     awaited: BTreeMap<Who, Awaited>,
     voters: Option<OtherVoters>,
+    standbys: BTreeSet<u64>,
 }
 
 /// What a node waits for.
@@ -90,12 +94,18 @@ impl AwaitedCommits {
     pub fn expect_next(&self, Interest { is_change, asking, listening }: Interest) -> AwaitedCommit {
         let mut payloads = self.0.lock();
         let majority = payloads.voters.as_ref().filter(|_| !is_change).and_then(|voters| voters.majority_with(&asking));
-        let takers: Vec<Who> = majority.map_or_else(|| vec![None], |nodes| nodes.into_iter().map(Some).collect());
+        let all = || asking.iter().copied().map(Some).chain([None]).collect();
+        let takers: Vec<Who> = majority.map_or_else(all, |nodes| nodes.into_iter().map(Some).collect());
         let listeners: Vec<Who> = listening.into_iter().map(Some).chain(is_change.then_some(None)).collect();
         payloads.under_way += 1;
         takers.iter().for_each(|who| payloads.of(*who).entries += 1);
         listeners.iter().for_each(|who| payloads.of(*who).commits += 1);
         AwaitedCommit { all: self.clone(), takers, listeners }
+    }
+
+    /// Names the standbys, whose messages may wait longer.
+    pub fn set_standbys(&self, standbys: BTreeSet<u64>) {
+        self.0.lock().standbys = standbys;
     }
 
     /// Says what is known of the other voters; without that every entry goes to all nodes at once.
@@ -175,6 +185,10 @@ impl<S> Joined<S> {
         let payloads = self.awaited.0.lock();
         if payloads.is_commit_awaited(Some(self.node), self.told) {
             return None;
+        }
+        let has_callers = payloads.awaited.get(&Some(self.node)).is_some_and(|awaited| awaited.entries > 0);
+        if payloads.standbys.contains(&self.node) && !has_callers && request.entries.iter().all(is_proposed) {
+            return Some(STANDBY_WAIT);
         }
         let news = if payloads.is_commit_awaited(None, self.told) { CHANGE_WAIT } else { NEWS_WAIT };
         if request.entries.is_empty() {
@@ -327,6 +341,17 @@ mod tests {
         assert_eq!(joined.patience(&request(&[], 9)), Some(CHANGE_WAIT));
         joined.told = 9;
         assert_eq!(joined.patience(&request(&[], 10)), Some(NEWS_WAIT));
+    }
+
+    #[tokio::test]
+    async fn a_standby_gets_changes_in_groups_unless_its_own_callers_wait() {
+        let awaited = AwaitedCommits::default();
+        awaited.set_standbys(BTreeSet::from([4]));
+        let patience = |node| Joined::new(futures::stream::empty(), node, awaited.clone()).patience(&request(&[5], 4));
+        let _change = awaited.expect_next(change());
+        assert_eq!([2, 4].map(patience), [None, Some(STANDBY_WAIT)]);
+        let _own = awaited.expect_next(Interest { is_change: true, ..heard_at(4) });
+        assert_eq!(patience(4), None);
     }
 
     #[tokio::test]

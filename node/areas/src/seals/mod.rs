@@ -67,9 +67,9 @@ impl SealMonitor {
             if file.generation() == generation && Instant::now() < due {
                 continue;
             }
-            let failures = failures(desk.keeper(), &file).await;
+            let (indicator, failures) = check(desk.keeper(), &file).await;
             metrics::set_failing(failures.len());
-            *self.indicator.lock() = file.has_kms().then(|| indicator(&file, &failures));
+            *self.indicator.lock() = indicator;
             let interval = desk.keeper().config().check_every_ms.map_or(CHECK_INTERVAL, Duration::from_millis);
             if failures.is_empty() {
                 (due, retry) = (Instant::now() + interval, RETRY);
@@ -79,6 +79,25 @@ impl SealMonitor {
             generation = file.generation();
         }
     }
+}
+
+/// A node whose own key works does not test those of other regions, which it may be unable to reach.
+async fn check(keeper: &Keeper, file: &SealFile) -> (Option<Indicator>, Vec<String>) {
+    let own = file.kms_seals().into_iter().find(|seal| keeper.is_own(seal));
+    if let Some(own) = own
+        && keeper.open_with(file, own).await.is_ok()
+    {
+        return (Some(pass(NAME, "this node's own KMS key opened the seal at the last test".to_owned())), Vec::new());
+    }
+    let failures = failures(keeper, file).await;
+    let indicator = match &keeper.config().own_kms_key {
+        Some(name) if own.is_none() && failures.len() < file.kinds().count() => {
+            let advice = format!("add it with `holdfast operator rekey --keep-others --kms {name}`");
+            Some(warn(NAME, "seal.own_kms_key is not one of the cluster's seals".to_owned()).because(advice))
+        }
+        _ => file.has_kms().then(|| indicator(file, &failures)),
+    };
+    (indicator, failures)
 }
 
 async fn failures(keeper: &Keeper, file: &SealFile) -> Vec<String> {

@@ -189,6 +189,10 @@ impl Config {
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
             return wrong("tls.client_crl", "a revocation list needs tls.client_ca: set that too");
         }
+        let has_service = |key: &str| storage_crypto::SealKind::SERVICES.iter().any(|(_, prefix)| key.starts_with(*prefix));
+        if !self.seal.own_kms_key.as_deref().is_none_or(has_service) {
+            return wrong("seal.own_kms_key", "name the key as `holdfast key status` does, such as aws:alias/holdfast");
+        }
         if self.seal.check_every_ms.is_some_and(|every_ms| every_ms < 1000) {
             return wrong("seal.check_every_ms", "use at least 1000");
         }

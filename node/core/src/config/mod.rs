@@ -176,6 +176,9 @@ pub struct SealConfig {
     pub file: PathBuf,
     /// File with the seal key, 64 hexadecimal digits. Used only when the seal is of the kind `key-file`.
     pub key_file: PathBuf,
+    /// The KMS key of this node's region, as `--kms` names it. The node tries it first, and tests the others only if it fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_kms_key: Option<String>,
     /// Region of the key management service (KMS) for auto-unseal. Overrides the region in the environment and in the seal file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kms_region: Option<String>,

@@ -124,6 +124,7 @@ fn every_key() -> Table {
             pkcs11_module: Some(text().into()),
             pkcs11_pin_file: Some(text().into()),
             check_every_ms: Some(300_000),
+            own_kms_key: Some("aws:alias/holdfast".into()),
         },
         log: LogConfig::default(),
         replication: ReplicationConfig { log_bytes_max: Some(0), ..ReplicationConfig::default() },

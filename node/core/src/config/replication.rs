@@ -9,8 +9,7 @@ const LOG_SEGMENTS_MIN: u64 = 16;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ReplicationConfig {
-    /// Time between two heartbeats of the leader, in milliseconds. It must be longer than a round trip between nodes, because later
-    /// responses are ignored.
+    /// Time between two heartbeats of the leader, in milliseconds. Keep it longer than a round trip between voters.
     pub heartbeat_ms: u64,
     /// Minimum election timeout, in milliseconds: at least two heartbeats. A follower that hears no leader starts an election after a
     /// random time between the minimum and the maximum.

@@ -99,10 +99,15 @@ impl Greetings {
         loop {
             let members: Vec<MemberState> = self.replica.members().into_values().collect();
             self.channels.forget_read_nodes(|id| members.iter().any(|member| member.id == id));
-            let others = members.iter().filter(|member| member.id != self.replica.id());
-            let reached: Vec<String> = join_all(others.map(|member| self.greet(member))).await.into_iter().flatten().collect();
             let voters: Vec<u64> = members.iter().filter(|member| member.voter).map(|member| member.id).collect();
-            self.clock.compare(self.replica.id(), &voters);
+            // A leader that has just started waits for the comparison, so an unreachable standby must not delay it.
+            let compared = async {
+                let reached = self.greet_all(&members, true).await;
+                self.clock.compare(self.replica.id(), &voters);
+                reached
+            };
+            let (mut reached, by_learners) = tokio::join!(compared, self.greet_all(&members, false));
+            reached.extend(by_learners);
             // A node remembers who led, however long ago that was.
             let is_led = self.replica.silence().await.is_some_and(|silence| silence < LEADERLESS * 2);
             self.places.settle(&self.replica, &self.channels, is_led, &reached).await;
@@ -113,6 +118,12 @@ impl Greetings {
             };
             tokio::time::sleep(pause).await;
         }
+    }
+
+    /// Greets the other voters, or the other members without a vote.
+    async fn greet_all(&self, members: &[MemberState], voters: bool) -> Vec<String> {
+        let others = members.iter().filter(|member| member.id != self.replica.id() && member.voter == voters);
+        join_all(others.map(|member| self.greet(member))).await.into_iter().flatten().collect()
     }
 
     /// Returns the address at which the member reaches this node: none if it is silent, or before feature level 2.

@@ -10,6 +10,7 @@ mod proof;
 pub mod read_nodes;
 mod returns;
 pub mod silence;
+pub mod standby;
 
 pub use gate::AdmittedPeers;
 pub use proof::RingProof;

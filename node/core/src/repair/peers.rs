@@ -75,8 +75,13 @@ impl RepairPeers {
         key: ValueKey,
         fits: impl Fn(&Payload) -> bool,
     ) -> Result<Payload, String> {
-        let mut answers = Vec::new();
-        for (id, member) in self.others() {
+        let (mut answers, mut others) = (Vec::new(), Vec::from_iter(self.others()));
+        if let Members::Now(replica) = &self.members {
+            // A reader is waiting, and standbys are far away or unreachable.
+            let voters = replica.voters();
+            others.sort_by_key(|(id, _)| !voters.contains(id));
+        }
+        for (id, member) in others {
             let request = peer::ValueRequest { environment: environment.as_str().to_owned(), secret: key.0.0, version: key.1 };
             let mut client = self.client(id, &member);
             match within(PATIENCE, client.value(request)).await.map(tonic::Response::into_inner) {
@@ -114,8 +119,13 @@ impl RepairPeers {
     /// Which records each of the other members keeps, those that keep the oldest first.
     pub async fn spans(&self) -> Vec<(u64, Member, peer::SpanResponse)> {
         let mut spans = Vec::new();
-        for (id, member) in self.others() {
-            match within(PATIENCE, self.client(id, &member).span(peer::SpanRequest {})).await {
+        // All at once: the timeouts of an unreachable region would add up.
+        let asked = self.others().into_iter().map(|(id, member)| async move {
+            let answer = within(PATIENCE, self.client(id, &member).span(peer::SpanRequest {})).await;
+            (id, member, answer)
+        });
+        for (id, member, answer) in futures::future::join_all(asked).await {
+            match answer {
                 Ok(answer) => spans.push((id, member, answer.into_inner())),
                 Err(why) => tracing::debug!(node = id, why, "a member did not report which audit records it stores"),
             }

@@ -68,6 +68,11 @@ impl Keeper {
         &self.config
     }
 
+    /// Whether `seal.own_kms_key` names this key.
+    pub fn is_own(&self, seal: &KmsSeal) -> bool {
+        self.config.own_kms_key == Some(seal.name())
+    }
+
     pub(super) fn entropy(&self) -> Arc<dyn Entropy> {
         self.ambient.entropy.clone()
     }
@@ -93,9 +98,10 @@ impl Keeper {
         Ok(seal)
     }
 
-    /// Opens the file with the first of its KMS keys that works.
+    /// Opens the file with the first of its KMS keys that works, starting with this node's own.
     pub async fn open(&self, file: &SealFile) -> Result<Unsealed, Unopened> {
-        let (seals, mut failures) = (file.kms_seals(), Vec::new());
+        let (mut seals, mut failures) = (file.kms_seals(), Vec::new());
+        seals.sort_by_key(|seal| !self.is_own(seal));
         match seals[..] {
             [] => return Err(Unopened::Seal(format!("a seal of kind {} must be unsealed manually", file.kind()))),
             [only] => return self.open_with(file, only).await,

@@ -15,6 +15,7 @@ mod new_seal;
 pub mod peers;
 pub mod phases;
 pub mod rekey;
+mod remote_kms;
 pub mod rotation;
 pub(crate) mod setup_code;
 pub mod unsealing;

@@ -7,8 +7,9 @@ use super::custody::Unsealed;
 use super::kms::Keeper;
 use super::kms_clients;
 use super::phases::stretched;
+use super::remote_kms::RemoteKms;
 use crate::status::Refused;
-use futures::future::try_join_all;
+use futures::future::{Either, try_join_all};
 use node_domain::operation::RECOVERY_LEVEL;
 use proto::v1;
 use storage_crypto::seal_file::KMS_SEALS_MAX;
@@ -24,6 +25,8 @@ pub struct SealSpec {
     kms: Vec<KmsSeal>,
     /// The current seal, if `kms` is only added to it.
     extended: Option<Unsealed>,
+    /// The keys that other members encrypt with.
+    remote: Vec<RemoteKms>,
 }
 
 /// A new seal key, with what the operator is shown once.
@@ -66,7 +69,7 @@ impl SealSpec {
         if let Some(replaced) = kept.take_if(|_| offline.is_some()) {
             kms = replaced.file.kms_seals().into_iter().cloned().chain(kms).collect();
         }
-        let spec = SealSpec { offline, kms, extended: kept };
+        let spec = SealSpec { offline, kms, extended: kept, remote: Vec::new() };
         let names = spec.kms_names();
         if names.len() > KMS_SEALS_MAX {
             return Err(Refused::invalid_argument(format!("a cluster can have at most {KMS_SEALS_MAX} KMS keys as seals")));
@@ -75,6 +78,12 @@ impl SealSpec {
             Some(at) => Err(Refused::invalid_argument(format!("{} is one of the seals already", names[at]))),
             None => Ok(spec),
         }
+    }
+
+    /// Leaves these keys to their owners, unless this node could then not show that it opens any seal.
+    pub(super) fn with_remote(self, remote: Vec<RemoteKms>) -> SealSpec {
+        let has_local_key = self.kms.iter().any(|seal| remote.iter().all(|key| key.name != seal.name()));
+        if has_local_key || self.offline.is_some() || self.extended.is_some() { SealSpec { remote, ..self } } else { self }
     }
 
     /// Whether the operator gets something new to keep.
@@ -109,7 +118,13 @@ impl SealSpec {
             (None, None) => (None, Vec::new()),
         };
         let key = first.as_ref().map_or_else(|| Key::generate(&*keeper.entropy()), |first| first.key.key().duplicate());
-        let encrypted: Vec<_> = self.kms.iter().map(|seal| keeper.encrypt(seal, cluster, &key, is_one_of_several)).collect();
+        let mut encrypted = Vec::new();
+        for seal in &self.kms {
+            encrypted.push(match self.remote.iter().find(|remote| remote.name == seal.name()) {
+                Some(remote) => Either::Left(remote.encrypt(keeper, &key, is_one_of_several)),
+                None => Either::Right(keeper.encrypt(seal, cluster, &key, is_one_of_several)),
+            });
+        }
         additional.extend(try_join_all(encrypted).await?);
         let first = match first {
             Some(first) => first,

@@ -1,7 +1,8 @@
 //! Seal files between members: what a node tells the others, and how it asks them. Both have proven that they hold the ring, and the keys are
 //! sealed besides.
 
-use super::Custody;
+use super::kms::Keeper;
+use super::{Custody, remote_kms};
 use crate::engine::snapshots::Snapshots;
 use crate::engine::{Published, Sealing};
 use crate::members::all_prove;
@@ -53,12 +54,13 @@ impl Holdings {
 }
 
 /// The service on the port for other nodes.
-pub fn keys_service(holdings: Holdings) -> KeysServer<KeysService> {
-    KeysServer::new(KeysService { holdings })
+pub fn keys_service(holdings: Holdings, keeper: Keeper) -> KeysServer<KeysService> {
+    KeysServer::new(KeysService { holdings, keeper })
 }
 
 pub struct KeysService {
     holdings: Holdings,
+    keeper: Keeper,
 }
 
 #[tonic::async_trait]
@@ -72,6 +74,7 @@ impl Keys for KeysService {
             generation: self.holdings.custody.generation(),
             root_versions: self.holdings.custody.roots(),
             roots_needed: needed.into_iter().collect(),
+            own_kms_key: self.keeper.config().own_kms_key.clone().unwrap_or_default(),
         }))
     }
 
@@ -79,6 +82,13 @@ impl Keys for KeysService {
         let peer::AdoptRequest { seal_file, handover } = request.into_inner();
         let adopted = self.holdings.adopt(seal_file.to_vec(), handover.to_vec()).await;
         adopted.map(|generation| Response::new(peer::AdoptResponse { generation })).map_err(Status::failed_precondition)
+    }
+
+    async fn encrypt_seal_key(
+        &self,
+        request: Request<peer::EncryptSealKeyRequest>,
+    ) -> Result<Response<peer::EncryptSealKeyResponse>, Status> {
+        Ok(Response::new(remote_kms::encrypt_for_peer(&self.keeper, &self.holdings.custody, request.into_inner()).await?))
     }
 
     async fn fetch(&self, _request: Request<peer::FetchRequest>) -> Result<Response<peer::FetchResponse>, Status> {
@@ -121,6 +131,15 @@ impl Peers {
         let mut client = self.client(member);
         let request = peer::AdoptRequest { seal_file: file.to_vec().into(), handover: handover.to_vec().into() };
         within(member, client.adopt(request)).await.map(|answer| answer.generation)
+    }
+
+    pub(super) async fn encrypt_seal_key(
+        &self,
+        member: &MemberState,
+        request: peer::EncryptSealKeyRequest,
+    ) -> Result<peer::EncryptSealKeyResponse, String> {
+        let mut client = self.client(member);
+        within(member, client.encrypt_seal_key(request)).await
     }
 
     pub async fn fetch(&self, member: &MemberState) -> Result<(Vec<u8>, Vec<u8>), String> {

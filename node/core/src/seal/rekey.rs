@@ -39,6 +39,7 @@ impl Rotation {
         let kept = request.keep_others.then(|| self.holdings.custody.unsealed());
         let spec = SealSpec::parse(request, kept)?;
         spec.check_level(self.engine.view().state.members().level())?;
+        let spec = spec.with_remote(self.remote_kms_keys().await?);
         let needs_proof = spec.has_offline_seal();
         let made = spec.create(&self.keeper, current.cluster()).await?;
         let planned = current.reseal(&made.key, &self.holdings.custody.unsealed().ring, &*self.keeper.entropy());

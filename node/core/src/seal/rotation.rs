@@ -82,6 +82,10 @@ impl Rotation {
         for (member, answer) in members.into_iter().zip(answers) {
             match answer {
                 Ok(answer) => described.push((member, answer)),
+                Err(why) if self.engine.view().state.members().is_standby(member.id) => missing.push(format!(
+                    "{why} (a standby cannot take over without the new keys: wait for it, or run `holdfast cluster remove {}`)",
+                    member.id
+                )),
                 Err(why) => missing.push(why),
             }
         }

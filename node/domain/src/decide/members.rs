@@ -16,6 +16,7 @@ pub(crate) fn upkeep(state: &State, context: &Context, command: &MembersUpkeep) 
     let at = At { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
     let mut events = match command {
         MembersUpkeep::See { members } => seen(state, members)?,
+        MembersUpkeep::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
         MembersUpkeep::Announce { node, build } => {
             let version = limits::cut(build.version.clone(), limits::NAME_BYTES_MAX);
             let build = Build { level: build.level, version };
@@ -54,4 +55,11 @@ fn seen(state: &State, members: &[(u64, Seat)]) -> Result<Vec<MembersEvent>, Rej
     });
     let gone = known.keys().filter(|node| !members.iter().any(|(seen, _)| seen == *node));
     Ok(new.chain(gone.map(|node| MembersEvent::MemberLeft { node: NodeName::of(*node) })).collect())
+}
+
+fn standby_marks(state: &State, nodes: &[u64], is_marked: bool) -> Result<Vec<MembersEvent>, Rejection> {
+    state.check_level(Operation::StandbyMarked)?;
+    let changed = nodes.iter().copied().filter(|node| state.members.is_marked_standby(*node) != is_marked);
+    let event = |node| if is_marked { MembersEvent::StandbyMarked { node } } else { MembersEvent::StandbyUnmarked { node } };
+    Ok(changed.map(NodeName::of).map(event).collect())
 }

@@ -63,6 +63,7 @@ impl Desk<'_> {
         let judge = |subject: &str| self.state.judge(&self.asking(), Capability::Cluster, None, subject);
         let is_read_node = is_for_read_nodes && judge(&subject) == Verdict::NoRule && judge(READ_NODES).is_allowed();
         self.permit_system(Capability::Cluster, if is_read_node { READ_NODES } else { &subject })?;
+        self.state.check_level(operation)?;
         if operation == Operation::ClusterAddLearner {
             self.state.check_number(node)?;
         }

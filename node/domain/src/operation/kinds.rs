@@ -79,6 +79,7 @@ impl Operation {
             self,
             ClusterStatus | ClusterAddLearner | ClusterPromote | ClusterRemove | ClusterTransferLeader | ClusterSnapshot
         ) || matches!(self, ClusterDrain | ClusterResume | ClusterReplace | ClusterDemote)
+            || matches!(self, Operation::ClusterAddStandby | Operation::ClusterSwitch)
     }
 }
 

@@ -4,7 +4,7 @@ use crate::health::Health;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::leadership;
 use node_core::members::silence::Silence;
-use node_core::members::{self, placement};
+use node_core::members::{self, placement, standby};
 use node_core::network::check_address;
 use node_core::repair::{UnderWay, records, service::span_of};
 use node_core::status::Refused;
@@ -21,6 +21,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 const ANSWER_LOOK: Duration = Duration::from_millis(20);
 /// How long a change of members may take to be on the journal.
 const TOLD_MAX: Duration = Duration::from_secs(5);
+const NOT_RECORDED: &str = "the member list has not been recorded in the journal yet: try again in a moment";
 
 /// The service, behind the door.
 pub(crate) struct ClusterService {
@@ -43,6 +44,8 @@ served! {
         drain(v1::MemberRequest) -> v1::MembershipResponse;
         resume(v1::MemberRequest) -> v1::MembershipResponse;
         trigger_snapshot(v1::TriggerSnapshotRequest) -> v1::TriggerSnapshotResponse;
+        add_standby(v1::AddStandbyRequest) -> v1::MembershipResponse;
+        switch_voters(v1::SwitchVotersRequest) -> v1::MembershipResponse;
     }
 }
 
@@ -51,6 +54,7 @@ impl ClusterService {
         let (caller, message) = self.door.receive(call, Operation::ClusterStatus);
         let command = Command::Cluster { operation: caller.operation, node: self.door.node_id };
         let done = self.door.submit(&caller, &message, Ok(command)).await?;
+        self.health.standbys().refresh().await;
         let status = self.replica.status();
         let state = &done.view.state;
         Ok(v1::StatusResponse {
@@ -89,16 +93,53 @@ impl ClusterService {
             return Err(Refused::invalid_argument(why));
         }
         if !told {
-            return Err(Refused::unavailable("the member list has not been recorded in the journal yet: try again in a moment"));
+            return Err(Refused::unavailable(NOT_RECORDED));
         }
         let member = Member { peer_address: message.peer_address, client_address: message.client_address, zone: message.zone };
         self.changed(self.replica.add_learner(message.node_id, member).await)
     }
 
+    async fn add_standby(&self, call: Call<v1::AddStandbyRequest>) -> Reply<v1::MembershipResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::ClusterAddStandby);
+        let node = message.node_id;
+        self.door.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node })).await?;
+        if !self.leads() {
+            return self.changed(Err(MembershipError::NotLeader { leader: self.replica.leader().map(|leader| leader.id) }));
+        }
+        let Some(member) = self.replica.members().remove(&node) else {
+            return self.changed(Err(MembershipError::NotMember(node)));
+        };
+        if member.voter {
+            return Err(Refused::failed_precondition(format!(
+                "node {node} is a voter: run `holdfast cluster demote {node}` first"
+            )));
+        }
+        if !self.is_told().await {
+            return Err(Refused::unavailable(NOT_RECORDED));
+        }
+        standby::mark(&self.door.engine, vec![node], true).await?;
+        self.changed(Ok(()))
+    }
+
+    async fn switch_voters(&self, call: Call<v1::SwitchVotersRequest>) -> Reply<v1::MembershipResponse> {
+        let (caller, message) = self.door.receive_change(call, Operation::ClusterSwitch);
+        // It concerns all members, so the permission for one node is not enough.
+        self.door.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node: 0 })).await?;
+        let voters = message.node_ids.iter().copied().collect();
+        self.health.standbys().clone().switch(self.door.engine.clone(), voters, message.even_so).await?;
+        self.changed(Ok(()))
+    }
+
     async fn promote(&self, call: Call<v1::MemberRequest>) -> Reply<v1::MembershipResponse> {
         let even_so = call.message.even_so;
         let node = self.permitted(call, Operation::ClusterPromote).await?;
-        if !even_so && let Some((why, instead)) = placement::better_than(&self.member_states(), node) {
+        if !even_so && self.health.standbys().ids().contains(&node) {
+            return Err(Refused::failed_precondition(format!(
+                "node {node} is a standby, and its vote would make the quorum depend on its region: move all votes with \
+                 `holdfast cluster standby switch`, or use --even-so"
+            )));
+        }
+        if !even_so && let Some((why, instead)) = placement::better_than(&self.health.standbys().primary_members(), node) {
             return Err(Refused::failed_precondition(format!("{why}: promote node {instead} instead, or use --even-so")));
         }
         if !even_so && self.leads() {
@@ -136,6 +177,11 @@ impl ClusterService {
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
         self.door.submit(&caller, &message, Ok(command)).await?;
         let (old, by) = (message.node_id, message.by_node_id);
+        if let Some(node) = self.health.standbys().ids().into_iter().find(|node| [old, by].contains(node)) {
+            return Err(Refused::failed_precondition(format!(
+                "node {node} is a standby, which neither gives nor takes a vote: to replace a standby, add another and remove it"
+            )));
+        }
         if self.leads() {
             self.check_answering(|members, status, since| placement::can_take_over(members, status, (old, by), since)).await?;
             self.check_kept(old).await?;
@@ -329,6 +375,8 @@ impl ClusterService {
         let leads = status.leader == Some(self.door.engine.node_id);
         let silence_of =
             |id| self.silence.of(id).filter(|_| leads).map(|silent| u64::try_from(silent.as_millis()).unwrap_or(u64::MAX));
+        let standbys = self.health.standbys().progress();
+        let progress_of = |id: u64| standbys.iter().find(|progress| progress.node_id == id);
         let members = self.replica.members();
         members
             .into_values()
@@ -340,8 +388,11 @@ impl ClusterService {
                 voter: state.voter,
                 leader: status.leader == Some(state.id),
                 lag: lag_of(state.id),
-                silent_ms: silence_of(state.id),
+                silent_ms: progress_of(state.id).and_then(|progress| progress.silent_ms).or_else(|| silence_of(state.id)),
                 read_node: is_read_node(state.id),
+                standby: progress_of(state.id).is_some(),
+                lag_ms: progress_of(state.id).and_then(|progress| progress.lag_ms),
+                in_sync: progress_of(state.id).is_some_and(standby::is_in_sync),
             })
             .collect()
     }

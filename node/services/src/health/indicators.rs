@@ -9,6 +9,7 @@ use node_core::clock::agreed::wrong_in_words;
 use node_core::members::placement;
 use node_domain::ids::Stamp;
 use raft::{MemberState, ReplicaStatus, is_read_node};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::journal::JournalHead;
 
@@ -43,7 +44,9 @@ pub(super) struct Seen {
     pub(super) clock_ahead_s: Option<f64>,
     pub(super) root_tokens: RootTokens,
     pub(super) draining: bool,
+    /// Without the standbys.
     pub(super) members: Vec<MemberState>,
+    pub(super) standbys: BTreeSet<u64>,
     pub(super) recovery: Recovery,
     pub(super) surroundings: Around,
     pub(super) certificates: Lifetimes,
@@ -96,8 +99,11 @@ impl Seen {
         if is_read_node(self.status.id) && (!self.is_announced || own > self.learner_lag_max) {
             return fail("lag", "this read node is catching up").with(own as f64, "entries");
         }
-        // Read nodes start empty, and report their own lag.
-        let followers = self.status.followers.iter().filter(|follower| !is_read_node(follower.id));
+        if self.standbys.contains(&self.status.id) && own > self.learner_lag_max {
+            return fail("lag", "this standby is catching up").with(own as f64, "entries");
+        }
+        // Read nodes start empty, and report their own lag. Standbys have their own indicator.
+        let followers = self.status.followers.iter().filter(|one| !is_read_node(one.id) && !self.standbys.contains(&one.id));
         let farthest = followers.max_by_key(|follower| follower.lag);
         let (lag, words) = match farthest {
             Some(follower) if follower.lag > own => {
@@ -280,6 +286,7 @@ mod tests {
                 exposed: Vec::new(),
             },
             members: Vec::new(),
+            standbys: BTreeSet::new(),
             certificates: Lifetimes {
                 certificates: ["certificate-peer", "certificate-client"]
                     .map(|name| (name, Left { days: 300.0, life: 365.0 }))

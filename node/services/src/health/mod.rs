@@ -14,6 +14,7 @@ mod role_ids;
 pub mod room;
 mod root_token;
 mod rotation;
+mod standby;
 mod surroundings;
 mod wholeness;
 
@@ -27,6 +28,7 @@ use node_core::clock::agreed::AgreedClock;
 use node_core::config::{BackupConfig, Config};
 use node_core::engine::{Engine, NotLive};
 use node_core::gate::Gate;
+use node_core::members::standby::Standbys;
 use node_core::repair::Repairs;
 use node_domain::State;
 use node_domain::ids::Stamp;
@@ -176,6 +178,7 @@ pub struct Watched {
     pub certificates: Arc<Certificates>,
     pub rotation: Arc<Pulse>,
     pub archive: Arc<Archive>,
+    pub standbys: Arc<Standbys>,
     pub features: Arc<dyn IndicatorSource>,
 }
 
@@ -196,6 +199,10 @@ impl Health {
         let (zone, backup) = (config.node.zone.clone(), config.backup.clone());
         let (root_tokens, newest) = (RootTokenWatch::default(), Mutex::new(None));
         Health { watched, zone, backup, surroundings, root_tokens, role_ids: RoleIdWatch::default(), newest }
+    }
+
+    pub(crate) fn standbys(&self) -> &Arc<Standbys> {
+        &self.watched.standbys
     }
 
     /// Looks at what lies around the node, until it is dropped by whoever runs it.
@@ -243,7 +250,8 @@ impl Health {
             clock_ahead_s: watched.clock.wrong_by(),
             root_tokens: self.root_tokens.newest(&view.state, now),
             draining: watched.gate.is_closed(),
-            members: watched.replica.members().into_values().collect(),
+            members: watched.standbys.primary_members(),
+            standbys: watched.standbys.ids(),
             recovery: Recovery::of(&view.state, &self.backup).with(watched.engine.backup.progress()),
             surroundings: self.surroundings.newest(),
             certificates: watched.certificates.lifetimes(&*watched.clock),
@@ -254,6 +262,7 @@ impl Health {
         let mut indicators = seen.indicators();
         let not_live = watched.engine.check_live().err().filter(|why| *why != NotLive::Starting);
         indicators.extend(not_live.map(|why| indicators::warn("timeline", why.to_string())));
+        indicators.extend(standby::indicator(&watched.standbys.progress()));
         indicators.extend(self.role_ids.indicator(&view.state));
         indicators.extend(watched.features.indicators(&view.state, now));
         let failed =
@@ -261,7 +270,7 @@ impl Health {
         Report {
             node: watched.engine.node_id,
             zone: self.zone.clone(),
-            role: word(&role),
+            role: word(&role, seen.standbys.contains(&watched.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
             ready: !seen.draining && seen.founded && !["quorum", "lag", "disk", "journal"].into_iter().any(failed),
             live: !matches!(role, Role::Stopped { .. }) && seen.log_failure.is_none(),
@@ -275,10 +284,11 @@ fn sealed_environments(state: &State) -> usize {
     state.environments().filter(|environment| state.keys().sealed(&environment.about.name).is_some()).count()
 }
 
-fn word(role: &Role) -> &'static str {
+fn word(role: &Role, is_standby: bool) -> &'static str {
     match role {
         Role::Leader { .. } => "leader",
         Role::Follower { .. } => "follower",
+        Role::Learner { .. } if is_standby => "standby",
         Role::Learner { .. } => "learner",
         Role::Candidate => "candidate",
         Role::Stopped { .. } => "stopped",

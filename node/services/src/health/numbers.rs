@@ -37,6 +37,7 @@ impl Health {
         let members = replica.members();
         metrics::gauge!("holdfast_members").set(members.len() as f64);
         metrics::gauge!("holdfast_read_nodes").set(members.keys().filter(|id| raft::is_read_node(**id)).count() as f64);
+        super::standby::measure(&self.standbys().progress());
         metrics::gauge!("holdfast_term").set(status.term as f64);
         metrics::gauge!("holdfast_log_committed_index").set(status.committed.unwrap_or(0) as f64);
         metrics::gauge!("holdfast_log_applied_index").set(status.applied.unwrap_or(0) as f64);

@@ -52,6 +52,7 @@ pub async fn watch(watch: Watch) {
         }
         let mut concerns = of_node(&watch.health, engine.node_id).await;
         if watch.replica.leads() {
+            concerns.extend(of_standbys(&watch.health).await);
             // There may be a million who have logged in.
             let own = view.clone();
             concerns.extend(raft::offload(move || of_logins(&own.state)).await.unwrap_or_default());
@@ -83,6 +84,18 @@ async fn of_node(health: &Health, node: u64) -> Vec<Concern> {
         Some(Concern { kind: AlertKind::Node, severity, subject, text, manual })
     };
     INDICATORS.into_iter().filter_map(concern).collect()
+}
+
+async fn of_standbys(health: &Health) -> Option<Concern> {
+    let report = health.report().await;
+    let indicator = report.indicators.iter().find(|one| one.name == "standby" && one.status != Grade::Pass)?;
+    Some(Concern {
+        kind: AlertKind::Node,
+        severity: Severity::Warning,
+        subject: "standbys out of sync".to_owned(),
+        text: indicator.in_full(),
+        manual: "alerts.md#a-standby-is-out-of-sync",
+    })
 }
 
 /// Who will soon be locked out because it logs in for each run and never logs out.
@@ -180,6 +193,7 @@ mod tests {
             "alerts.md#snapshots-are-gone",
             "alerts.md#snapshots-fail-or-are-late",
             "alerts.md#a-node-is-down",
+            "alerts.md#a-standby-is-out-of-sync",
             "alerts.md#certificates-expire",
             "alerts.md#new-certificates-are-not-used",
             "alerts.md#the-copy-of-the-seal-is-old",

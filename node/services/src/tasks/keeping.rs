@@ -45,8 +45,11 @@ async fn has_told(managed: &Managed) -> bool {
 
 async fn keep_up(managed: &Managed) {
     let rotation = &managed.rotation;
-    for member in rotation.peers.others() {
-        let Ok(theirs) = rotation.peers.describe(&member).await else { continue };
+    // All at once: the timeouts of an unreachable region would add up.
+    let members = rotation.peers.others();
+    let answers = futures::future::join_all(members.iter().map(|member| rotation.peers.describe(member))).await;
+    for (member, answer) in members.into_iter().zip(answers) {
+        let Ok(theirs) = answer else { continue };
         let own = rotation.holdings.custody.generation();
         if theirs.generation <= own {
             continue;

@@ -3,6 +3,7 @@
 mod health;
 mod invite;
 mod join;
+mod standby;
 
 use std::io::{self, Write};
 
@@ -96,6 +97,9 @@ Examples:
         #[arg(long)]
         even_so: bool,
     },
+    /// Keep a second region ready to take over.
+    #[command(subcommand)]
+    Standby(standby::Command),
     /// Transfer leadership to another node.
     #[command(after_help = "Examples:\n  holdfast cluster transfer-leader\n  holdfast cluster transfer-leader 3")]
     TransferLeader {
@@ -133,7 +137,8 @@ impl Command {
         match self {
             Command::Status => status(session).await,
             Command::Health => health::run(session).await,
-            Command::Invite(command) => command.run(session).await,
+            Command::Invite(command) => command.run(session, false).await,
+            Command::Standby(command) => command.run(session).await,
             Command::Join(command) => command.run(session).await,
             Command::AddLearner { node_id, zone, peer_address, client_address } => {
                 let request = v1::AddLearnerRequest { node_id, zone, peer_address, client_address };
@@ -245,9 +250,10 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
             (true, _) => "leader",
             (false, true) => "voter",
             (false, false) if member.read_node => "read node",
+            (false, false) if member.standby => "standby",
             (false, false) => "learner",
         };
-        let lag = member.lag.map(|lag| lag.to_string()).unwrap_or_default();
+        let lag = if member.standby { standby::lag(member) } else { member.lag.map(|lag| lag.to_string()).unwrap_or_default() };
         let (peer, client) = (member.peer_address.clone(), member.client_address.clone());
         let role = match member.silent_ms {
             Some(silent) => format!("{role}, silent for {} s", silent / 1000),
@@ -258,20 +264,24 @@ fn people(out: &mut dyn Write, status: &v1::StatusResponse) -> io::Result<()> {
     table::rows(out, &["NODE", "ROLE", "ZONE", "LAG", "CLIENTS", "PEERS"], status.members.iter().map(row))
 }
 
+fn member_document(member: &v1::Member) -> Value {
+    json!({
+        "node_id": member.node_id,
+        "zone": member.zone,
+        "peer_address": member.peer_address,
+        "client_address": member.client_address,
+        "voter": member.voter,
+        "leader": member.leader,
+        "read_node": member.read_node,
+        "lag": member.lag,
+        "silent_ms": member.silent_ms,
+        "standby": member.standby,
+        "lag_ms": member.lag_ms,
+        "in_sync": member.standby.then_some(member.in_sync),
+    })
+}
+
 fn document(status: &v1::StatusResponse) -> Value {
-    let member = |member: &v1::Member| {
-        json!({
-            "node_id": member.node_id,
-            "zone": member.zone,
-            "peer_address": member.peer_address,
-            "client_address": member.client_address,
-            "voter": member.voter,
-            "leader": member.leader,
-            "read_node": member.read_node,
-            "lag": member.lag,
-            "silent_ms": member.silent_ms,
-        })
-    };
     json!({
         "cluster_id": hex(&status.cluster_id),
         "epoch": status.epoch,
@@ -290,7 +300,7 @@ fn document(status: &v1::StatusResponse) -> Value {
         "version": status.version,
         "draining": status.draining,
         "damages": status.damages.iter().map(|damage| json!({ "part": damage.part, "found": damage.found, "failed": damage.failed })).collect::<Vec<_>>(),
-        "members": status.members.iter().map(member).collect::<Vec<_>>(),
+        "members": status.members.iter().map(member_document).collect::<Vec<_>>(),
     })
 }
 

@@ -38,6 +38,9 @@ use crate::{
     types::{Member, Snapshot, SnapshotMeta, TypeConfig, Vote},
 };
 
+/// A member in another region needs longer than the heartbeat interval to answer.
+const HEARTBEAT_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
 /// Makes links to other nodes. Appends and snapshots have a connection each, so that neither delays the other, or a heartbeat.
 #[derive(Clone)]
 pub struct GrpcTransport {
@@ -157,8 +160,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let conversation = self.conversation.begin();
         let append = encode_append(&request, conversation.asks(&request));
-        // Only heartbeats come here, and an answer counts until the next one is due.
-        let answered = within(option.hard_ttl(), self.urgent.client().append(append)).await;
+        // Only heartbeats come here, one at a time. openraft counts a late answer from the moment when the heartbeat was sent.
+        let answered = within(option.hard_ttl().max(HEARTBEAT_TIMEOUT_MIN), self.urgent.client().append(append)).await;
         let answered = answered.map_err(|failed| conversation.hears(failed))?;
         let response: WireAppendResponse = decode(answered.get_ref()).map_err(garbled)?;
         let result = response.into_result(&request).ok_or_else(|| garbled("the response does not fit the request"))?;

@@ -4,7 +4,7 @@ use super::*;
 use crate::golden::assert_golden;
 use node_domain::command::Upkeep;
 use node_domain::members::{Build, MembersEvent, MembersUpkeep, NodeName, READ_NODE_IDS, READ_NODES_LEVEL, Seat};
-use node_domain::operation::{NEWEST_LEVEL, Operation};
+use node_domain::operation::{NEWEST_LEVEL, Operation, STANDBY_LEVEL};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -34,6 +34,19 @@ pub(crate) fn all_understand(level: u32) -> Fact {
                 world.establish_all([see(&[(1, "a", true)])]);
             }
         }
+    })
+}
+
+pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
+    upkeep(MembersUpkeep::MarkStandbys { nodes: nodes.to_vec(), is_marked })
+}
+
+/// `request` in a cluster whose node 2 is a standby.
+pub(crate) fn with_standby(request: Request) -> Request {
+    Box::new(move |world| {
+        all_understand(STANDBY_LEVEL)(world);
+        world.establish_all([see(&[(1, "a", true), (2, "b", false)]), mark_standbys(&[2], true)]);
+        request(world)
     })
 }
 
@@ -113,6 +126,27 @@ fn every_older_build_can_read_the_decision_that_raises_the_level_beyond_it() {
     }
 }
 
+#[test]
+fn a_marked_member_is_a_standby_while_it_has_no_vote() {
+    let world = given([all_understand(STANDBY_LEVEL)]).when("nobody", see(&[(1, "a", true), (2, "b", false)])).then_is_done();
+    let asked = world.when("nobody", mark_standbys(&[1, 2], true));
+    let world = asked.recording(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
+    assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [2]);
+    let world = world.when("nobody", see(&[(1, "a", false), (2, "b", true)])).then_is_done();
+    assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [1]);
+    let world = world.when("nobody", see(&[(2, "b", true)])).then_is_done();
+    assert!(!world.state.members().is_marked_standby(1));
+    world.when("nobody", mark_standbys(&[1], true)).then_refuses("only a member that is not a read node can be a standby");
+}
+
+#[test]
+fn standbys_need_their_feature_level_and_hold_back_the_next() {
+    assert!(given([all_understand(STANDBY_LEVEL - 1)]).when("nobody", mark_standbys(&[1], true)).answer.is_err());
+    let world = given([]).when("nobody", with_standby(announce(2, STANDBY_LEVEL))).then_is_done();
+    let world = world.when("nobody", announce(1, STANDBY_LEVEL + 1)).then_is_done();
+    assert_eq!(world.state.members().level(), STANDBY_LEVEL);
+}
+
 /// Names every variant: a new one does not compile until it stands here.
 fn name(event: &MembersEvent) -> &'static str {
     match event {
@@ -120,6 +154,8 @@ fn name(event: &MembersEvent) -> &'static str {
         MembersEvent::MemberLeft { .. } => "MemberLeft",
         MembersEvent::MemberAnnounced { .. } => "MemberAnnounced",
         MembersEvent::LevelRaised { .. } => "LevelRaised",
+        MembersEvent::StandbyMarked { .. } => "StandbyMarked",
+        MembersEvent::StandbyUnmarked { .. } => "StandbyUnmarked",
     }
 }
 
@@ -130,6 +166,8 @@ fn the_bytes_of_every_event_of_members_never_drift() {
         MembersEvent::MemberLeft { node: NodeName::of(3) },
         MembersEvent::MemberAnnounced { node: NodeName::of(3), build: Build { level: 2, version: "1.2.3".into() } },
         MembersEvent::LevelRaised { level: 2 },
+        MembersEvent::StandbyMarked { node: NodeName::of(3) },
+        MembersEvent::StandbyUnmarked { node: NodeName::of(3) },
     ];
     let line = |event: MembersEvent| {
         let named = name(&event).to_owned();

@@ -82,7 +82,7 @@ mod tests {
         let durations = ["ttl_ms", "ttl_ms_max", "renewal_ms", "wrap_ttl_ms", "secret_id_ttl_ms", "increment_ms", "token_age_ms"];
         let durations = [
             &durations[..],
-            &["token_age_ms_max", "silent_ms", "saved_age_ms", "drill_age_ms", "older_than_ms", "took_ms"],
+            &["token_age_ms_max", "silent_ms", "lag_ms", "saved_age_ms", "drill_age_ms", "older_than_ms", "took_ms"],
             &["every_ms", "after_read_ms", "grace_ms_min", "grace_ms_max", "within_ms"],
             &["rotate_every_ms"],
             &["period_ms", "lead_ms", "unused_after_ms", "duration_ms"],

@@ -350,6 +350,8 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/cluster/members/{node_id}/replace", "Cluster.Replace"),
     post("/cluster/members/{node_id}/drain", "Cluster.Drain"),
     post("/cluster/members/{node_id}/resume", "Cluster.Resume"),
+    post("/cluster/members/{node_id}/standby", "Cluster.AddStandby"),
+    post("/cluster/switch", "Cluster.SwitchVoters"),
     get("/keys", "Keys.Status"),
     post("/keys/rotate", "Keys.Rotate"),
     post("/keys/root/rotate", "Keys.RotateRoot"),

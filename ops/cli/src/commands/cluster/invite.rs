@@ -48,7 +48,7 @@ pub(crate) struct Invite {
 }
 
 impl Invite {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+    pub(crate) async fn run(self, session: &Session, is_standby: bool) -> Result<(), Failure> {
         let home = self.directory.display();
         let unfit = |why: String| {
             let next = "`holdfastd kit --out kit --add --node id=…` creates a new node's directory";
@@ -69,7 +69,10 @@ impl Invite {
         let is_there = is_there(&guest, &members)?;
         // The place is taken before there is a ticket: it is shown once, and must not be lost to a wrong path.
         let mut out = self.out.as_deref().map(new_private_file).transpose()?;
-        let made = wrap_and_add(&client, &files, &guest, (self.ttl, is_there)).await;
+        let made = match wrap_and_add(&client, &files, &guest, (self.ttl, is_there)).await {
+            Ok(wrapped) if is_standby => super::standby::mark(&client, guest.node_id).await.map(|_| wrapped),
+            made => made,
+        };
         let wrapped = made.inspect_err(|_| self.out.iter().for_each(|path| drop(std::fs::remove_file(path))))?;
         let ticket = Ticket {
             addresses: addresses(&members, &session.addresses),
@@ -88,7 +91,7 @@ impl Invite {
             })?;
         }
         self.show(session, &guest, &wrapped, &text)?;
-        self.advise(session, guest.node_id, is_there);
+        self.advise(session, guest.node_id, is_there, is_standby);
         Ok(())
     }
 
@@ -114,7 +117,7 @@ impl Invite {
         session.out.show(&shown, |out| writeln!(out, "{}", text.as_str()))
     }
 
-    fn advise(&self, session: &Session, id: u64, is_there: bool) {
+    fn advise(&self, session: &Session, id: u64, is_there: bool, is_standby: bool) {
         let out = &session.out;
         let home = self.directory.display();
         if is_there {
@@ -123,7 +126,11 @@ impl Invite {
         }
         let ticket = self.out.as_deref().map_or(Path::new("FILE"), |path| path).display();
         out.note(&format!("on the machine of node {id}: holdfast cluster join --ticket @{ticket} --out DIR"));
-        out.note(&format!("when it has caught up: holdfast cluster promote {id}, or replace OLD --by {id}"));
+        if is_standby {
+            out.note("to see whether it has caught up: holdfast cluster standby status");
+        } else {
+            out.note(&format!("when it has caught up: holdfast cluster promote {id}, or replace OLD --by {id}"));
+        }
         out.note(&format!("delete {home}/data once the node is up: a node that lost its data must not rejoin under the same id"));
     }
 }
@@ -153,7 +160,7 @@ async fn wrap_and_add(
     }
 }
 
-async fn is_there_now(client: &Client, guest: &v1::AddLearnerRequest) -> Result<bool, Failure> {
+pub(super) async fn is_there_now(client: &Client, guest: &v1::AddLearnerRequest) -> Result<bool, Failure> {
     is_there(guest, &members(client).await?)
 }
 

@@ -124,6 +124,10 @@ samples! {
     ClusterResume => By(cluster_as(Operation::ClusterResume)),
     ClusterReplace => By(cluster_as(Operation::ClusterReplace)),
     ClusterDemote => By(cluster_as(Operation::ClusterDemote)),
+    ClusterAddStandby => By(members::with_standby(cluster_as(Operation::ClusterAddStandby))),
+    ClusterSwitch => By(members::with_standby(cluster_as(Operation::ClusterSwitch))),
+    StandbyMarked => Itself(members::with_standby(members::mark_standbys(&[1], true))),
+    StandbyUnmarked => Itself(members::with_standby(members::mark_standbys(&[2], false))),
     MemberSeen => Itself(members::see(&[(1, "a", true)])),
     MemberLeft => Itself(Box::new(|world| {
         let both = members::see(&[(1, "a", true), (2, "b", true)])(world);

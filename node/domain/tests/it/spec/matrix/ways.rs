@@ -66,6 +66,7 @@ ways! {
         AuditHead AuditAccess
         ClusterStatus ClusterAddLearner ClusterPromote ClusterRemove ClusterTransferLeader ClusterSnapshot ClusterDrain ClusterResume
         ClusterReplace ClusterDemote MemberSeen MemberLeft MemberAnnounced LevelRaised
+        ClusterAddStandby ClusterSwitch StandbyMarked StandbyUnmarked
         SnapshotSaved SnapshotFailed SnapshotList SnapshotPrune SnapshotPruned DrillReport ClusterRestored ClusterRecovered
         TimelineForked VersionsReserved
         // Values are wrapped anew within the nodes.

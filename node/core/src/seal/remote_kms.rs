@@ -1,0 +1,73 @@
+//! KMS keys of another region, which the leader may be unable to reach. In a rekey, a member of that region encrypts the seal key.
+
+use super::kms::Keeper;
+use super::peers::Peers;
+use super::{Custody, Rotation, kms_clients};
+use crate::status::Refused;
+use proto::peer::v1::{EncryptSealKeyRequest, EncryptSealKeyResponse};
+use raft::MemberState;
+use std::sync::Arc;
+use storage_crypto::{Key, KmsSeal, SealKey, SealedWith};
+
+/// Handovers are bound to a generation of the seal file. This key has no file yet.
+const NO_GENERATION: u64 = u64::MAX;
+
+/// A KMS key that a standby has as `seal.own_kms_key`, and this node does not.
+pub(super) struct RemoteKms {
+    pub(super) name: String,
+    owner: MemberState,
+    peers: Peers,
+    custody: Arc<Custody>,
+}
+
+impl Rotation {
+    /// Asks the standbys for their keys.
+    pub(super) async fn remote_kms_keys(&self) -> Result<Vec<RemoteKms>, Refused> {
+        let standbys: Vec<u64> = self.engine.view().state.members().standbys().collect();
+        if standbys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut keys = Vec::new();
+        for (owner, described) in self.all_described().await? {
+            let name = described.own_kms_key;
+            if standbys.contains(&owner.id) && !name.is_empty() && self.keeper.config().own_kms_key.as_ref() != Some(&name) {
+                keys.push(RemoteKms { name, owner, peers: self.peers.clone(), custody: self.holdings.custody.clone() });
+            }
+        }
+        Ok(keys)
+    }
+}
+
+impl RemoteKms {
+    /// Has the owner run [`Keeper::encrypt`].
+    pub(super) async fn encrypt(&self, keeper: &Keeper, key: &Key, is_one_of_several: bool) -> Result<KmsSeal, Refused> {
+        let (held, with) = (self.custody.unsealed(), SealedWith::Kms(kms_clients::parse(&self.name)?));
+        let key = SealKey::from_service(key.duplicate(), with).map_err(failed)?;
+        let handover = key.hand_over(&held.ring, &held.file.cluster(), NO_GENERATION, &*keeper.entropy());
+        let request = EncryptSealKeyRequest { handover: handover.into(), is_one_of_several };
+        let answer = self.peers.encrypt_seal_key(&self.owner, request).await.map_err(failed)?;
+        let seal: KmsSeal = serde_json::from_slice(&answer.seal).map_err(failed)?;
+        if seal.name() != self.name {
+            return Err(failed(format!("seal.own_kms_key of node {} has changed: start the rekey again", self.owner.id)));
+        }
+        Ok(seal)
+    }
+}
+
+/// The owner's side. It uses only the key in its own settings, so a caller cannot send the seal key elsewhere.
+pub(super) async fn encrypt_for_peer(
+    keeper: &Keeper,
+    custody: &Custody,
+    request: EncryptSealKeyRequest,
+) -> Result<EncryptSealKeyResponse, Refused> {
+    let name = keeper.config().own_kms_key.as_deref().ok_or_else(|| failed("seal.own_kms_key is not set"))?;
+    let (seal, held) = (kms_clients::parse(name)?, custody.unsealed());
+    let (cluster, with) = (held.file.cluster(), SealedWith::Kms(seal.clone()));
+    let key = SealKey::take_over(&request.handover, &held.ring, &cluster, NO_GENERATION, &with).map_err(failed)?;
+    let seal = keeper.encrypt(&seal, cluster, key.key(), request.is_one_of_several).await?;
+    Ok(EncryptSealKeyResponse { seal: serde_json::to_vec(&seal).map_err(failed)?.into() })
+}
+
+fn failed(error: impl std::fmt::Display) -> Refused {
+    Refused::failed_precondition(error.to_string())
+}

@@ -1,0 +1,154 @@
+//! `holdfast cluster standby`.
+
+use clap::{Args, Subcommand};
+use proto_client::{Client, v1};
+use serde_json::json;
+use tonic::Code;
+
+use super::{changed, invite, member_document};
+use crate::{
+    commands::confirm,
+    exit::{Doing, Exit, Failure},
+    numbers,
+    output::{table, time},
+    settings::Session,
+};
+
+/// Standby members.
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Show how far each standby is behind; exits 7 unless there are standbys and all are in sync.
+    #[command(after_help = "Examples:\n  holdfast cluster standby status\n  holdfast cluster standby status -o json")]
+    Status,
+    /// Add a new node as a standby, and create a single-use ticket (join token) for its files.
+    #[command(after_help = "Continue with `holdfast cluster join` on the node's machine.
+
+Examples:
+  holdfast cluster standby invite kit/node4 --out node4.ticket")]
+    Invite(invite::Invite),
+    /// Make a learner a standby, or add a node whose files you have copied yourself.
+    #[command(after_help = "`holdfast cluster remove` removes a standby.
+
+Examples:
+  holdfast cluster standby add 4
+  holdfast cluster standby add 4 --zone west-a --peer-address 10.1.0.4:7200 --client-address 10.1.0.4:7100")]
+    Add(Add),
+    /// Move all votes to standbys without losing anything. The former voters become standbys.
+    #[command(after_help = "Both regions must be reachable. If the command is interrupted, run it again.
+
+Examples:
+  holdfast cluster standby switch --to 4,5,6")]
+    Switch {
+        /// Node ids of the standbys that become the voters.
+        #[arg(long, required = true, value_name = "NODE_ID", value_delimiter = ',', value_parser = numbers::id)]
+        to: Vec<u64>,
+        /// Proceed even if they are fewer than the current voters
+        #[arg(long)]
+        even_so: bool,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct Add {
+    /// Node id of a learner, or one that has never been used.
+    #[arg(value_parser = numbers::id)]
+    node_id: u64,
+    /// The new node's failure zone.
+    #[arg(long, requires = "peer_address")]
+    zone: Option<String>,
+    /// The address at which other nodes reach the new node.
+    #[arg(long, requires = "client_address")]
+    peer_address: Option<String>,
+    /// The address at which clients reach the new node.
+    #[arg(long, requires = "peer_address")]
+    client_address: Option<String>,
+}
+
+impl Command {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Command::Status => status(session).await,
+            Command::Invite(command) => command.run(session, true).await,
+            Command::Add(command) => command.run(session).await,
+            Command::Switch { to, even_so } => switch(session, to, even_so).await,
+        }
+    }
+}
+
+impl Add {
+    async fn run(self, session: &Session) -> Result<(), Failure> {
+        let (client, node_id) = (session.client().await?, self.node_id);
+        if let Some((peer_address, client_address)) = self.peer_address.zip(self.client_address) {
+            let learner = v1::AddLearnerRequest { node_id, zone: self.zone.unwrap_or_default(), peer_address, client_address };
+            if let Err(error) = client.cluster().add_learner(learner.clone()).await {
+                let is_repeated =
+                    error.code == Code::AlreadyExists && matches!(invite::is_there_now(&client, &learner).await, Ok(true));
+                if !is_repeated {
+                    return Err(Failure::of_call(&format!("add node {node_id}"), &error));
+                }
+            }
+        }
+        let answer = mark(&client, node_id).await?;
+        changed(session, &format!("node {node_id} is a standby"), node_id, &answer)
+    }
+}
+
+/// Makes a learner a standby.
+pub(super) async fn mark(client: &Client, node_id: u64) -> Result<v1::MembershipResponse, Failure> {
+    client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await.doing(|| format!("make node {node_id} a standby"))
+}
+
+/// The lag of a standby, for tables.
+pub(super) fn lag(standby: &v1::Member) -> String {
+    match standby.lag_ms {
+        None => "unknown".to_owned(),
+        Some(lag_ms @ ..10_000) => format!("{lag_ms} ms"),
+        Some(lag_ms) => time::span(lag_ms / 1000 * 1000),
+    }
+}
+
+async fn switch(session: &Session, mut voters: Vec<u64>, even_so: bool) -> Result<(), Failure> {
+    voters.sort_unstable();
+    voters.dedup();
+    let nodes = node_list(&voters);
+    confirm(session, &format!("Move all votes to {nodes}, and make the current voters standbys?"))?;
+    let request = v1::SwitchVotersRequest { node_ids: voters.clone(), even_so };
+    let answer = session.client().await?.cluster().switch_voters(request).await.doing(|| format!("switch to {nodes}"))?;
+    let sentence = format!("all votes are with {nodes}; the leader is node {}", answer.leader_id);
+    session.out.done(&json!({ "voters": voters, "leader_id": answer.leader_id }), &sentence)
+}
+
+async fn status(session: &Session) -> Result<(), Failure> {
+    let answer = session.client().await?.cluster().status(v1::StatusRequest {}).await;
+    let status = answer.doing(|| "get the status of the standbys".to_owned())?;
+    let standbys = || status.members.iter().filter(|member| member.standby);
+    let voters: Vec<u64> = status.members.iter().filter(|member| member.voter).map(|member| member.node_id).collect();
+    let documents: Vec<_> = standbys().map(member_document).collect();
+    let document = json!({ "leader_id": status.leader_id, "voters": voters, "standbys": documents });
+    session.out.show(&document, |out| table::rows(out, &["NODE", "STATE", "LAG", "ZONE", "CLIENTS"], standbys().map(row)))?;
+    let failure = |why: String| Failure::new(Exit::Unavailable, "the standby region is not ready", why);
+    if documents.is_empty() {
+        return Err(failure("the cluster has no standbys".to_owned()).next("add one with `holdfast cluster standby invite`"));
+    }
+    let behind: Vec<u64> = standbys().filter(|standby| !standby.in_sync).map(|standby| standby.node_id).collect();
+    if behind.is_empty() {
+        return Ok(());
+    }
+    Err(failure(format!("out of sync: {}", node_list(&behind)))
+        .next("check that each is running, unsealed and reachable from the leader"))
+}
+
+fn row(standby: &v1::Member) -> [String; 5] {
+    let state = match standby.silent_ms {
+        Some(silent_ms) => format!("silent for {} s", silent_ms / 1000),
+        None if standby.in_sync => "in sync".to_owned(),
+        None if standby.lag_ms.is_some() => "behind".to_owned(),
+        None => "not replicating yet".to_owned(),
+    };
+    [standby.node_id.to_string(), state, lag(standby), standby.zone.clone(), standby.client_address.clone()]
+}
+
+fn node_list(ids: &[u64]) -> String {
+    let list = ids.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+    format!("{} {list}", if ids.len() == 1 { "node" } else { "nodes" })
+}
