@@ -67,6 +67,9 @@ impl Invite {
         let client = session.client().await?;
         let members = members(&client).await?;
         let is_there = is_there(&guest, &members)?;
+        if is_standby && !is_there {
+            super::standby::check_can_add(&client, guest.node_id).await?;
+        }
         // The place is taken before there is a ticket: it is shown once, and must not be lost to a wrong path.
         let mut out = self.out.as_deref().map(new_private_file).transpose()?;
         let made = match wrap_and_add(&client, &files, &guest, (self.ttl, is_there)).await {

@@ -80,16 +80,26 @@ impl Add {
         let (client, node_id) = (session.client().await?, self.node_id);
         if let Some((peer_address, client_address)) = self.peer_address.zip(self.client_address) {
             let learner = v1::AddLearnerRequest { node_id, zone: self.zone.unwrap_or_default(), peer_address, client_address };
-            if let Err(error) = client.cluster().add_learner(learner.clone()).await {
-                let is_repeated =
-                    error.code == Code::AlreadyExists && matches!(invite::is_there_now(&client, &learner).await, Ok(true));
-                if !is_repeated {
+            if !invite::is_there_now(&client, &learner).await? {
+                check_can_add(&client, node_id).await?;
+                // It exists already if the answer to an earlier attempt was lost.
+                if let Err(error) = client.cluster().add_learner(learner.clone()).await
+                    && !(error.code == Code::AlreadyExists && invite::is_there_now(&client, &learner).await?)
+                {
                     return Err(Failure::of_call(&format!("add node {node_id}"), &error));
                 }
             }
         }
         let answer = mark(&client, node_id).await?;
         changed(session, &format!("node {node_id} is a standby"), node_id, &answer)
+    }
+}
+
+/// Fails in a cluster that has not finished its upgrade, before the new node is added as a plain learner.
+pub(super) async fn check_can_add(client: &Client, node_id: u64) -> Result<(), Failure> {
+    match client.cluster().add_standby(v1::AddStandbyRequest { node_id }).await {
+        Err(error) if error.code != Code::NotFound => Err(Failure::of_call(&format!("add node {node_id} as a standby"), &error)),
+        _ => Ok(()),
     }
 }
 
