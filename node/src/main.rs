@@ -301,7 +301,12 @@ fn say(text: &str) {
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
-    tokio::runtime::Builder::new_multi_thread().enable_all().thread_keep_alive(node::memory::IDLE_THREAD).build().map_err(failed)
+    tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_keep_alive(node::memory::IDLE_THREAD)
+        .on_thread_park(node::memory::trim_if_due)
+        .build()
+        .map_err(failed)
 }
 
 /// Variables of this process; those of others may be no text. A key that systemd hands over is used where no variable names another.

@@ -4,9 +4,11 @@
 //! `cluster-tests/tests/it/timed/memory.rs` in a core file of a node that was told not to protect itself.
 
 mod allocator;
+mod trim;
 
 pub use allocator::Allocator;
 use std::time::Duration;
+pub use trim::trim_if_due;
 
 /// How long an idle thread for blocking work waits before it ends. Idle threads take jobs in turn, so with the usual 10 s all threads of a
 /// burst would stay. Each holds megabytes that it has freed.
