@@ -13,6 +13,7 @@ use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Rejection, State};
+use node_services::api::audit::coverage::{self, Reach};
 use node_services::request::{Call, Caller, Reply, ServiceContext};
 use proto::v1;
 use std::ops::Range;
@@ -76,6 +77,8 @@ impl Replay {
         let last = self.first_since(self.shown.end, true).await?.saturating_sub(1).min(newest);
         let (mut next, mut archive) = (first, Reader::new(self.services.archive.clone()));
         let mut progress = v1::DetectionReplayProgress { records_total: (last + 1).saturating_sub(first), ..Default::default() };
+        let covered =
+            coverage::of_period(&self.services, self.shown.start.as_ms(), self.shown.end.as_ms(), Reach::Archive).await?;
         while !progress.done {
             self.check_allowed()?;
             let mut archived = Vec::new();
@@ -106,7 +109,8 @@ impl Replay {
                 progress.first_at_ms = first_at.map_or(0, Stamp::as_ms);
             }
             (progress.records, progress.done) = (next - first, next > last);
-            if !self.send(findings, progress).await {
+            let gaps: Vec<String> = covered.gaps.iter().filter(|_| progress.done).map(|gap| gap.text.clone()).collect();
+            if !self.send(findings, progress, gaps).await {
                 break;
             }
         }
@@ -138,16 +142,16 @@ impl Replay {
     }
 
     /// Returns whether the client is still there.
-    async fn send(&mut self, mut findings: Vec<Finding>, progress: v1::DetectionReplayProgress) -> bool {
+    async fn send(&mut self, mut findings: Vec<Finding>, progress: v1::DetectionReplayProgress, gaps: Vec<String>) -> bool {
         findings.retain(|finding| self.shown.contains(&finding.at));
         for Finding { rule, record, at, subject, text, .. } in findings {
             let actions = words(&self.rules[rule as usize].actions);
             let finding =
                 v1::DetectionFinding { rule: rule.word().to_owned(), record, at_ms: at.as_ms(), subject, text, actions };
-            if self.sender.send(Ok(v1::ReplayDetectionEvent { finding: Some(finding), progress: None })).await.is_err() {
+            if self.sender.send(Ok(v1::ReplayDetectionEvent { finding: Some(finding), ..Default::default() })).await.is_err() {
                 return false;
             }
         }
-        self.sender.send(Ok(v1::ReplayDetectionEvent { finding: None, progress: Some(progress) })).await.is_ok()
+        self.sender.send(Ok(v1::ReplayDetectionEvent { finding: None, progress: Some(progress), gaps })).await.is_ok()
     }
 }

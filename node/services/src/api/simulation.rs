@@ -1,5 +1,6 @@
 //! Replaying the newest records of this node's journal under a policy that is only proposed.
 
+use crate::api::audit::coverage;
 use crate::api::watch::READ_RECORDS;
 use crate::request::{Reply, ServiceContext};
 use node_core::status::Refused;
@@ -22,7 +23,8 @@ pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, 
     if wanted > limits::REPLAYED_RECORDS_MAX {
         return Err(Refused::invalid_argument(format!("at most {} records are replayed at once", limits::REPLAYED_RECORDS_MAX)));
     }
-    let from_seq = (to_seq + 1).saturating_sub(wanted as u64).max(door.journal.first_seq());
+    let first_wanted = (to_seq + 1).saturating_sub(wanted as u64);
+    let from_seq = first_wanted.max(door.journal.first_seq());
     let mut next = from_seq;
     while next <= to_seq {
         let count = usize::try_from(to_seq + 1 - next).unwrap_or(READ_RECORDS).min(READ_RECORDS);
@@ -32,7 +34,9 @@ pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, 
         let replayed = tokio::task::spawn_blocking(move || replay_all(replay, &records)).await;
         replay = replayed.map_err(|error| Refused::fault("replay the journal", &error))??;
     }
-    Ok(show(&replay, from_seq, next.saturating_sub(1)))
+    let last_read = next.saturating_sub(1);
+    let covered = coverage::of_records(door, first_wanted, last_read).await?;
+    Ok(show(&replay, from_seq, last_read, covered))
 }
 
 fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Refused> {
@@ -51,7 +55,7 @@ fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Re
     Ok(replay)
 }
 
-fn show(replay: &Replay, from_seq: u64, to_seq: u64) -> v1::SimulatePolicyResponse {
+fn show(replay: &Replay, from_seq: u64, to_seq: u64, covered: v1::Coverage) -> v1::SimulatePolicyResponse {
     let counts = replay.counts();
     let change = |(allowed, actor, operation, environment, subject, change): (bool, &str, &str, &str, &str, _)| {
         let node_domain::replay::Change { count, seq_last } = change;
@@ -78,5 +82,6 @@ fn show(replay: &Replay, from_seq: u64, to_seq: u64) -> v1::SimulatePolicyRespon
         unknown: counts.unknown,
         differ_from_record: counts.differ_from_record,
         not_listed: counts.not_listed,
+        coverage: Some(covered),
     }
 }

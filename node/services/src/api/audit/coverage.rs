@@ -76,10 +76,20 @@ pub(super) async fn of_query(services: &ServiceContext, asked: &v1::QueryRequest
     let last = if asked.to_seq == 0 { head } else { asked.to_seq.min(head) };
     let ends = [asked.to_ms, time_of(services, last).await?.latest_ms];
     let to_ms = ends.into_iter().filter(|end| *end > 0).min().unwrap_or(0);
-    let mut coverage = of_period(services, from_ms, to_ms, Reach::Archive).await?;
-    coverage.gaps.retain(|gap| asked.from_seq < gap.seq);
+    Ok(starting_at(asked.from_seq, of_period(services, from_ms, to_ms, Reach::Archive).await?))
+}
+
+/// The coverage of an answer that has read the records `first` to `last`, as far as they are on this node's disk.
+pub(crate) async fn of_records(services: &ServiceContext, first: u64, last: u64) -> Reply<v1::Coverage> {
+    let from_ms = time_of(services, first).await?.earliest_ms;
+    Ok(starting_at(first, of_count(services, from_ms, last).await?))
+}
+
+/// Drops the gaps before the record `first`.
+fn starting_at(first: u64, mut coverage: v1::Coverage) -> v1::Coverage {
+    coverage.gaps.retain(|gap| first < gap.seq);
     coverage.complete = coverage.gaps.is_empty();
-    Ok(coverage)
+    coverage
 }
 
 /// The gap of a search that stopped before the matching record `next`.

@@ -47,11 +47,12 @@ impl Replay {
         let (client, what) = (session.client().await?, || "replay the audit log".to_owned());
         let mut events = client.detection().replay(request).await.doing(what)?;
         let (mut findings, mut count, mut progress) = (Vec::new(), 0_usize, v1::DetectionReplayProgress::default());
-        let bar = session.out.progress(0, "replaying");
+        let (mut gaps, bar) = (Vec::<String>::new(), session.out.progress(0, "replaying"));
         while let Some(event) = events.try_next().await.doing(what)? {
             count += usize::from(event.finding.is_some());
             findings.extend(event.finding.filter(|_| count <= SHOWN_MAX));
             progress = event.progress.unwrap_or(progress);
+            gaps.extend(event.gaps);
             bar.set_length(progress.records_total);
             bar.set_position(progress.records);
         }
@@ -61,7 +62,13 @@ impl Replay {
         }
         let documents: Vec<_> = findings.iter().map(document).collect();
         let first_at = time::utc(progress.first_at_ms);
-        let answer = json!({ "findings": documents, "count": count, "records": progress.records, "first_record_at": first_at });
+        let answer = json!({
+            "findings": documents,
+            "count": count,
+            "records": progress.records,
+            "first_record_at": first_at,
+            "gaps": gaps,
+        });
         let row = |finding: &v1::DetectionFinding| {
             let actions =
                 std::iter::once("alert").chain(finding.actions.iter().map(String::as_str)).collect::<Vec<_>>().join(",");
@@ -75,6 +82,9 @@ impl Replay {
             progress.records,
             time::local(progress.first_at_ms)
         ));
+        for gap in &gaps {
+            session.out.warn(&format!("incomplete: {gap}"));
+        }
         if count > SHOWN_MAX {
             session.out.warn(&format!("only the first {SHOWN_MAX} findings are shown: choose a shorter time or one --rule"));
         }

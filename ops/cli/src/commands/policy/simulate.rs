@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{document_of, proposed};
 use crate::{
     exit::{Doing, Failure},
-    output::table,
+    output::{coverage, table},
     settings::Session,
 };
 
@@ -44,7 +44,9 @@ impl Simulate {
                 table::rows(out, &titles, answer.changes.iter().map(row))?;
             }
             caveats(&answer).iter().try_for_each(|caveat| writeln!(out, "{caveat}"))
-        })
+        })?;
+        coverage::note(&session.out, answer.coverage.as_ref());
+        Ok(())
     }
 }
 
@@ -109,6 +111,7 @@ pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
         },
         "differ_from_record": answer.differ_from_record,
         "not_listed": answer.not_listed,
+        "coverage": coverage::document(answer.coverage.as_ref()),
     })
 }
 
