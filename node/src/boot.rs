@@ -19,6 +19,7 @@ use node_core::engine::digests::Digests;
 use node_core::engine::materializer::Materializer;
 use node_core::engine::proposer::{self, Proposer, Submission};
 use node_core::engine::stores::Stores;
+use node_core::failover::{Promoter, Restart};
 use node_core::gate::Gate;
 use node_core::leadership;
 use node_core::members::RingProof;
@@ -29,6 +30,7 @@ use node_core::network;
 use node_core::opening::rescue::Rescue;
 use node_core::opening::{Local, Opened, open_local, open_stores};
 use node_core::repair::peers::RepairPeers;
+use node_core::restore::{promote, undo_promotion};
 use node_core::seal::desk::read_seal;
 use node_core::seal::kms::Keeper;
 use node_core::seal::peers::Peers;
@@ -78,6 +80,7 @@ pub struct Node {
     stores: Weak<Stores>,
     custody: Arc<Custody>,
     digests: Arc<Digests>,
+    promoter: Arc<Promoter>,
     _lock: DataDirLock,
 }
 
@@ -135,6 +138,7 @@ impl Node {
         // Logs are read: that does not belong on the threads that serve.
         let opening = raft::offload(move || {
             let local = open_local(&settings, &around, unsealed)?;
+            undo_promotion(&*around.disk, &settings.node.data).map_err(failed("undo an interrupted promotion"))?;
             let proof = RingProof::new(&local.sealing);
             let trust = proof.clone().trust(tls, &around.build);
             let channels = PeerChannels::new(trust.clone(), around.peers.dial());
@@ -167,13 +171,15 @@ impl Node {
         let (holdings, silence) = (parts::holdings(&local, &opened), Arc::<Silence>::default());
         let greetings = Greetings::new((&config, &ambient.disk, &published), &clock, &replica, &channels);
         let standbys = Standbys::new(&replica, &published, &channels);
-        let routes = parts::peer_routes((&greetings, &standbys), &desk, (&holdings, seal_desk.keeper()), &opened, &backups);
+        let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels);
+        let routes =
+            parts::peer_routes((&greetings, &standbys), &desk, (&holdings, seal_desk.keeper()), &opened, &backups, &promoter);
         parts::serve_others(&mut others, peer_listener, trust, routes, stop_peers.clone());
         let conduit = parts::open_conduit(&replica, &channels, &published, desk, tasks::keep_contact(&replica, &mut others));
         let helpers = RepairPeers::new(channels.clone(), replica.clone());
         let door = parts::open_door(&config, &ambient, &local, &opened, (conduit, helpers), &gate, &backups);
         door.authn.learn_clients(certificates.client());
-        parts::start_fencing((&config, &ambient), (&opened, &door), (&replica, &channels), &mut others).await?;
+        parts::start_fencing((&config, &ambient), (&opened, &door), (&replica, &channels, &promoter), &mut others).await?;
         founding::found_if_new(&config, &ambient, &local, &replica, &door, &mut others, &stop_peers)?;
         let (peers, engine) = (Peers::new(replica.clone(), channels), door.engine.clone());
         let rotation = Arc::new(Rotation::new(holdings, peers, replica.clone(), engine.clone(), seal_desk.keeper().clone()));
@@ -194,7 +200,7 @@ impl Node {
         seal_desk.unsealed(local.custody.clone(), local.sealing.clone());
         let (seal, to_flush) = (SealService { desk: seal_desk.clone(), door: Some(door.clone()) }, Arc::downgrade(&saving));
         let services = Services { door, replica: replica.clone(), seal, rotation, saving, health: health.clone(), silence };
-        let serving = Serving::new(services, features, &config, Board::new(seal_desk, &config.node.zone));
+        let serving = Serving::new(services, &promoter, features, &config, Board::new(seal_desk, &config.node.zone));
         let (routes, Opened { wal, journal, index, materializer, stores, digests, .. }) = (serving.routes.clone(), opened);
         clients.spawn(serve::clients(client_listener, certificates.client(), serving, stop_clients.clone()));
         tracing::info!(node = id, zone = %config.node.zone, client = %client_address, "node started");
@@ -218,6 +224,7 @@ impl Node {
             stores,
             custody: local.custody,
             digests,
+            promoter,
             _lock: local.lock,
         })
     }
@@ -316,6 +323,24 @@ impl Node {
         self.custody.unsealed()
     }
 
+    /// Its part in a promotion of the standbys.
+    pub(crate) fn promoter(&self) -> Arc<Promoter> {
+        self.promoter.clone()
+    }
+
+    /// Stops, and rewrites the data directory for a promotion. Returns why that failed, if it did: the node then starts as it was.
+    ///
+    /// # Errors
+    /// As [`let_go`](Node::let_go).
+    pub(crate) async fn promote(mut self, config: Config, ambient: Ambient, restart: Restart) -> Result<Option<String>, String> {
+        // A last upload would wait for the lost leader. The new epoch begins with a full snapshot.
+        self.saving = Weak::new();
+        let unsealed = self.unsealed();
+        self.let_go().await?;
+        let written = raft::offload(move || promote(&config, &ambient, unsealed, restart)).await;
+        Ok(written.map_err(|error| error.to_string())?.err().map(|error| error.to_string()))
+    }
+
     /// Stops in order: hands leadership over, answers the calls under way, then replication, then the stores.
     pub async fn shutdown(self) {
         let _ = self.let_go().await;
@@ -375,6 +400,7 @@ impl Node {
         // The replica holds the machine, and the machine the stores; the door of the health report holds them, too.
         drop(self.replica);
         drop(self.health);
+        drop(self.promoter);
         drop(self.routes);
         let deadline = tokio::time::Instant::now() + LETTING_GO;
         while self.stores.strong_count() > 0 {

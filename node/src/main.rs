@@ -1,5 +1,6 @@
 //! `holdfastd`: the server. One node of a cluster, a development cluster, or the kit of a new cluster.
 
+mod branch_command;
 mod kit_command;
 
 use clap::{Parser, Subcommand};
@@ -152,6 +153,8 @@ enum Subcommands {
         #[arg(long)]
         unseal_stdin: bool,
     },
+    /// Fence a stopped node of an old primary and export its last audit records; `holdfast cluster standby failback` runs this
+    ExportBranch(branch_command::ExportBranch),
     /// Restore a lost cluster from its snapshots, starting with this node, whose data directory must be empty
     Restore {
         /// Settings of the node, with the cluster's old seal file
@@ -233,6 +236,7 @@ fn main() -> ExitCode {
         }
         Subcommands::Server { config, set, check } => server(&config, &set, check),
         Subcommands::Dev(options) => dev(options),
+        Subcommands::ExportBranch(export) => export.run(),
         Subcommands::Kit { out, renew: true, ids, names, .. } => renew_kit(&out, &ids, &names),
         Subcommands::Kit { out, read_nodes: true, names, .. } => add_read_nodes(&out, &names),
         Subcommands::Kit { out, nodes, port, add, around, seal, names, .. } => {

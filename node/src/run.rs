@@ -11,6 +11,7 @@ use futures::future::join_all;
 use node_core::ambient::{Ambient, BootError};
 use node_core::certificates::ClientTls;
 use node_core::config::Config;
+use node_core::failover::Restart;
 use node_core::network;
 use node_core::seal::unsealing::{Hindrance, by_key_file};
 use node_core::seal::{SealDesk, Unsealed};
@@ -79,7 +80,7 @@ async fn serve_phases(
     warn_of_memory();
     let mut by_itself = true;
     // What a node that starts again by itself had been unsealed with.
-    let mut again = None;
+    let (mut again, mut failed_promotion) = (None, None);
     let mut disk = DiskSpace::of(&config);
     let sealed_port = || SealedPort::open(&config, &listener, desk.clone(), health.board.without_node());
     let mut sealed = sealed_port()?;
@@ -96,17 +97,19 @@ async fn serve_phases(
             () = &mut stop => { sealed.close().await; return Ok(()) }
             booted = starting => booted?,
         };
+        failed_promotion.take().into_iter().for_each(|why| node.promoter().fail(why));
         sealed.close().await;
         health.board.set(Some(node.health()));
         say(&format!("node {} answers clients at https://{}", node.id(), node.client_address()));
-        let ended = tokio::select! {
-            () = &mut stop => Some(Ok(())),
-            reason = failure(&mut node, read_node) => Some(Err(reason)),
-            () = desk.asked_to_seal() => None,
-        };
+        let ended = run(&mut node, read_node, &desk, &mut stop).await;
         health.board.set(None);
         match ended {
-            Some(Err(reason)) if node.ran_out_of_space(&reason) => {
+            End::Promoted(restart) => {
+                again = Some(node.unsealed());
+                sealed = sealed_port()?;
+                failed_promotion = node.promote(config.clone(), ambient.clone(), restart).await.map_err(ServerError::Stopped)?;
+            }
+            End::Stopped(Err(reason)) if node.ran_out_of_space(&reason) => {
                 again = Some(node.unsealed());
                 announce_pause(&config, &reason, (&disk, &health.board), &say);
                 sealed = sealed_port()?;
@@ -115,7 +118,7 @@ async fn serve_phases(
                     return Ok(());
                 }
             }
-            Some(ended) => {
+            End::Stopped(ended) => {
                 again = node.to_start_again().filter(|_| ended.is_err());
                 if again.is_none() {
                     node.shutdown().await;
@@ -125,7 +128,7 @@ async fn serve_phases(
                 sealed = sealed_port()?;
                 node.let_go().await.map_err(ServerError::Stopped)?;
             }
-            None => {
+            End::Sealed => {
                 desk.sealing();
                 sealed = sealed_port()?;
                 node.let_go().await.map_err(ServerError::Stopped)?;
@@ -134,6 +137,24 @@ async fn serve_phases(
                 desk.sealed_again().map_err(|cause| failed("the seal", cause))?;
             }
         }
+    }
+}
+
+/// Why one run of the node ends.
+enum End {
+    /// On request, or by a failure.
+    Stopped(Result<(), String>),
+    Sealed,
+    Promoted(Restart),
+}
+
+async fn run(node: &mut Node, read_node: Option<&ReadNode>, desk: &SealDesk, stop: impl Future<Output = ()>) -> End {
+    let promoter = node.promoter();
+    tokio::select! {
+        () = stop => End::Stopped(Ok(())),
+        reason = failure(node, read_node) => End::Stopped(Err(reason)),
+        () = desk.asked_to_seal() => End::Sealed,
+        restart = promoter.restart() => End::Promoted(restart),
     }
 }
 

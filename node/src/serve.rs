@@ -6,6 +6,7 @@ use node_areas::Features;
 use node_core::certificates::ClientTls;
 use node_core::clock::Clock;
 use node_core::config::{Config, HttpConfig, UiConfig, VaultConfig};
+use node_core::failover::Promoter;
 use node_doors::inside::Inside;
 use node_doors::vault::{self, Vault};
 use node_doors::{Doors, http};
@@ -62,13 +63,19 @@ pub(crate) struct Serving {
 
 impl Serving {
     /// These services, and what plain HTTP needs beside them.
-    pub(crate) fn new(services: Services, features: Arc<Features>, config: &Config, board: Board) -> Serving {
+    pub(crate) fn new(
+        services: Services,
+        promoter: &Arc<Promoter>,
+        features: Arc<Features>,
+        config: &Config,
+        board: Board,
+    ) -> Serving {
         let (door, health, seal) = (services.door.clone(), services.health.clone(), services.seal.clone());
         let (connections_max, vault) = (config.limits.connections_max, config.vault);
         let replica = services.replica.clone();
         board.set(Some(health.clone()));
         Serving {
-            routes: features.grpc_routes(services.routes()),
+            routes: features.grpc_routes(services.routes(promoter.clone())),
             door,
             features,
             health,

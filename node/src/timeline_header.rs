@@ -20,7 +20,7 @@ use tower::Service;
 
 const HEADER: HeaderName = HeaderName::from_static(TIMELINE_METADATA);
 /// Operators must still be able to seal a node that was left behind.
-const EXEMPT_SERVICES: &[&str] = &["/holdfast.v1.Seal/"];
+const EXEMPT_SERVICES: &[&str] = &["/holdfast.v1.Seal/", "/holdfast.v1.Failover/"];
 
 /// Checks the header of the requests to `inner`, and adds it to the responses.
 #[derive(Clone)]

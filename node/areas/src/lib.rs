@@ -7,6 +7,7 @@
 
 mod access;
 mod audit_streams;
+mod branches;
 mod break_glass;
 mod derived_token;
 mod entities;
@@ -51,6 +52,7 @@ const FEATURES: &[Registration] = &[
     register::<offboarding::Offboarding>(),
     register::<access::AccessInventory>(),
     register::<lockout::Lockout>(),
+    register::<branches::Branches>(),
 ];
 
 /// The metrics of all features.

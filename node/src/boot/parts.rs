@@ -12,6 +12,7 @@ use node_core::engine::forward::{Forwarder, forward_service};
 use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
 use node_core::engine::{Conduit, Engine, Published};
+use node_core::failover::{Promoter, failover_service};
 use node_core::fencing::{Announcer, Fence, timelines_service};
 use node_core::gate::Gate;
 use node_core::members::AdmittedPeers;
@@ -126,14 +127,28 @@ pub(super) fn open_door(
     })
 }
 
+/// This node's part in a promotion of the standbys.
+pub(super) fn promoter(
+    config: &Config,
+    ambient: &Ambient,
+    opened: &Opened,
+    replica: &Replica,
+    channels: &PeerChannels,
+) -> Arc<Promoter> {
+    let files = (ambient.disk.clone(), config.node.data.clone());
+    Arc::new(Promoter::new((replica.clone(), channels.clone()), opened.published.clone(), opened.wal.clone(), files))
+}
+
 /// Fails if this node is superseded, and otherwise watches for that from now on.
 pub(super) async fn start_fencing(
     (config, ambient): (&Config, &Ambient),
     (opened, door): (&Opened, &ServiceContext),
-    (replica, channels): (&Replica, &PeerChannels),
+    (replica, channels, promoter): (&Replica, &PeerChannels, &Arc<Promoter>),
     tasks: &mut JoinSet<Result<(), String>>,
 ) -> Result<(), BootError> {
     let fence = Fence {
+        promoter: promoter.clone(),
+        stopped: tokio::sync::OnceCell::new(),
         announcer: Announcer { published: opened.published.clone(), sealing: door.sealing.clone() },
         engine: door.engine.clone(),
         replica: replica.clone(),
@@ -200,6 +215,7 @@ pub(super) fn peer_routes(
     (holdings, keeper): (&Holdings, &Keeper),
     opened: &Opened,
     backups: &Backups,
+    promoter: &Arc<Promoter>,
 ) -> tonic::service::Routes {
     let Opened { journal, values, snapshots, epoch, digests, published, .. } = opened;
     let replica = greetings.replica();
@@ -213,6 +229,7 @@ pub(super) fn peer_routes(
         .add_service(InterceptedService::new(backup_service(backups.tracker.clone()), members.clone()))
         .add_service(InterceptedService::new(repair, members.clone()))
         .add_service(InterceptedService::new(greetings_service(greetings.clone()), members))
+        .add_service(failover_service(promoter.clone()))
         .add_service(timelines_service(Announcer { published: published.clone(), sealing: holdings.sealing.clone() }))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Nothing here runs on the commit path, and nothing is hashed or recorded before the first checkpoint is requested.
 
+mod branch_tree;
 mod checkpoints;
 mod checks;
 mod copies;

@@ -1,7 +1,9 @@
 //! Builds proofs from the tile hashes in the state and the records of one or two tiles. Each proof is verified before it is returned.
 
+use super::branch_tree::{BranchTree, branch_of};
 use super::checkpoints::key_file;
 use super::records::Records;
+use node_core::archive::Archive;
 use node_core::status::Refused;
 use node_domain::State;
 use node_domain::areas::proofs::{TILE_RECORDS, Tree};
@@ -16,13 +18,23 @@ pub(super) struct Prover<'a> {
     state: &'a State,
     keys: KeyFile,
     records: Records,
+    archive: Arc<Archive>,
+    /// The tree of the last checkpoint, if that ends in the branch of an old primary.
+    branch: Option<BranchTree>,
     /// Leaf hashes of the tiles that were read, by their first record and length. A request needs at most one for each proof, and one more.
     leaves: BTreeMap<(u64, u64), Vec<Hash>>,
 }
 
 impl<'a> Prover<'a> {
     pub(super) fn new(services: &Arc<ServiceContext>, state: &'a State) -> Prover<'a> {
-        Prover { state, keys: key_file(state), records: Records::new(services), leaves: BTreeMap::new() }
+        Prover {
+            state,
+            keys: key_file(state),
+            records: Records::new(services),
+            archive: services.archive.clone(),
+            branch: None,
+            leaves: BTreeMap::new(),
+        }
     }
 
     pub(super) async fn inclusion(&mut self, record: u64, checkpoint: &Checkpoint) -> Result<Inclusion, Refused> {
@@ -34,7 +46,11 @@ impl<'a> Prover<'a> {
         }
         let index = record - head.origin.first;
         let path = self.path(&head, merkle::inclusion_ranges(index, head.size)).await?;
-        let proof = Inclusion { leaf: self.records.one(record).await?.to_vec(), index, path, checkpoint, keys };
+        let leaf = match branch_of(self.state, &head) {
+            Some((_, branch)) if record > branch.after.0 => self.archive.branch_record(branch, record).await?,
+            _ => self.records.one(record).await?,
+        };
+        let proof = Inclusion { leaf: leaf.to_vec(), index, path, checkpoint, keys };
         proof.verify(None).map_err(|_| self.mismatch(&head))?;
         Ok(proof)
     }
@@ -50,6 +66,14 @@ impl<'a> Prover<'a> {
         }
         if before.origin.epoch > after.origin.epoch || (before.origin == after.origin && before.size > after.size) {
             return Err(Refused::invalid_argument("the first checkpoint is newer than the second: swap them"));
+        }
+        if let Some((_, branch)) = branch_of(self.state, &before).filter(|_| before.origin != after.origin) {
+            self.read_branch(&before).await?;
+            return Err(Refused::failed_precondition(format!(
+                "the checkpoint matches the branch that the old primary wrote after record {}, which a promotion has abandoned: use \
+                 an earlier checkpoint, or prove its records with `holdfast audit prove RECORD --checkpoint FILE`",
+                branch.after.0
+            )));
         }
         if before.size > after.size {
             return Err(self.mismatch(&before));
@@ -67,13 +91,25 @@ impl<'a> Prover<'a> {
     }
 
     pub(super) async fn path(&mut self, head: &TreeHead, ranges: Vec<Range<u64>>) -> Result<Vec<Hash>, Refused> {
-        let tree = self.state.areas().proofs.tree(head.origin.first).filter(|tree| tree.checkpoint.size >= head.size);
-        let tree = tree.ok_or_else(|| self.mismatch(head))?;
+        self.read_branch(head).await?;
+        let size = self.branch.as_ref().map_or(head.size, |branch| branch.shared);
+        let tree = self.state.areas().proofs.tree(head.origin.first).filter(|tree| tree.checkpoint.size >= size);
         let mut path = Vec::new();
         for range in ranges {
-            path.push(self.subtree(tree, head.size, range).await?);
+            path.push(match (&self.branch, tree) {
+                (Some(branch), _) if range.end > size => branch.subtree(&range),
+                (_, Some(tree)) => self.subtree(tree, size, range).await?,
+                (_, None) => return Err(self.mismatch(head)),
+            });
         }
         Ok(path)
+    }
+
+    async fn read_branch(&mut self, head: &TreeHead) -> Result<(), Refused> {
+        if self.branch.as_ref().is_none_or(|known| known.head != *head) {
+            self.branch = BranchTree::read(&self.archive, &mut self.records, self.state, head).await?;
+        }
+        Ok(())
     }
 
     /// The hash of a subtree of the first `size` leaves. It lies inside one tile, or consists of whole tiles and perhaps the tail.
@@ -106,6 +142,14 @@ impl<'a> Prover<'a> {
     fn mismatch(&self, head: &TreeHead) -> Refused {
         let mut timelines = self.state.recovery().timelines().iter();
         match timelines.find(|timeline| u64::from(timeline.epoch) > head.origin.epoch && timeline.after.0 < head.last()) {
+            Some(timeline) if self.state.recovery().failback_into(timeline.epoch).is_some() => {
+                Refused::failed_precondition(format!(
+                    "the checkpoint ends at record {}, but the standbys were promoted at record {}, and no uploaded branch of the old \
+                 primary reaches it: see `holdfast cluster standby branches`",
+                    head.last(),
+                    timeline.after.0
+                ))
+            }
             Some(timeline) => Refused::failed_precondition(format!(
                 "the checkpoint ends at record {}, but the cluster was restored to record {} and has discarded the records after \
                  that: use an earlier checkpoint",

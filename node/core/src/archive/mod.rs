@@ -9,7 +9,7 @@ mod moving;
 mod reading;
 mod search;
 
-pub use backup::{BackupStatus, UnrestoredSearch, keep_copying};
+pub use backup::{BRANCH_HEAD, BackupStatus, BranchReader, UnrestoredSearch, keep_copying};
 pub use moving::keep_moving;
 pub use reading::Reader;
 pub use search::PastSearch;

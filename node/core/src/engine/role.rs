@@ -36,9 +36,9 @@ impl Published {
         if view.state.recovery().is_test_copy() { Err(NotLive::TestCopy) } else { Ok(()) }
     }
 
-    /// Closes the gate for good. Returns whether it was still open.
-    pub(crate) fn supersede(&self, successor: u32) -> bool {
-        self.successor.set(successor).is_ok()
+    /// Closes the gate for good.
+    pub(crate) fn supersede(&self, successor: u32) {
+        self.successor.get_or_init(|| successor);
     }
 }
 

@@ -25,30 +25,39 @@ pub fn timelines_service(announcer: Announcer) -> TimelinesServer<Announcer> {
 }
 
 impl Announcer {
-    /// `None` also for a timeline that release 0.2.0 began: it may be a test copy.
     pub(super) fn own(&self) -> Option<Succession> {
-        self.published.check_live().ok()?;
-        let view = self.published.view();
-        let (fork, (own, earlier)) = (view.state.recovery().fork()?, view.state.recovery().timelines().split_last()?);
-        let promoted = view.state.recovery().failback_into(own.epoch).into_iter().flat_map(|failback| &failback.failover.voters);
-        Some(Succession {
-            cluster: hex::encode(view.state.cluster()),
-            epoch: own.epoch,
-            ancestors: std::iter::once(FOUNDING_EPOCH).chain(earlier.iter().map(|timeline| timeline.epoch)).collect(),
-            revision: fork.revision.0,
-            chain: hex::encode(&fork.chain),
-            since_us: own.since.0,
-            supersedes: fork.supersedes.clone(),
-            promoted: promoted.copied().filter(|node| !view.state.members().has_left(*node)).collect(),
-            signer: self.sealing.signer().public().to_string(),
-        })
+        succession(&self.published, &self.sealing)
     }
+}
+
+/// This timeline's record as it is sent. Empty if there is none.
+pub fn signed_succession(published: &Published, sealing: &Sealing) -> Vec<u8> {
+    succession(published, sealing).map(|own| own.sign(&sealing.signer())).unwrap_or_default()
+}
+
+/// `None` also for a timeline that release 0.2.0 began: it may be a test copy.
+fn succession(published: &Published, sealing: &Sealing) -> Option<Succession> {
+    published.check_live().ok()?;
+    let view = published.view();
+    let (fork, (own, earlier)) = (view.state.recovery().fork()?, view.state.recovery().timelines().split_last()?);
+    let promoted = view.state.recovery().failback_into(own.epoch).into_iter().flat_map(|failback| &failback.failover.voters);
+    Some(Succession {
+        cluster: hex::encode(view.state.cluster()),
+        epoch: own.epoch,
+        ancestors: std::iter::once(FOUNDING_EPOCH).chain(earlier.iter().map(|timeline| timeline.epoch)).collect(),
+        revision: fork.revision.0,
+        chain: hex::encode(&fork.chain),
+        since_us: own.since.0,
+        supersedes: fork.supersedes.clone(),
+        promoted: promoted.copied().filter(|node| !view.state.members().has_left(*node)).collect(),
+        signer: sealing.signer().public().to_string(),
+    })
 }
 
 #[tonic::async_trait]
 impl Timelines for Announcer {
     async fn succession(&self, _: Request<SuccessionRequest>) -> Result<Response<SuccessionResponse>, Status> {
-        let record = self.own().map(|own| own.sign(&self.sealing.signer())).unwrap_or_default();
+        let record = signed_succession(&self.published, &self.sealing);
         Ok(Response::new(SuccessionResponse { record: record.into() }))
     }
 }

@@ -181,7 +181,7 @@ impl RepairPeers {
 
 /// Whether a node gave this answer. What stands for a connection that did not come about is none, and that has more than one code; but a
 /// node that does not accept this one, or is not accepted, is there.
-fn is_of_a_node<T>(answer: &Result<T, Status>) -> bool {
+pub(crate) fn is_of_a_node<T>(answer: &Result<T, Status>) -> bool {
     use tonic::Code::{InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated};
     let refusals = [InvalidArgument, PermissionDenied, ResourceExhausted, Unauthenticated];
     answer.as_ref().map_or_else(|status| refusals.contains(&status.code()) || is_not_accepted(status), |_| true)

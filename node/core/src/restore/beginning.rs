@@ -23,7 +23,7 @@ use node_domain::{Batch, Decision, Event, State, limits};
 use proto_record::codec::{self, Kind};
 use std::collections::{BTreeSet, HashSet};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use storage::{Contents, Disk, SnapshotHeader, SnapshotWriter};
 use storage_crypto::entropy::random;
 
@@ -33,6 +33,8 @@ const NEXT_SNAPSHOTS: &str = "snapshots.next";
 const ASIDE: &str = "before-epoch-";
 /// What a recovery replaces, in this order.
 const REPLACED: [&str; 2] = ["snapshots", "wal"];
+/// What a promoted standby also sets aside, if it has records that the new epoch lacks.
+pub(super) const JOURNAL_PARTS: [&str; 2] = ["journal", "index"];
 /// Parts of a data directory that a node that never ran does not have.
 const PARTS: [&str; 4] = ["wal", "journal", "snapshots", "state"];
 /// Values between two words about progress.
@@ -52,7 +54,7 @@ pub(super) struct Beginning<'a> {
     /// The token that is made with it.
     pub(super) root_token: Option<TokenHash>,
     pub(super) fork: Fork,
-    /// Revocations and reserved version numbers from after the restore point.
+    /// The record of a promotion, if it is one; then revocations and reserved version numbers from after the fork.
     pub(super) carried_over: Vec<Event>,
 }
 
@@ -110,23 +112,40 @@ pub(super) fn begin(beginning: &Beginning<'_>, folded: Folded, progress: Progres
 pub(super) fn begin_over(beginning: &Beginning<'_>, folded: Folded, progress: Progress<'_>) -> io::Result<()> {
     let data = &beginning.config.node.data;
     let disk = &*beginning.ambient.disk;
-    let aside = format!("{ASIDE}{}", beginning.epoch);
-    storage::disk::replace(disk, &data.join(RECOVERING), aside.as_bytes())?;
+    let next = prepare(disk, data, beginning.epoch)?;
     let state = folded.standing.state.in_epoch(beginning.epoch);
-    let next = data.join(NEXT_SNAPSHOTS);
-    remove(&next)?;
     let gone = write_snapshot(beginning, &next, folded, &state, progress)?;
     let first = codec::encode(Kind::Batch, &first_batch(beginning, &state, &gone)?);
-    let aside = data.join(aside);
+    swap(disk, data, beginning.epoch, &[], || write_log(beginning, first))
+}
+
+/// Marks the data directory as unfinished, and returns an empty directory for the snapshot of the new epoch.
+pub(super) fn prepare(disk: &dyn Disk, data: &Path, epoch: u32) -> io::Result<PathBuf> {
+    storage::disk::replace(disk, &data.join(RECOVERING), format!("{ASIDE}{epoch}").as_bytes())?;
+    let next = data.join(NEXT_SNAPSHOTS);
+    remove(&next)?;
+    disk.create_dir_all(&next).map(|()| next)
+}
+
+/// Sets the snapshots, the log and `more` aside, puts the prepared snapshot and a new log in their place, and removes the mark.
+pub(super) fn swap(
+    disk: &dyn Disk,
+    data: &Path,
+    epoch: u32,
+    more: &[&str],
+    write_log: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
+    let aside = data.join(format!("{ASIDE}{epoch}"));
     disk.create_dir_all(&aside)?;
-    for part in REPLACED.iter().filter(|part| data.join(part).exists()) {
+    for part in REPLACED.iter().chain(more).filter(|part| data.join(part).exists()) {
         disk.rename(&data.join(part), &aside.join(part))?;
     }
     disk.sync_dir(&aside)?;
-    disk.rename(&next, &data.join("snapshots"))?;
+    crate::fault::point("recovery: moved aside");
+    disk.rename(&data.join(NEXT_SNAPSHOTS), &data.join("snapshots"))?;
     disk.sync_dir(data)?;
     remove(&data.join("state"))?;
-    write_log(beginning, first)?;
+    write_log()?;
     unmark(disk, data, RECOVERING)
 }
 
@@ -149,7 +168,7 @@ pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
         )));
     }
     let aside = data.join(aside);
-    for part in REPLACED.iter().filter(|part| aside.join(part).exists()) {
+    for part in REPLACED.iter().chain(&JOURNAL_PARTS).filter(|part| aside.join(part).exists()) {
         remove(&data.join(part))?;
         disk.rename(&aside.join(part), &data.join(part))?;
     }
@@ -160,7 +179,7 @@ pub(super) fn undo(disk: &dyn Disk, data: &Path) -> io::Result<()> {
     unmark(disk, data, RECOVERING)
 }
 
-fn unmark(disk: &dyn Disk, data: &Path, marker: &str) -> io::Result<()> {
+pub(super) fn unmark(disk: &dyn Disk, data: &Path, marker: &str) -> io::Result<()> {
     disk.remove(&data.join(marker))?;
     disk.sync_dir(data)
 }
@@ -299,7 +318,11 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     let streams = state.areas().audit_streams.all().filter(|_| beginning.fork.is_test_copy);
     events.extend(streams.map(|stream| Event::Area(AreaEvent::AuditStreams(AuditStreamsEvent::deleted(&stream.name)))));
     let (at, epoch) = (state.revision().0, state.epoch());
+    let is_promotion = matches!(beginning.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
     let (text, door) = match &beginning.event {
+        _ if is_promotion => {
+            (format!("the standbys were promoted by force at record {at}: a new epoch, {epoch}, begins"), "promote")
+        }
         RecoveryEvent::Recovered(recovered) => {
             let node = recovered.node;
             (format!("node {node} was recovered alone at record {at} after quorum loss: a new epoch, {epoch}, begins"), "recover")

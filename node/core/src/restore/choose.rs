@@ -94,7 +94,11 @@ pub(super) async fn choose(
 }
 
 /// The files of the timeline to follow.
-async fn list(store: &Store, epoch: Option<u32>, trusted: &Trusted<'_>) -> Result<(BackupSet, KnownTimelines), String> {
+pub(super) async fn list(
+    store: &Store,
+    epoch: Option<u32>,
+    trusted: &Trusted<'_>,
+) -> Result<(BackupSet, KnownTimelines), String> {
     let all = store.whole_set().await.map_err(|error| error.to_string())?;
     let (cluster, signer) = (hex::encode(&trusted.cluster), trusted.signer.to_string());
     let mut own = all.of_cluster(&cluster).filtered(|entry| entry.signer == signer);

@@ -6,17 +6,23 @@
 
 mod audit_history;
 mod beginning;
+mod branch;
+mod catch_up;
 mod choose;
 mod fold;
 mod loss;
 mod plan;
+mod promotion;
 mod recover;
 mod values;
 
 pub use audit_history::AuditHistory;
+pub use branch::export_branch;
+pub use catch_up::newest_in_backup;
 pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use plan::{Point, Wish};
+pub use promotion::{promote, undo_promotion};
 pub use recover::{Holding, RecoverReport, inspect, recover};
 
 use crate::ambient::{Ambient, BootError, failed};
@@ -123,8 +129,15 @@ pub async fn restore(
     check_new(&chosen, config.node.id).map_err(failed("setting node.id"))?;
     let epoch = chosen.next_epoch(&folded.standing.state, ambient);
     let fork = fork_at(&folded.standing, wish.test_copy, chosen.known.epochs.iter().copied());
-    let sources = loss::Sources { chosen: &chosen, unsealed: &unsealed, disk };
-    let assessed = loss::assess(&sources, &folded.standing.state, wish.reapply, ambient.clock.now()).await;
+    let sources = loss::Sources {
+        store: &chosen.store,
+        followed: &chosen.followed,
+        successions: &chosen.known.successions,
+        unsealed: &unsealed,
+        disk,
+    };
+    let reapply = if wish.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
+    let assessed = loss::assess(&sources, &folded.standing.state, reapply, ambient.clock.now()).await;
     let (later, carried_over) = assessed.map_err(failed("list the audit backup"))?;
     let mut report = report(&chosen, &folded, members.keys().copied().collect(), (epoch, &fork), later);
     report.audit = audit_history::find(&chosen.store, &folded.standing.state).await.map_err(failed("list the audit backup"))?;

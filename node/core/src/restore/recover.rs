@@ -22,7 +22,7 @@ use crate::repair::peers::RepairPeers;
 use crate::unfinished::check_not_restoring;
 use bytes::Bytes;
 use node_domain::ids::Revision;
-use node_domain::recovery::{Recovered, RecoveryEvent, Timeline};
+use node_domain::recovery::{ChainPoint, Recovered, RecoveryEvent, Timeline};
 use node_domain::{Batch, State};
 use proto_record::codec::{self, Kind};
 use raft::Member;
@@ -83,12 +83,13 @@ pub struct RecoverReport {
 }
 
 /// A node's state at the end of its log.
-struct Survivor {
-    local: Local,
-    wal: Wal,
-    folded: Folded,
-    position: Vec<u8>,
-    unsure: u64,
+pub(super) struct Survivor {
+    pub(super) local: Local,
+    pub(super) wal: Wal,
+    pub(super) folded: Folded,
+    pub(super) position: Vec<u8>,
+    /// The last record that it knows to be committed.
+    pub(super) certain: ChainPoint,
     committed: u64,
 }
 
@@ -107,7 +108,7 @@ pub async fn inspect(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zer
 }
 
 /// Opening a log makes files. Where root does it, they are for the node's user, who may start the node next: also after a refusal.
-fn given_back<T>(config: &Config, done: Result<T, BootError>) -> Result<T, BootError> {
+pub(super) fn given_back<T>(config: &Config, done: Result<T, BootError>) -> Result<T, BootError> {
     let data = &config.node.data;
     let given = if data.exists() { give_to_owner(data) } else { Ok(()) };
     let done = done?;
@@ -148,8 +149,9 @@ async fn go_on_alone(
     check_nobody_runs(config, ambient, &survivor).await?;
     let members = members(config, others, &held).map_err(failed("the members of the cluster"))?;
     let lost: Vec<u64> = held.members.iter().copied().filter(|id| !members.contains_key(id)).collect();
-    let Survivor { local, wal, folded, position, unsure, .. } = survivor;
-    catch_journal_up(config, ambient, &local, &wal, &folded).map_err(failed("replay the log into the journal"))?;
+    let Survivor { local, wal, folded, position, certain, .. } = survivor;
+    let unsure = held.revision - certain.revision.0;
+    catch_journal_up(config, ambient, &local, &wal, &folded, &[]).map_err(failed("replay the log into the journal"))?;
     wal.close();
     let state = &folded.standing.state;
     let paused = super::outside_systems(state);
@@ -172,7 +174,11 @@ async fn go_on_alone(
     Ok(RecoverReport { held, epoch, unsure, lost, members: ids, paused })
 }
 
-async fn survivor(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zeroizing<String>>) -> Result<Survivor, BootError> {
+pub(super) async fn survivor(
+    config: &Config,
+    ambient: &Ambient,
+    texts: Vec<zeroize::Zeroizing<String>>,
+) -> Result<Survivor, BootError> {
     let data = &config.node.data;
     check_not_restoring(data).map_err(failed("the data directory"))?;
     // Opening what is not there would make it.
@@ -188,7 +194,7 @@ async fn survivor(config: &Config, ambient: &Ambient, texts: Vec<zeroize::Zeroiz
 }
 
 /// The newest snapshot, and everything that is in the log behind it.
-fn fold_log(config: &Config, ambient: &Ambient, local: Local, wal: Wal) -> io::Result<Survivor> {
+pub(super) fn fold_log(config: &Config, ambient: &Ambient, local: Local, wal: Wal) -> io::Result<Survivor> {
     let start = start(config, ambient, &local, &wal)?;
     let (mut standing, full) = match start {
         Some((standing, full, path)) => (standing, Some((full, path))),
@@ -197,22 +203,28 @@ fn fold_log(config: &Config, ambient: &Ambient, local: Local, wal: Wal) -> io::R
     let snapshot = full.as_ref().map(|(full, _)| full.header().position.clone());
     let from = snapshot.as_deref().map(read_position).transpose()?.map_or(0, |position| position.index);
     let committed = raft::timeline::committed_index(&wal)?.unwrap_or(0);
-    let (mut spilled, mut unsure) = (Spilled::new()?, 0);
+    let (mut spilled, mut certain) = (Spilled::new()?, chain_point(&standing));
     each_batch(&wal, from, |index, batch| {
         if batch.based_on != standing.state.revision() {
             return Ok(());
         }
-        unsure += if index > committed { batch.record_count() } else { 0 };
         for decision in &batch.decisions {
             standing.take_decision(decision)?;
             decision.events.iter().try_for_each(|event| spilled.keep(event))?;
+        }
+        if index <= committed {
+            certain = chain_point(&standing);
         }
         Ok(())
     })?;
     let position = last_position(&wal, snapshot.as_deref())?;
     let value_count = values_in(&standing.state).count() as u64;
     let folded = Folded { standing, spilled, full, brought: None, value_count };
-    Ok(Survivor { local, wal, folded, position, unsure, committed })
+    Ok(Survivor { local, wal, folded, position, certain, committed })
+}
+
+pub(super) fn chain_point(standing: &Standing) -> ChainPoint {
+    ChainPoint { revision: standing.state.revision(), chain: standing.chain }
 }
 
 /// The newest snapshot that is whole and from which the log goes on.
@@ -273,25 +285,44 @@ fn each_batch(wal: &Wal, from: u64, mut take: impl FnMut(u64, Batch) -> io::Resu
 }
 
 /// The journal holds what was applied; what the log has behind it counts from now on, too.
-fn catch_journal_up(config: &Config, ambient: &Ambient, local: &Local, wal: &Wal, folded: &Folded) -> io::Result<()> {
+/// So do the `increments` that were folded after the log.
+pub(super) fn catch_journal_up(
+    config: &Config,
+    ambient: &Ambient,
+    local: &Local,
+    wal: &Wal,
+    folded: &Folded,
+    increments: &[SnapshotReader],
+) -> io::Result<()> {
     let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
     let head = journal.head();
     if head.next_seq > 0 {
-        append_missing(&journal, wal, head.next_seq, head.chain, &folded.standing.state)?;
+        append_missing(&journal, (wal, increments), head.next_seq, head.chain, &folded.standing.state)?;
     }
     journal.sync_blocking().map_err(io::Error::other)?;
     let reached = journal.head();
     journal.close();
+    if reached.next_seq > folded.standing.state.revision().0 + 1 {
+        return Err(io::Error::other(
+            "the journal is ahead of the log, as after an interrupted promotion: restore access to backup.to, or use another node",
+        ));
+    }
     if head.next_seq > 0 && (reached.next_seq, reached.chain) != (folded.standing.state.revision().0 + 1, folded.standing.chain) {
         return Err(io::Error::other("the log does not cover all entries after the end of the journal"));
     }
     Ok(())
 }
 
-fn append_missing(journal: &Journal, wal: &Wal, next_seq: u64, chain: [u8; 32], state: &State) -> io::Result<()> {
+fn append_missing(
+    journal: &Journal,
+    (wal, increments): (&Wal, &[SnapshotReader]),
+    next_seq: u64,
+    chain: [u8; 32],
+    state: &State,
+) -> io::Result<()> {
     let (mut seq, mut chain) = (next_seq - 1, chain);
     let first = wal.first_index().unwrap_or(1).saturating_sub(1);
-    each_batch(wal, first, |_, batch| {
+    let mut append = |batch: Batch| {
         if batch.based_on.0 != seq {
             return Ok(());
         }
@@ -306,11 +337,13 @@ fn append_missing(journal: &Journal, wal: &Wal, next_seq: u64, chain: [u8; 32], 
         }
         let block = Block { first_seq, leaves, chain_before, chain_after: chain };
         journal.append(block).map_err(io::Error::other)
-    })
+    };
+    each_batch(wal, first, |_, batch| append(batch))?;
+    increments.iter().try_for_each(|increment| super::catch_up::each_batch(increment, &mut append))
 }
 
 /// What a state holds that had come apart would count for everybody from now on.
-fn check_believed(held: &Holding, data: &Path) -> Result<(), String> {
+pub(super) fn check_believed(held: &Holding, data: &Path) -> Result<(), String> {
     let Some(why) = &held.came_apart else { return Ok(()) };
     Err(format!(
         "{why}: recover from another surviving node; if there is none and you accept this state, remove came-apart.json from {} \
@@ -370,7 +403,7 @@ fn check_epoch_started(held: &Holding, timelines: &[Timeline]) -> Result<(), Str
     ))
 }
 
-fn holding(config: &Config, ambient: &Ambient, survivor: &Survivor) -> io::Result<Holding> {
+pub(super) fn holding(config: &Config, ambient: &Ambient, survivor: &Survivor) -> io::Result<Holding> {
     let position = read_position(&survivor.position)?;
     let state = &survivor.folded.standing.state;
     Ok(Holding {

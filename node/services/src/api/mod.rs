@@ -8,6 +8,7 @@ pub(crate) mod cluster;
 pub mod convert;
 pub mod cursor;
 pub(crate) mod environments;
+mod failover;
 mod feature_requests;
 mod fields;
 pub mod identity;
@@ -37,6 +38,7 @@ use crate::health::Health;
 use crate::request::grpc::Routes;
 use crate::request::{ServiceContext, gated, sized};
 use node_core::backups::Saving;
+use node_core::failover::Promoter;
 use node_core::members::silence::Silence;
 use node_core::seal::Rotation;
 use proto::v1;
@@ -56,12 +58,14 @@ pub struct Services {
 
 impl Services {
     /// All of them, each behind the gate where it has to be.
-    pub fn routes(self) -> Routes {
+    pub fn routes(self, promoter: Arc<Promoter>) -> Routes {
         let Services { door, replica, seal, rotation, saving, health, silence } = self;
         let snapshots = snapshots::SnapshotsService { door: door.clone(), saving: saving.clone() };
         let keys = keys::KeysService { door: door.clone(), rotation, seal: seal.clone(), saving };
         let cluster = cluster::ClusterService { door: door.clone(), replica, health, silence };
+        let failover = failover::FailoverService { door: door.clone(), seal: seal.clone(), promoter };
         of_areas(&door)
+            .add_service(v1::failover_server::FailoverServer::new(failover))
             .add_service(gated!(door.gate, v1::snapshots_server::SnapshotsServer::new(snapshots)))
             .add_service(sized!(v1::cluster_server::ClusterServer::new(cluster)))
             .add_service(gated!(door.gate, v1::keys_server::KeysServer::new(keys)))

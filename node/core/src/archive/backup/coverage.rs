@@ -96,7 +96,7 @@ mod tests {
     const FOUNDED: Lineage<'static> = Lineage { epoch: 1, timelines: &[] };
 
     fn file(first: u64, last: u64, epoch: u32) -> CopyFile {
-        CopyFile { first, last, epoch, bytes: 100 }
+        CopyFile { first, last, epoch, node: None, bytes: 100 }
     }
 
     #[test]

@@ -3,13 +3,17 @@
 //! Unlike the archive, it is not on the log: it must be found when all nodes are lost, and an idle cluster must stay idle. File names
 //! say what a file holds ([`file`]), and the hash chain proves it. The leader writes ([`upload`]). A node whose journal starts late puts
 //! the older records in front ([`reattach`]). Records after a restore point belong to no journal, but can be searched ([`unrestored`]).
+//! After a promotion, the old nodes add theirs ([`branch`]).
 
+mod branch;
 mod coverage;
 mod file;
 mod reattach;
 mod unrestored;
 mod upload;
 
+pub(crate) use branch::write_branch;
+pub use branch::{BRANCH_HEAD, BranchReader};
 pub(crate) use coverage::oldest_copied;
 pub(crate) use file::{CopyFile, copy_key, list, read};
 pub use unrestored::UnrestoredSearch;

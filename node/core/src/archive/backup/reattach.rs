@@ -1,6 +1,6 @@
 //! Reads the records that precede this node's journal from the audit backup.
 
-use super::file::{CopyFile, list};
+use super::file::{CopyFile, list_of};
 use super::{Listing, RESTORED_FROM};
 use crate::archive::Archive;
 use proto_record::chain::Link;
@@ -36,7 +36,7 @@ impl Archive {
         let known = self.backup.readable.lock().clone().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX);
         let listing = match known {
             Some(listing) => listing,
-            None => Listing { at: Instant::now(), files: self.readable_files().await? },
+            None => Listing { at: Instant::now(), files: self.readable_files(None).await? },
         };
         *self.backup.readable.lock() = Some(listing.clone());
         let (mut parts, mut start, mut before) = (Vec::new(), first, link);
@@ -76,7 +76,7 @@ impl Archive {
     }
 
     /// The files in `backup.to` and in the location that this node was restored from, sorted. One location that answers is enough.
-    pub(super) async fn readable_files(&self) -> Result<Vec<(Store, CopyFile)>, String> {
+    pub(super) async fn readable_files(&self, branch_of: Option<u64>) -> Result<Vec<(Store, CopyFile)>, String> {
         let mut stores = Vec::new();
         if self.has_place() {
             stores.push(self.place.store().await.map_err(|error| error.to_string()));
@@ -86,7 +86,7 @@ impl Archive {
         let (mut files, mut error) = (Vec::new(), None);
         for store in stores {
             let listed = match &store {
-                Ok(store) => list(store, &self.engine.sealing.cluster()).await.map_err(|error| error.to_string()),
+                Ok(store) => list_of(store, &self.engine.sealing.cluster(), branch_of).await.map_err(|error| error.to_string()),
                 Err(why) => Err(why.clone()),
             };
             match (store, listed) {

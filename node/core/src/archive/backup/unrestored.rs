@@ -31,13 +31,18 @@ impl UnrestoredSearch {
     /// When this node has no backup store, or cannot list it.
     pub async fn new(archive: Arc<Archive>, filter: Filter, oldest_first: bool) -> Result<UnrestoredSearch, Unreached> {
         let permit = archive.readers.clone().try_acquire_owned().map_err(|_| Unreached::Busy)?;
-        let mut listed = archive.readable_files().await.map_err(Unreached::Backup)?;
-        if listed.is_empty() {
-            return Err(Unreached::NoBackup);
-        }
+        let mut listed = archive.readable_files(None).await.map_err(Unreached::Backup)?;
         listed.sort_by_key(|(_, file)| (file.epoch, file.first));
         let view = archive.engine.view();
         let (lineage, mut taken, mut files) = (Lineage::of(&view.state), BTreeMap::new(), Vec::new());
+        for branch in view.state.recovery().failbacks().iter().filter_map(|failback| failback.branch.as_ref()) {
+            let own = archive.branch_files(branch).await.map_err(|why| Unreached::Backup(why.to_string()))?;
+            files.extend(own.into_iter().map(|(store, file)| (store, file, branch.after.0 + 1)));
+            taken.insert(branch.epoch, branch.head.revision.0.max(lineage.shared_with(branch.epoch).unwrap_or(0)));
+        }
+        if listed.is_empty() && taken.is_empty() {
+            return Err(Unreached::NoBackup);
+        }
         for (store, file) in listed {
             let Some(shared) = lineage.shared_with(file.epoch) else { continue };
             let last: &mut u64 = taken.entry(file.epoch).or_insert(shared);
@@ -45,6 +50,7 @@ impl UnrestoredSearch {
                 files.push((store, file, std::mem::replace(last, file.last) + 1));
             }
         }
+        files.sort_by_key(|(_, file, _)| (file.epoch, file.last));
         if !oldest_first {
             files.reverse();
         }

@@ -7,6 +7,7 @@ use crate::archive::Archive;
 use crate::backups::AuditBackup;
 use futures::future::BoxFuture;
 use raft::Replica;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::{Block, Journal, JournalError};
@@ -98,7 +99,9 @@ impl Archive {
             return Ok(false);
         };
         let (journal, first) = (self.engine.journal.clone(), replaces.first().map_or(next, |file| file.first));
-        let block = raft::offload(move || read_block(&journal, first, next, end)).await.map_err(|error| error.to_string())?;
+        let block = raft::offload(move || read_block(&journal, first, next..end, NEW_BYTES_MAX))
+            .await
+            .map_err(|error| error.to_string())?;
         let block = block.map_err(|error| error.to_string())?;
         let store = self.place.store().await.map_err(|error| error.to_string())?;
         let written = self.write_copy(&store, lineage.epoch, block).await?;
@@ -117,10 +120,11 @@ impl Archive {
     }
 }
 
-/// All records `first..next`, and as many of `next..end` as a file takes, but at least one.
-fn read_block(journal: &Journal, first: u64, next: u64, end: u64) -> Result<Block, JournalError> {
+/// All records from `first` up to the `new` ones, and as many of those as a file takes, but at least one.
+pub(super) fn read_block(journal: &Journal, first: u64, new: Range<u64>, bytes_max: usize) -> Result<Block, JournalError> {
+    let (next, end) = (new.start, new.end);
     let merged = if first < next { journal.read(first, (next - first) as usize, usize::MAX)? } else { Vec::new() };
-    let new = journal.read(next, (end - next).min(FILE_RECORDS) as usize, NEW_BYTES_MAX)?;
+    let new = journal.read(next, (end - next).min(FILE_RECORDS) as usize, bytes_max)?;
     let Some(chain_after) = new.last().map(|record| record.chain).filter(|_| merged.len() as u64 == next - first) else {
         return Err(JournalError::NotKept { seq: next, first_seq: journal.first_seq() });
     };

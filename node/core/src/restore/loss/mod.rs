@@ -4,6 +4,7 @@
 //! reserves the version numbers that they gave out, and [`report`] lists the rest.
 
 mod access;
+mod branch;
 mod records;
 mod report;
 mod revocations;
@@ -25,20 +26,29 @@ use versions::Versions;
 const REAPPLIED_BYTES_MAX: usize = raft::PAYLOAD_BYTES_MAX / 2;
 const REAPPLIED_MAX: usize = 20_000;
 
+/// Which of the later records are applied again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reapply {
+    Nothing,
+    Revocations,
+    /// Also revocations of tokens, for a timeline that keeps its tokens.
+    WithTokens,
+}
+
 /// What was lost, and the events with which the new timeline makes up for it.
 pub(super) async fn assess(
     sources: &Sources<'_>,
     restored: &State,
-    reapplies: bool,
+    reapply: Reapply,
     now: Stamp,
 ) -> Result<(Loss, Vec<Event>), StoreError> {
     let mut replay = Replay { restored, current: restored.clone(), events: Vec::new(), bytes: 0, loss: Loss::default() };
     let mut versions = Versions::default();
     // An abandoned timeline may have been a trial. Its revocations are only listed.
-    let followed: BTreeSet<u32> = sources.chosen.followed.entries.iter().map(|entry| entry.epoch).collect();
+    let followed: BTreeSet<u32> = sources.followed.entries.iter().map(|entry| entry.epoch).chain([restored.epoch()]).collect();
     let mut visit = |record: Record| {
         versions.note(restored, &record.event);
-        replay.take(&record, reapplies && followed.contains(&record.epoch));
+        replay.take(&record, if followed.contains(&record.epoch) { reapply } else { Reapply::Nothing });
     };
     let unreadable = sources.read_after(restored, &mut visit).await?;
     let Replay { current, mut events, mut loss, .. } = replay;
@@ -57,12 +67,13 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    fn take(&mut self, record: &Record, reapplies: bool) {
+    fn take(&mut self, record: &Record, reapply: Reapply) {
         self.loss.records += 1;
         self.loss.newest_us = self.loss.newest_us.max(record.stamp_us);
         let revocations = Revocations { restored: self.restored, current: &self.current };
-        let Some(revocation) = revocations.of(record) else { return self.loss.note_lost(record) };
-        let is_reapplied = reapplies && self.apply(revocation.event);
+        let of_token = || revocations.of_token(record).filter(|_| reapply == Reapply::WithTokens);
+        let Some(revocation) = revocations.of(record).or_else(of_token) else { return self.loss.note_lost(record) };
+        let is_reapplied = reapply != Reapply::Nothing && self.apply(revocation.event);
         if is_reapplied {
             self.loss.reapplied.add(record);
         }

@@ -1,7 +1,6 @@
 //! Reads the records after a restore point, from incremental snapshots and from the audit backup: either can be ahead, or have gaps.
 
 use crate::archive::backup::{self, CopyFile};
-use crate::restore::Chosen;
 use crate::restore::fold::reader;
 use crate::seal::Unsealed;
 use node_domain::{Batch, Event, State};
@@ -10,11 +9,14 @@ use proto_record::leaf::Leaf;
 use std::collections::BTreeSet;
 use std::error::Error;
 use storage::Disk;
-use storage_backup::{Entry, EntryKind, StoreError};
+use storage_backup::{BackupSet, Entry, EntryKind, Store, StoreError, Succession};
 
 /// Where the later records are.
 pub(in crate::restore) struct Sources<'a> {
-    pub(in crate::restore) chosen: &'a Chosen,
+    pub(in crate::restore) store: &'a Store,
+    /// The files of the timeline that is followed.
+    pub(in crate::restore) followed: &'a BackupSet,
+    pub(in crate::restore) successions: &'a [Succession],
     pub(in crate::restore) unsealed: &'a Unsealed,
     pub(in crate::restore) disk: &'a dyn Disk,
 }
@@ -39,12 +41,12 @@ impl Sources<'_> {
     /// Visits each record once, in order: those of the restored epoch, then those of later live epochs. Returns how many more are known to
     /// have existed, but are in no readable file.
     pub(super) async fn read_after(&self, restored: &State, visit: Visit<'_>) -> Result<u64, StoreError> {
-        let audit = backup::list(&self.chosen.store, restored.cluster()).await?;
-        let saved = self.chosen.followed.entries.iter().map(|entry| entry.epoch);
-        let epochs: BTreeSet<u32> = saved.chain(self.chosen.known.successions.iter().map(|record| record.epoch)).collect();
+        let audit = backup::list(self.store, restored.cluster()).await?;
+        let saved = self.followed.entries.iter().map(|entry| entry.epoch);
+        let epochs: BTreeSet<u32> = saved.chain(self.successions.iter().map(|record| record.epoch)).collect();
         let mut unreadable = self.read_epoch(restored.epoch(), Some(restored.revision().0), &audit, visit).await;
         for epoch in epochs.into_iter().filter(|epoch| *epoch > restored.epoch()) {
-            let fork = self.chosen.known.successions.iter().find(|record| record.epoch == epoch).map(|record| record.revision);
+            let fork = self.successions.iter().find(|record| record.epoch == epoch).map(|record| record.revision);
             unreadable += self.read_epoch(epoch, fork, &audit, visit).await;
         }
         Ok(unreadable)
@@ -52,7 +54,7 @@ impl Sources<'_> {
 
     async fn read_epoch(&self, epoch: u32, mut after: Option<u64>, audit: &[CopyFile], visit: Visit<'_>) -> u64 {
         let (mut files, mut newest, mut unreadable) = (Vec::new(), 0, 0);
-        for entry in self.chosen.followed.entries.iter().filter(|entry| entry.epoch == epoch) {
+        for entry in self.followed.entries.iter().filter(|entry| entry.epoch == epoch) {
             newest = newest.max(entry.revision);
             if entry.kind == EntryKind::Increment {
                 files.push((entry.after_revision + 1, entry.revision, File::Increment(entry)));
@@ -85,7 +87,7 @@ impl Sources<'_> {
     async fn read_audit(&self, file: CopyFile, visit: Visit<'_>) -> ReadResult {
         let cluster = self.unsealed.file.cluster();
         let key = backup::copy_key(self.unsealed.ring.identity(), &cluster);
-        for bytes in backup::read(&self.chosen.store, &cluster, key, file).await?.leaves {
+        for bytes in backup::read(self.store, &cluster, key, file).await?.leaves {
             let Leaf { epoch, seq, stamp_us, detail, .. } = Leaf::decode(&bytes)?;
             // A record of a newer release leaves a gap, which is counted.
             if let Ok(event) = codec::decode(Kind::Event, detail) {
@@ -97,7 +99,7 @@ impl Sources<'_> {
 
     async fn read_increment(&self, entry: &Entry, visit: Visit<'_>) -> ReadResult {
         let scratch = tempfile::tempdir()?;
-        let path = self.chosen.store.checked_copy(entry, scratch.path()).await??.path;
+        let path = self.store.checked_copy(entry, scratch.path()).await??.path;
         let keys = |version: u32| self.unsealed.ring.snapshot_key(version, &self.unsealed.file.cluster());
         let reader = reader(self.disk, &path, &keys)?;
         let epoch = reader.header().epoch;

@@ -1,8 +1,9 @@
 //! The lists of changes that a restore reports. They name objects, never values.
 
 use super::records::Record;
+use node_domain::identity::IdentityEvent;
 use node_domain::policy::vault_settings::HOME;
-use node_domain::role_ids;
+use node_domain::{Event, role_ids};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -126,7 +127,14 @@ impl ChangeList {
         self.count += 1;
         let masked = role_ids::masked(&record.event);
         let what = masked.as_ref().unwrap_or(&record.event).about_what();
-        let key = (record.event.operation().word(), what.environment.to_owned(), what.subject.to_owned());
+        let subject = match &record.event {
+            // Revoking it again needs the accessor.
+            Event::TokenRevoked { accessor, .. } | Event::Identity(IdentityEvent::TokenRevokedAlone { accessor, .. }) => {
+                format!("{accessor} of {}", what.subject)
+            }
+            _ => what.subject.to_owned(),
+        };
+        let key = (record.event.operation().word(), what.environment.to_owned(), subject);
         let count = self.changes.get(&key).map_or(1, |known| known.count + 1);
         if count > 1 || self.changes.len() < LISTED_MAX {
             let ((operation, environment, subject), &Record { epoch, seq, stamp_us, .. }) = (key.clone(), record);

@@ -12,6 +12,7 @@ use node_domain::areas::pki::{Issuer, PkiEvent, PkiGone, PkiItem, PkiTarget, Pki
 use node_domain::areas::scan::ScanEvent;
 use node_domain::areas::ssh::SshEvent;
 use node_domain::areas::transit::{Terms, TransitEvent};
+use node_domain::identity::IdentityEvent;
 use node_domain::keys::KeysEvent;
 use node_domain::{Event, State};
 use std::sync::Arc;
@@ -53,6 +54,16 @@ impl Revocations<'_> {
             Event::Area(event) => Some(self.of_area(event)?.map(Event::Area)),
             event => self.of_policy(event),
         }
+    }
+
+    /// The revocation of a token that still exists.
+    pub(super) fn of_token(&self, record: &Record) -> Option<Revocation> {
+        let (Event::TokenRevoked { accessor, .. } | Event::Identity(IdentityEvent::TokenRevokedAlone { accessor, .. })) =
+            &record.event
+        else {
+            return None;
+        };
+        self.current.token_by_accessor(accessor).map(|_| Revocation::whole(record.event.clone()))
     }
 
     /// The secret is found by its id, because it may have been moved in between.

@@ -32,14 +32,20 @@ The ticket contains the cluster's addresses and CA: no token is needed, and conn
 pub(crate) struct Join {
     /// Where to read the ticket: @FILE, - for standard input, or ? for a prompt.
     #[arg(long, value_name = "FROM")]
-    ticket: String,
+    pub(super) ticket: String,
     /// The node's directory; it must not exist, or be empty.
     #[arg(long, value_name = "DIR")]
-    out: PathBuf,
+    pub(super) out: PathBuf,
 }
 
 impl Join {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let start = self.fetch(session).await?;
+        session.out.done(&json!({ "directory": self.out, "start": start }), &start)
+    }
+
+    /// Writes the node's files, and returns the command that starts it.
+    pub(super) async fn fetch(&self, session: &Session) -> Result<String, Failure> {
         let ticket = self.ticket()?;
         let client = client_of(&ticket, session).await?;
         let home = self.out.as_path();
@@ -57,7 +63,8 @@ impl Join {
             let next = format!("the ticket is used up: empty {}, and have the node invited again", home.display());
             Failure::new(Exit::Unexpected, format!("cannot write the node's files to {}", home.display()), why).next(next)
         })?;
-        tell(session, home, files.file(SEAL).is_some())
+        tell(session, home, files.file(SEAL).is_some());
+        Ok(format!("holdfastd server --config {}/holdfast.toml", home.display()))
     }
 
     fn ticket(&self) -> Result<Ticket, Failure> {
@@ -111,9 +118,7 @@ fn refused_with(why: String) -> Failure {
 const LOOK: &str = "check the journal (`holdfast audit query --operation wrap.unwrap`) and ask for a new ticket; if someone else used this \
      one, they have the node's keys: remove the node id and rekey the seal";
 
-fn tell(session: &Session, home: &Path, has_seal: bool) -> Result<(), Failure> {
-    let start = format!("holdfastd server --config {}/holdfast.toml", home.display());
-    session.out.done(&json!({ "directory": home, "start": start }), &start)?;
+fn tell(session: &Session, home: &Path, has_seal: bool) {
     session.out.note(&format!(
         "the node's files are in {}, readable only by the current user: start the node as that user",
         home.display()
@@ -121,5 +126,4 @@ fn tell(session: &Session, home: &Path, has_seal: bool) -> Result<(), Failure> {
     if !has_seal {
         session.out.note("the node has no keys yet: start it, run holdfast operator adopt https://ITS-ADDRESS, then unseal it");
     }
-    Ok(())
 }

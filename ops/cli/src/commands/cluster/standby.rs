@@ -1,5 +1,9 @@
 //! `holdfast cluster standby`.
 
+mod branches;
+mod failback;
+mod promote;
+
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
 use serde_json::json;
@@ -46,6 +50,9 @@ Examples:
         #[arg(long)]
         even_so: bool,
     },
+    Promote(promote::Promote),
+    Failback(failback::Failback),
+    Branches(branches::Branches),
 }
 
 #[derive(Args)]
@@ -70,6 +77,9 @@ impl Command {
             Command::Status => status(session).await,
             Command::Invite(command) => command.run(session, true).await,
             Command::Add(command) => command.run(session).await,
+            Command::Promote(command) => command.run(session).await,
+            Command::Failback(command) => command.run(session).await,
+            Command::Branches(command) => command.run(session).await,
             Command::Switch { to, even_so } => switch(session, to, even_so).await,
         }
     }

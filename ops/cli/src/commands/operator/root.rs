@@ -32,14 +32,7 @@ pub(crate) struct Root {
 impl Root {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
-        let current = match status.kind.as_str() {
-            kind if super::is_kms(kind) || self.kms => {
-                vec![secrets::ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
-            }
-            kind => secrets::ask_current(kind, status.threshold)?,
-        };
-        let current = current.iter().map(|text| String::clone(text)).collect();
+        let current = secrets::ask_proof(&client, self.kms).await?;
         let made = client.seal().root_token(v1::RootTokenRequest { current, ttl_ms: self.ttl }).await;
         let made = made.doing(|| "generate a root token".to_owned())?;
         let text = Zeroizing::new(made.token);

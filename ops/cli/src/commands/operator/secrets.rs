@@ -4,10 +4,11 @@ use std::io::{self, BufRead, IsTerminal, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use proto_client::{Client, v1};
 use zeroize::Zeroizing;
 
 use crate::{
-    exit::{Exit, Failure},
+    exit::{Doing, Exit, Failure},
     input,
     settings::Session,
 };
@@ -71,6 +72,18 @@ pub(crate) fn ask_current(kind: &str, threshold: u32) -> Result<Vec<Zeroizing<St
         "key-file" => Ok(vec![ask("contents of the current key file")?]),
         _ => Ok(Vec::new()),
     }
+}
+
+/// Asks for what opens the seal of the node that answers. With `kms`, that is the seal key that a KMS protects.
+pub(crate) async fn ask_proof(client: &Client, kms: bool) -> Result<Vec<String>, Failure> {
+    let status = client.seal().status(v1::SealStatusRequest {}).await.doing(|| "get the seal status".to_owned())?;
+    let current = match status.kind.as_str() {
+        kind if super::is_kms(kind) || kms => {
+            vec![ask("seal key, as `holdfastd seal-key --config PATH` prints it on a node's machine")?]
+        }
+        kind => ask_current(kind, status.threshold)?,
+    };
+    Ok(current.iter().map(|text| String::clone(text)).collect())
 }
 
 /// The place of a new key file, taken before there is a key: the key is shown once, and must not be lost to a wrong path.

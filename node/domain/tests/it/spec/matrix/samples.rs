@@ -149,6 +149,10 @@ samples! {
     ClusterRecovered => Offline,
     TimelineForked => Offline,
     VersionsReserved => Offline,
+    StandbyPromote => Offline,
+    BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
+    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoveryUpkeep::KeepBranch(recovery::failback::branch(1, (3, 30)))))),
+    BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
     SealInit => Beside(Box::new(newborn()), Box::new(|_| {
         let keys = FoundingKeys { system_key: wrapped_key("system"), seal: SealAbout::default() };
         Command::Found(Box::new(Founding { keys: Some(keys), ..founding_of(["production"], [0; 32]) }))

@@ -68,7 +68,7 @@ ways! {
         ClusterReplace ClusterDemote MemberSeen MemberLeft MemberAnnounced LevelRaised
         ClusterAddStandby ClusterSwitch StandbyMarked StandbyUnmarked
         SnapshotSaved SnapshotFailed SnapshotList SnapshotPrune SnapshotPruned DrillReport ClusterRestored ClusterRecovered
-        TimelineForked VersionsReserved
+        TimelineForked VersionsReserved StandbyPromote BranchUpload BranchKept BranchClose
         // Values are wrapped anew within the nodes.
         SealInit SealUnseal SealSeal SealRekey RootMint KeyRotateRoot KeyRotate KeyRewrap KeyRetire EnvironmentSeal EnvironmentUnseal
         KeyRotateSystem KeyDropRoots

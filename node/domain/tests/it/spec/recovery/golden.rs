@@ -17,6 +17,9 @@ fn name(event: &RecoveryEvent) -> &'static str {
         RecoveryEvent::SnapshotsPruned { .. } => "SnapshotsPruned",
         RecoveryEvent::Forked(_) => "Forked",
         RecoveryEvent::VersionsReserved(_) => "VersionsReserved",
+        RecoveryEvent::StandbyPromoted(_) => "StandbyPromoted",
+        RecoveryEvent::BranchKept(_) => "BranchKept",
+        RecoveryEvent::BranchClosed { .. } => "BranchClosed",
     }
 }
 
@@ -41,6 +44,9 @@ fn events() -> Vec<RecoveryEvent> {
             secrets: vec![(SecretPath::parse("app/key").unwrap(), SecretId(70_000), 300)],
             transit_keys: vec![(SecretPath::parse("cards").unwrap(), 4)],
         })),
+        failback::promotion(),
+        RecoveryEvent::BranchKept(Box::new(failback::branch(2, (3, 40)))),
+        RecoveryEvent::BranchClosed { epoch: 1 },
     ]
 }
 

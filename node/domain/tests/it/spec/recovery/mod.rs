@@ -1,5 +1,6 @@
 //! Snapshots, and the timelines that start from them.
 
+pub(crate) mod failback;
 mod golden;
 
 use super::*;

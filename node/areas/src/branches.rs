@@ -1,0 +1,153 @@
+//! The gRPC service `Branches`, and the health indicator `failback`: what an old primary did after its standbys were promoted.
+
+use crate::feature::{Feature, FeatureContext};
+use node_core::archive::{BRANCH_HEAD, BranchReader};
+use node_core::fencing::signed_succession;
+use node_core::restore::{ChangeList, Loss};
+use node_core::status::Refused;
+use node_domain::command::Upkeep;
+use node_domain::ids::Stamp;
+use node_domain::operation::Operation;
+use node_domain::recovery::{BRANCHES, Failback, RecoveryCommand, RecoveryUpkeep};
+use node_domain::{Command, State};
+use node_services::health::Indicator;
+use node_services::health::indicators::warn;
+use node_services::request::grpc::Routes;
+use node_services::request::{Call, Reply, ServiceContext, gated, served};
+use proto::v1;
+use proto::v1::branches_server::BranchesServer;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+
+const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) struct Branches(Arc<ServiceContext>);
+
+impl Feature for Branches {
+    fn new(context: &FeatureContext) -> Branches {
+        Branches(context.services.clone())
+    }
+
+    fn grpc_routes(&self, routes: Routes) -> Routes {
+        let services = &self.0;
+        let service = BranchesService { services: services.clone(), verifying: Mutex::new(()) };
+        routes.add_service(gated!(services.gate, BranchesServer::new(service)))
+    }
+
+    fn indicators(&self, state: &State, _now: Stamp) -> Vec<Indicator> {
+        let text = "the old primary may still run: use `holdfast cluster standby failback` on its machines, or close its branch";
+        let is_open = state.recovery().failbacks().iter().any(|failback| failback.ended().is_none());
+        is_open.then(|| warn("failback", text.to_owned())).into_iter().collect()
+    }
+}
+
+struct BranchesService {
+    services: Arc<ServiceContext>,
+    /// One branch is read at a time, which bounds the memory.
+    verifying: Mutex<()>,
+}
+
+served! {
+    branches_server::Branches for BranchesService {
+        list(v1::ListBranchesRequest) -> v1::ListBranchesResponse;
+        upload(v1::UploadBranchRequest) -> v1::UploadBranchResponse;
+        verify(v1::BranchRequest) -> v1::VerifyBranchResponse;
+        close(v1::BranchRequest) -> v1::Branch;
+    }
+}
+
+impl BranchesService {
+    async fn list(&self, call: Call<v1::ListBranchesRequest>) -> Reply<v1::ListBranchesResponse> {
+        let (caller, message) = self.services.receive(call, Operation::AuditHead);
+        let command = Command::Audit { operation: caller.operation, subject: BRANCHES.to_owned() };
+        let done = self.services.submit(&caller, &message, Ok(command)).await?;
+        let succession = signed_succession(self.services.conduit.published(), &self.services.sealing).into();
+        let branches = done.view.state.recovery().failbacks().iter().map(|failback| show(failback)).collect();
+        Ok(v1::ListBranchesResponse { branches, succession })
+    }
+
+    async fn upload(&self, call: Call<v1::UploadBranchRequest>) -> Reply<v1::UploadBranchResponse> {
+        let (caller, message) = self.services.receive(call, Operation::BranchUpload);
+        self.services.submit(&caller, &message, Ok(Command::Recovery(Box::new(RecoveryCommand::UploadBranch)))).await?;
+        if message.file != BRANCH_HEAD {
+            self.services.archive.put_branch_file(message.node_id, &message.file, message.backup).await?;
+            return Ok(v1::UploadBranchResponse { branch: None });
+        }
+        let _turn = self.verifying.lock().await;
+        let branch = self.services.archive.check_branch(message.node_id, &message.backup).await?;
+        let (epoch, keep) = (branch.epoch, Command::Upkeep(Box::new(Upkeep::Recovery(RecoveryUpkeep::KeepBranch(branch)))));
+        let (decided, view) = self.services.engine.submit_own("failback", keep, RECORD_TIMEOUT).await.map_err(Refused::Lost)?;
+        decided.answer?;
+        Ok(v1::UploadBranchResponse { branch: Some(show(find(&view.state, epoch)?)) })
+    }
+
+    async fn verify(&self, call: Call<v1::BranchRequest>) -> Reply<v1::VerifyBranchResponse> {
+        let (caller, message) = self.services.receive(call, Operation::AuditQuery);
+        let command = Command::Audit { operation: caller.operation, subject: BRANCHES.to_owned() };
+        let view = self.services.submit(&caller, &message, Ok(command)).await?.view;
+        let (failback, mut loss) = (find(&view.state, message.epoch)?, Loss::default());
+        if let Some(branch) = &failback.branch {
+            let _turn = self.verifying.lock().await;
+            let mut reader = BranchReader::new(&self.services.archive, &failback.failover, branch).await?;
+            while let Some(block) = reader.next().await? {
+                let view = view.clone();
+                let noted = raft::offload(move || {
+                    block.leaves.iter().for_each(|leaf| loss.note_unreplicated(&view.state, leaf));
+                    loss
+                });
+                loss = noted.await.map_err(|error| Refused::fault("list the changes of the branch", &error))?;
+            }
+        }
+        let (revocations, writes) = (changes(&loss.to_review), changes(&loss.lost));
+        let listed: u64 = revocations.iter().chain(&writes).map(|change| change.count).sum();
+        let unlisted = loss.to_review.count + loss.lost.count + loss.unreadable_records - listed;
+        Ok(v1::VerifyBranchResponse { branch: Some(show(failback)), revocations, writes, unlisted })
+    }
+
+    async fn close(&self, call: Call<v1::BranchRequest>) -> Reply<v1::Branch> {
+        let (caller, message) = self.services.receive_change(call, Operation::BranchClose);
+        let command = Command::Recovery(Box::new(RecoveryCommand::CloseBranch { epoch: message.epoch }));
+        let done = self.services.submit(&caller, &message, Ok(command)).await?;
+        find(&done.view.state, message.epoch).map(show)
+    }
+}
+
+fn find(state: &State, epoch: u32) -> Reply<&Failback> {
+    state.recovery().failback_from(epoch).ok_or_else(|| Refused::not_found(format!("no promotion has replaced epoch {epoch}")))
+}
+
+fn show(failback: &Failback) -> v1::Branch {
+    let (failover, branch) = (&failback.failover, failback.branch.as_ref());
+    v1::Branch {
+        epoch: failover.parent,
+        successor: failover.epoch,
+        export_after: failover.committed.revision.0,
+        after: branch.map_or(failover.fork.revision, |branch| branch.after).0,
+        last: branch.map_or(failover.fork, |branch| branch.head).revision.0,
+        chain: branch.map(|branch| branch.head.chain.to_vec()).unwrap_or_default().into(),
+        stamp_ms: branch.map_or(0, |branch| branch.stamp.as_ms()),
+        nodes: failback.nodes.iter().copied().collect(),
+        missing_nodes: branch
+            .iter()
+            .flat_map(|branch| &branch.voters)
+            .copied()
+            .filter(|id| !failback.nodes.contains(id))
+            .collect(),
+        complete: failback.is_complete(),
+        closed_at_ms: failback.closed.map_or(0, |closed| closed.as_ms()),
+    }
+}
+
+fn changes(list: &ChangeList) -> Vec<v1::BranchChange> {
+    let shown = list.changes().map(|change| v1::BranchChange {
+        operation: change.operation.to_owned(),
+        environment: change.environment.clone(),
+        subject: change.subject.clone(),
+        count: change.count,
+        version: change.version,
+        seq: change.seq,
+        stamp_ms: change.stamp_us / 1000,
+    });
+    shown.collect()
+}

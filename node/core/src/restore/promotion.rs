@@ -1,0 +1,114 @@
+//! Rewrites a standby's data directory for a promotion, between two runs of the node in one process.
+
+use super::beginning::{Beginning, JOURNAL_PARTS, begin_over, fork_at, prepare, swap, undo, unmark};
+use super::catch_up::CatchUp;
+use super::fold::reader;
+use super::plan::epoch_after;
+use super::recover::{Survivor, catch_journal_up, chain_point, check_believed, fold_log, holding};
+use crate::ambient::Ambient;
+use crate::config::Config;
+use crate::engine::snapshots;
+use crate::failover::{Restart, SEED};
+use crate::fault;
+use crate::opening::{Local, open_journal, open_local, open_wal};
+use crate::seal::Unsealed;
+use node_domain::recovery::{Failover, Recovered, RecoveryEvent};
+use node_domain::{Event, limits};
+use proto::peer::v1::PromotionOrder;
+use raft::timeline::{next_position, read_position};
+use std::io;
+use std::path::Path;
+use storage::Disk;
+use tokio::runtime::Handle;
+
+/// A file in the data directory. It lets the next start undo an unfinished rewrite, which after `holdfastd recover` is left to the operator.
+const MARKER: &str = "promoting";
+
+/// Moves a stopped standby into the new epoch. Blocking. [`undo_promotion`] cleans up afterwards, whatever the result.
+pub fn promote(config: &Config, ambient: &Ambient, unsealed: Unsealed, restart: Restart) -> io::Result<()> {
+    fault::point("promotion: stopped");
+    let local = open_local(config, ambient, unsealed).map_err(io::Error::other)?;
+    storage::disk::replace(&*ambient.disk, &config.node.data.join(MARKER), b"a promotion writes here\n")?;
+    match restart {
+        Restart::TakeOver(order) => take_over(config, ambient, local, order)?,
+        Restart::Follow { fork_revision } => follow(config, ambient, &local, fork_revision)?,
+    }
+    fault::point("promotion: written");
+    Ok(())
+}
+
+/// Makes a node whose rewrite was interrupted the standby that it was. The data directory must be locked.
+pub fn undo_promotion(disk: &dyn Disk, data: &Path) -> io::Result<()> {
+    if disk.exists(&data.join(SEED))? {
+        disk.remove(&data.join(SEED))?;
+    }
+    if disk.exists(&data.join(MARKER))? {
+        undo(disk, data)?;
+        unmark(disk, data, MARKER)?;
+    }
+    Ok(())
+}
+
+fn take_over(config: &Config, ambient: &Ambient, local: Local, order: PromotionOrder) -> io::Result<()> {
+    let (wal, _) = open_wal(config, ambient, &local).map_err(io::Error::other)?;
+    let survivor = fold_log(config, ambient, local, wal)?;
+    let held = holding(config, ambient, &survivor)?;
+    check_believed(&held, &config.node.data).map_err(io::Error::other)?;
+    let Survivor { local, wal, mut folded, position, certain, .. } = survivor;
+    // A copy of the snapshot of an unfinished promotion has an epoch without a record.
+    let parent = folded.standing.state.recovery().started_epoch();
+    folded.standing.state = folded.standing.state.in_epoch(parent);
+
+    let scratch = tempfile::tempdir()?;
+    let (voters, downloads) = (order.voters, scratch.path());
+    let mut catch_up =
+        CatchUp { ambient, local: &local, voters: &voters, downloads, folded: &mut folded, increments: Vec::new() };
+    let later = config.backup.to.as_deref().map(|place| Handle::current().block_on(catch_up.run(place))).transpose()?;
+    let increments = catch_up.increments;
+    catch_journal_up(config, ambient, &local, &wal, &folded, &increments)?;
+    wal.close();
+
+    let (state, end) = (&folded.standing.state, chain_point(&folded.standing));
+    let (epoch, committed) = (epoch_after(held.epoch, ambient), if increments.is_empty() { certain } else { end });
+    let event = RecoveryEvent::Recovered(Box::new(Recovered {
+        epoch,
+        node: config.node.id,
+        revision: end.revision,
+        stamp: state.stamp(),
+        unsure: end.revision.0 - committed.revision.0,
+        lost: held.members.iter().copied().filter(|id| !voters.contains(id)).collect(),
+        by: limits::cut(order.by, limits::NAME_BYTES_MAX),
+    }));
+    let mut members = read_position(&position)?.members;
+    members.retain(|id, _| voters.contains(id));
+    let failover = Failover { epoch, parent, fork: end, committed, voters: members.keys().copied().collect() };
+    let mut carried_over = vec![Event::Recovery(RecoveryEvent::StandbyPromoted(Box::new(failover)))];
+    carried_over.extend(later.unwrap_or_default());
+    let position = next_position(&position, config.node.id, members)?;
+    let fork = fork_at(&folded.standing, state.recovery().is_test_copy(), [held.epoch]);
+    let beginning = Beginning { config, ambient, local: &local, position, epoch, event, root_token: None, fork, carried_over };
+    begin_over(&beginning, folded, &mut |_, _, _| ())
+}
+
+fn follow(config: &Config, ambient: &Ambient, local: &Local, fork_revision: u64) -> io::Result<()> {
+    let (disk, data) = (&*ambient.disk, &config.node.data);
+    let seed = reader(disk, &data.join(SEED), &|version| local.sealing.snapshot_key(version))?;
+    seed.verify().map_err(io::Error::other)?;
+    let header = seed.header();
+    let journal = open_journal(config, ambient, local).map_err(io::Error::other)?;
+    let head = journal.head();
+    journal.close();
+    // The old primary may have reached this node again since the survey.
+    let has_diverged =
+        head.next_seq > fork_revision + 1 || (head.next_seq == header.at.revision + 1 && head.chain != header.at.chain);
+
+    let next = prepare(disk, data, header.epoch)?;
+    disk.rename(&data.join(SEED), &snapshots::name(&next, header.at.revision))?;
+    disk.sync_dir(&next)?;
+    swap(disk, data, header.epoch, if has_diverged { &JOURNAL_PARTS[..] } else { &[] }, || {
+        let (wal, _) = open_wal(config, ambient, local).map_err(io::Error::other)?;
+        let written = raft::timeline::follow(&wal, &header.position);
+        wal.close();
+        written
+    })
+}

@@ -1,0 +1,176 @@
+//! The gRPC service `Failover`. The seal authorizes it, because a token cannot be checked or recorded without a quorum.
+
+use super::seal::SealService;
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
+use node_core::failover::Promoter;
+use node_core::network::Network;
+use node_core::restore::newest_in_backup;
+use node_core::status::{Code, Refused};
+use node_domain::identity::LoginCommand;
+use node_domain::operation::Operation;
+use node_domain::recovery::RecoveryEvent;
+use node_domain::{Command, Event, Rejection, State};
+use proto::peer::v1::SurveyResponse;
+use proto::v1;
+use proto_record::codec::{self, Kind};
+use proto_record::leaf::Leaf;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::time::Duration;
+use storage_crypto::{Signer, hex};
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+const RECEIPT_CONTEXT: &[u8] = b"holdfast/v1/promotion receipt\n";
+const RECEIPT_LIFETIME_MS: u64 = 3_600_000;
+/// How long a refusal waits for its record, which needs the primary.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(1);
+const PAUSED_MAX: usize = 100;
+
+pub(super) struct FailoverService {
+    pub(super) door: Arc<ServiceContext>,
+    pub(super) seal: SealService,
+    pub(super) promoter: Arc<Promoter>,
+}
+
+served! {
+    failover_server::Failover for FailoverService {
+        promote(v1::PromoteStandbysRequest) -> v1::PromoteStandbysResponse;
+        progress(v1::FailoverProgressRequest) -> v1::FailoverProgressResponse;
+    }
+}
+
+impl FailoverService {
+    async fn promote(&self, call: Call<v1::PromoteStandbysRequest>) -> Reply<v1::PromoteStandbysResponse> {
+        let origin = call.address;
+        let (caller, message) = self.door.receive_login(call, Operation::StandbyPromote);
+        if let Some(flaw) = caller.flaw.clone() {
+            self.record_refusal(caller, flaw.clone()).await;
+            return Err(flaw.into());
+        }
+        let answer = self.start(message, origin).await;
+        let rejection = match &answer {
+            Err(refused) if refused.code() == Code::PermissionDenied => Rejection::NotLoggedIn(refused.to_string()),
+            Err(refused) if refused.code() == Code::FailedPrecondition => Rejection::invalid(refused.to_string()),
+            _ => return answer,
+        };
+        tracing::warn!(%rejection, ?origin, "a promotion of the standbys was refused");
+        self.record_refusal(caller, rejection).await;
+        answer
+    }
+
+    async fn start(&self, message: v1::PromoteStandbysRequest, origin: Network) -> Reply<v1::PromoteStandbysResponse> {
+        let v1::PromoteStandbysRequest { current, accept_loss, without } = message;
+        self.seal.prove(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
+        let (place, epoch) = (self.door.archive.place(), self.door.view().state.recovery().started_epoch());
+        let (plan, backup) = tokio::join!(self.promoter.plan(&without), newest_in_backup(&place, &self.door.sealing, epoch));
+        let plan = plan.map_err(Refused::failed_precondition)?;
+        let mut receipt = String::new();
+        if accept_loss {
+            let by = origin.map_or("a holder of the seal".to_owned(), |address| format!("a holder of the seal at {address}"));
+            self.promoter.execute(&plan, by).await.map_err(Refused::aborted)?;
+            let voters = plan.order.voters.iter().copied().filter(|id| !without.contains(id)).collect();
+            let expires_at_ms = self.seal.desk.clock().now().as_ms() + RECEIPT_LIFETIME_MS;
+            receipt = Receipt { voters, after_epoch: plan.order.after_epoch, expires_at_ms }.sign(&self.door.sealing.signer());
+        }
+        let (backup_revision, backup_us) = backup.filter(|_| epoch <= plan.order.after_epoch).unwrap_or_default();
+        let position = |report: &SurveyResponse| v1::StandbyPosition {
+            node_id: report.node_id,
+            revision: report.revision,
+            stamp_ms: report.stamp_ms,
+        };
+        Ok(v1::PromoteStandbysResponse {
+            node_id: plan.order.node_id,
+            voters: plan.order.voters,
+            standbys: plan.standbys.iter().map(position).collect(),
+            unreachable: plan.unreachable,
+            backup_revision,
+            backup_at_ms: backup_us / 1000,
+            resumed: plan.is_resumed,
+            receipt,
+        })
+    }
+
+    async fn record_refusal(&self, mut caller: Caller, rejection: Rejection) {
+        caller.deadline = Instant::now() + RECORD_TIMEOUT;
+        let flawed = LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection };
+        let _ = self.door.submit(&caller, &v1::PromoteStandbysRequest::default(), Ok(Command::Login(Box::new(flawed)))).await;
+    }
+
+    async fn progress(&self, call: Call<v1::FailoverProgressRequest>) -> Reply<v1::FailoverProgressResponse> {
+        let receipt = Receipt::verify(&call.message.receipt, &self.door.sealing.signer());
+        let receipt = receipt.filter(|receipt| self.seal.desk.clock().now().as_ms() < receipt.expires_at_ms);
+        let receipt = receipt.ok_or_else(|| Refused::invalid_argument("the receipt is invalid or has expired: promote again"))?;
+        if !receipt.voters.contains(&self.door.node_id) {
+            return Err(Refused::Elsewhere(format!(
+                "node {} is not part of this promotion: use another node",
+                self.door.node_id
+            )));
+        }
+        let reports = self.promoter.reports(&receipt.voters).await;
+        let (ahead, behind): (Vec<_>, Vec<_>) = reports.iter().partition(|report| report.epoch > receipt.after_epoch);
+        let serves = |id: u64| {
+            ahead.iter().any(|one| one.node_id == id && one.is_started && one.leader_id != 0 && !one.standbys.contains(&id))
+        };
+        let waiting_for: Vec<u64> = receipt.voters.iter().copied().filter(|id| !serves(*id)).collect();
+        if !waiting_for.is_empty() {
+            let error = behind.iter().find(|report| report.order.is_none()).map(|report| match report.error.as_str() {
+                "" => format!("node {} was interrupted", report.node_id),
+                why => format!("node {}: {why}", report.node_id),
+            });
+            return Ok(v1::FailoverProgressResponse { waiting_for, error: error.unwrap_or_default(), ..Default::default() });
+        }
+        let view = self.door.view();
+        let revision = view.state.recovery().fork().map_or(0, |fork| fork.revision.0);
+        let stamp_ms = self.fork_time_ms(revision).await.unwrap_or(0);
+        Ok(v1::FailoverProgressResponse {
+            epoch: view.state.epoch(),
+            revision,
+            stamp_ms,
+            paused: paused(&view.state),
+            ..Default::default()
+        })
+    }
+
+    /// From the epoch's first record, because this node may still be fetching the earlier ones.
+    async fn fork_time_ms(&self, revision: u64) -> Option<u64> {
+        let record = self.door.read_journal(revision + 1, 1).await.ok()?.into_iter().next()?;
+        match codec::decode::<Event>(Kind::Event, Leaf::decode(&record.leaf).ok()?.detail).ok()? {
+            Event::Recovery(RecoveryEvent::Recovered(recovered)) => Some(recovered.stamp.as_ms()),
+            _ => None,
+        }
+    }
+}
+
+/// Stands in for the seal while the caller polls: proofs of the seal are slow and rate-limited, and the nodes restart meanwhile.
+#[derive(Serialize, Deserialize)]
+struct Receipt {
+    voters: Vec<u64>,
+    after_epoch: u32,
+    expires_at_ms: u64,
+}
+
+impl Receipt {
+    fn sign(&self, signer: &Signer) -> String {
+        let json = serde_json::to_vec(self).expect("numbers always serialize");
+        hex::encode(&[&signer.sign(&[RECEIPT_CONTEXT, &json].concat())[..], &json].concat())
+    }
+
+    fn verify(text: &str, signer: &Signer) -> Option<Receipt> {
+        let bytes = hex::decode(text).ok()?;
+        let (signature, json) = bytes.split_first_chunk()?;
+        signer.public().verify(&[RECEIPT_CONTEXT, json].concat(), signature).then(|| serde_json::from_slice(json).ok())?
+    }
+}
+
+fn paused(state: &State) -> Vec<v1::PausedSystem> {
+    let connections = state.rotation().homes().flat_map(|(environment, home)| {
+        home.connections.values().filter(|one| one.is_paused).map(move |one| ("connection", environment, one.name.to_string()))
+    });
+    let stores = state.areas().stores.homes().flat_map(|(environment, home)| {
+        home.stores.values().filter(|one| one.is_paused).map(move |one| ("store", environment, one.name.to_string()))
+    });
+    let all = connections.chain(stores).take(PAUSED_MAX);
+    all.map(|(kind, environment, name)| v1::PausedSystem { kind: kind.to_owned(), environment: environment.to_string(), name })
+        .collect()
+}

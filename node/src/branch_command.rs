@@ -1,0 +1,41 @@
+//! `holdfastd export-branch`.
+
+use crate::{Failure, failed, offline, runtime, say, usage};
+use node::boot::Ambient;
+use node::restore::export_branch;
+use std::path::PathBuf;
+
+#[derive(clap::Args)]
+pub(crate) struct ExportBranch {
+    /// The node's settings file (holdfast.toml)
+    #[arg(long, short, env = "HOLDFAST_SERVER_CONFIG")]
+    config: PathBuf,
+    /// A file with the live cluster's succession record
+    #[arg(long, value_name = "FILE")]
+    succession: PathBuf,
+    /// A replaced epoch, and the record after which its export begins (repeatable)
+    #[arg(long = "after", value_name = "EPOCH=RECORD", value_parser = parse_fork, required = true)]
+    forks: Vec<(u32, u64)>,
+    /// An existing directory for the encrypted files
+    #[arg(long, value_name = "DIR")]
+    out: PathBuf,
+    /// Read unseal shares or the passphrase from standard input, one per line
+    #[arg(long)]
+    unseal_stdin: bool,
+}
+
+impl ExportBranch {
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let succession = std::fs::read(&self.succession);
+        let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
+        let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());
+        let exported = export_branch(&config, &ambient, texts, (&succession, &self.forks), &self.out);
+        let branch = runtime()?.block_on(exported).map_err(failed)?;
+        say(&serde_json::json!({ "node": branch.node, "epoch": branch.epoch, "last": branch.head.revision.0 }).to_string());
+        Ok(())
+    }
+}
+
+fn parse_fork(text: &str) -> Result<(u32, u64), &'static str> {
+    text.split_once('=').and_then(|(epoch, record)| epoch.parse().ok().zip(record.parse().ok())).ok_or("write it as 1=48211")
+}

@@ -1,0 +1,113 @@
+//! `holdfast cluster standby failback`.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde::Deserialize;
+
+use super::branches;
+use crate::{
+    commands::cluster::join::Join,
+    exit::{Doing, Exit, Failure},
+    server,
+    settings::Session,
+};
+
+/// After a promotion: keep an old node's last audit records, list its lost changes, and rejoin its machine as a standby.
+#[derive(Args)]
+#[command(
+    after_help = "Run it on each old machine while its node is stopped, and address the promoted nodes. The old node never starts again.
+
+Examples:
+  holdfast cluster standby failback --server-config /etc/holdfast/holdfast.toml
+  holdfast cluster standby failback --server-config node1/holdfast.toml --ticket @node7.ticket --out node7"
+)]
+pub(crate) struct Failback {
+    /// Settings file of the old node on this machine.
+    #[arg(long, value_name = "PATH")]
+    server_config: PathBuf,
+    /// Then fetch a new standby's files with this ticket from `cluster standby invite`: @FILE, - or ?.
+    #[arg(long, value_name = "FROM")]
+    ticket: Option<String>,
+    /// The new standby's directory; it must not exist, or be empty.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Have the server read shares or the passphrase from standard input.
+    #[arg(long)]
+    unseal_stdin: bool,
+    /// Path of holdfastd (default: the one beside this program).
+    #[arg(long, value_name = "PATH")]
+    server: Option<PathBuf>,
+}
+
+/// What `holdfastd export-branch` prints.
+#[derive(Deserialize)]
+struct Exported {
+    node: u64,
+    epoch: u32,
+}
+
+impl Failback {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client_for_long_calls().await?;
+        let listed = branches::list(&client).await?;
+        if listed.branches.is_empty() {
+            let failure =
+                Failure::new(Exit::Conflict, "there is nothing to fail back", "the cluster that answers was never promoted");
+            return Err(failure.next("address the promoted nodes"));
+        }
+        let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
+        let files = scratch.path().join("branch");
+        let exported = self.export(&listed, &files)?;
+        upload(&client, exported.node, &files).await?;
+        let verified = branches::verify(&client, exported.epoch).await?;
+        let mut document = branches::document(&verified);
+        if let Some((ticket, out)) = self.ticket.zip(self.out) {
+            document["start"] = Join { ticket, out }.fetch(session).await?.into();
+        }
+        session.out.show(&document, |out| {
+            branches::describe(out, &verified)?;
+            document["start"].as_str().map_or(Ok(()), |start| writeln!(out, "start the new standby: {start}"))
+        })
+    }
+
+    fn export(&self, listed: &v1::ListBranchesResponse, files: &Path) -> Result<Exported, Failure> {
+        let succession = files.with_extension("succession");
+        let written = fs::create_dir(files).and_then(|()| fs::write(&succession, &listed.succession));
+        written.map_err(|error| Failure::io("cannot write a temporary file", &error))?;
+        let mut command = Command::new(server::program(self.server.clone())?);
+        command
+            .args(["export-branch", "--config"])
+            .arg(&self.server_config)
+            .arg("--succession")
+            .arg(succession)
+            .arg("--out")
+            .arg(files);
+        command.args(listed.branches.iter().map(|branch| format!("--after={}={}", branch.epoch, branch.export_after)));
+        command.args(self.unseal_stdin.then_some("--unseal-stdin"));
+        command.stdin(if self.unseal_stdin { Stdio::inherit() } else { Stdio::null() });
+        let next = "nothing was uploaded; name the settings of a stopped node of the old primary";
+        let printed = server::run(&mut command, Exit::Conflict).map_err(|failure| failure.next(next))?;
+        serde_json::from_slice(&printed)
+            .map_err(|error| Failure::new(Exit::Unexpected, "cannot read the output of holdfastd", error.to_string()))
+    }
+}
+
+async fn upload(client: &Client, node_id: u64, directory: &Path) -> Result<(), Failure> {
+    let unreadable = |error| Failure::io("cannot read the exported records", &error);
+    let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(unreadable)?;
+    let mut names: Vec<String> = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+    // Files of records begin with digits, so `head` comes last.
+    names.sort();
+    for file in names {
+        let backup = fs::read(directory.join(&file)).map_err(unreadable)?.into();
+        let uploaded = client.branches().upload(v1::UploadBranchRequest { node_id, file, backup }).await;
+        uploaded.doing(|| format!("upload the records of node {node_id}"))?;
+    }
+    Ok(())
+}

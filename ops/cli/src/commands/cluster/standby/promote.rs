@@ -1,0 +1,148 @@
+//! `holdfast cluster standby promote`.
+
+use std::{
+    io::{self, Write},
+    time::{Duration, Instant},
+};
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+use tonic::Code;
+
+use crate::{
+    commands::operator::secrets,
+    exit::{Doing, Exit, Failure},
+    numbers,
+    output::{table, time},
+    settings::Session,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A standby waits several seconds for a lost region before it answers.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
+const RESUME: &str =
+    "start and unseal any standby that has stopped, and run this command again; name one that is lost with --without";
+
+/// Make the standbys the voters after the loss of the primary region. The newest changes may be lost.
+#[derive(Args)]
+#[command(
+    after_help = "Address the standbys. It needs no token, and asks for the shares, the passphrase or the contents of the key file.
+If the command is interrupted, run it again.
+
+Examples:
+  holdfast cluster standby promote
+  holdfast cluster standby promote --i-accept-loss"
+)]
+pub(crate) struct Promote {
+    /// Perform the promotion. Without this flag, it only shows what may be lost.
+    #[arg(long)]
+    i_accept_loss: bool,
+    /// Leave out a standby that you have stopped for good (repeatable).
+    #[arg(long, value_name = "NODE_ID", value_delimiter = ',', value_parser = numbers::id)]
+    without: Vec<u64>,
+    /// Of several seals, use a KMS key: read the output of `holdfastd seal-key`.
+    #[arg(long)]
+    kms: bool,
+    /// How long to wait for the new voters to serve.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = time::parse_bound_ms)]
+    wait: u64,
+}
+
+impl Promote {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let client = session.client().await?;
+        let current = secrets::ask_proof(&client, self.kms).await?;
+        let client = client.with_attempt_timeout(ATTEMPT_TIMEOUT);
+        let request = v1::PromoteStandbysRequest { current, accept_loss: self.i_accept_loss, without: self.without };
+        let plan = client.failover().promote(request).await.doing(|| "promote the standbys".to_owned());
+        let plan = plan.map_err(|failure| failure.next("see operate/promotion.md in the manual"))?;
+        if !self.i_accept_loss {
+            return session.out.show(&document(&plan, None), |out| preview(out, &plan));
+        }
+        let verb = if plan.resumed { "resuming the promotion of" } else { "promoting" };
+        session.out.note(&format!("{verb} nodes {:?} with the data of node {}", plan.voters, plan.node_id));
+        let done = wait(&client, &plan, Duration::from_millis(self.wait)).await?;
+        if plan.backup_revision > done.revision {
+            session.out.warn(&format!(
+                "the backup location has records up to {}, which could not be taken over: the log of node {} says why",
+                plan.backup_revision, plan.node_id
+            ));
+        }
+        session.out.show(&document(&plan, Some(&done)), |out| report(out, &plan, &done))
+    }
+}
+
+async fn wait(
+    client: &Client,
+    plan: &v1::PromoteStandbysResponse,
+    limit: Duration,
+) -> Result<v1::FailoverProgressResponse, Failure> {
+    let unfinished = |why: String| Failure::new(Exit::Unavailable, "the promotion is not complete", why).next(RESUME);
+    let (began, mut waiting_for) = (Instant::now(), plan.voters.clone());
+    while began.elapsed() < limit {
+        match client.failover().progress(v1::FailoverProgressRequest { receipt: plan.receipt.clone() }).await {
+            Ok(progress) if progress.waiting_for.is_empty() => return Ok(progress),
+            Ok(progress) if !progress.error.is_empty() => return Err(unfinished(progress.error)),
+            Ok(progress) => waiting_for = progress.waiting_for,
+            Err(error) if error.code == Code::InvalidArgument => {
+                return Err(Failure::of_call("follow the promotion", &error).next(RESUME));
+            }
+            // Every node restarts once.
+            Err(_) => {}
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Err(unfinished(format!("nodes {waiting_for:?} do not serve yet")))
+}
+
+/// The last record that is expected to survive, and its time.
+fn newest(plan: &v1::PromoteStandbysResponse) -> (u64, u64) {
+    plan.standbys.iter().map(|one| (one.revision, one.stamp_ms)).fold((plan.backup_revision, plan.backup_at_ms), Ord::max)
+}
+
+fn document(plan: &v1::PromoteStandbysResponse, done: Option<&v1::FailoverProgressResponse>) -> Value {
+    let (revision, stamp_ms) = done.map_or_else(|| newest(plan), |done| (done.revision, done.stamp_ms));
+    let standbys =
+        plan.standbys.iter().map(|one| json!({ "node": one.node_id, "revision": one.revision, "time": time::utc(one.stamp_ms) }));
+    let paused = done.into_iter().flat_map(|done| &done.paused);
+    let paused = paused.map(|one| json!({ "kind": one.kind, "environment": one.environment, "name": one.name }));
+    json!({
+        "promoted": done.is_some(), "resumed": plan.resumed, "epoch": done.map(|done| done.epoch), "node": plan.node_id,
+        "voters": plan.voters, "revision": revision, "time": time::utc(stamp_ms), "unreachable": plan.unreachable,
+        "backup_revision": (plan.backup_revision > 0).then_some(plan.backup_revision),
+        "standbys": standbys.collect::<Vec<_>>(), "paused": paused.collect::<Vec<_>>(),
+    })
+}
+
+fn preview(out: &mut dyn Write, plan: &v1::PromoteStandbysResponse) -> io::Result<()> {
+    if plan.resumed {
+        return writeln!(
+            out,
+            "a promotion of nodes {:?} has already started: --i-accept-loss completes what is left",
+            plan.voters
+        );
+    }
+    let row = |source: String, revision: u64, stamp_ms: u64| match revision {
+        0 => [source, "unknown".to_owned(), String::new()],
+        _ => [source, revision.to_string(), time::local(stamp_ms)],
+    };
+    let answered = plan.standbys.iter().map(|one| row(format!("node {}", one.node_id), one.revision, one.stamp_ms));
+    let silent = plan.unreachable.iter().map(|id| row(format!("node {id} (unreachable)"), 0, 0));
+    let backup = row("backup location".to_owned(), plan.backup_revision, plan.backup_at_ms);
+    table::rows(out, &["SOURCE", "LAST RECORD", "TIME"], answered.chain(silent).chain([backup]))?;
+    let (revision, stamp_ms) = newest(plan);
+    writeln!(out, "nodes {:?} would become the voters, starting from node {}", plan.voters, plan.node_id)?;
+    writeln!(out, "writes, revocations and logins after record {revision} ({}) may be lost", time::local(stamp_ms))?;
+    writeln!(out, "nothing was changed: add --i-accept-loss to promote")
+}
+
+fn report(out: &mut dyn Write, plan: &v1::PromoteStandbysResponse, done: &v1::FailoverProgressResponse) -> io::Result<()> {
+    writeln!(out, "nodes {:?} are the voters of epoch {}", plan.voters, done.epoch)?;
+    writeln!(out, "whatever the old primary did after record {} ({}) is missing", done.revision, time::local(done.stamp_ms))?;
+    writeln!(out, "when its machines return, run `holdfast cluster standby failback` on each")?;
+    if !done.paused.is_empty() {
+        writeln!(out, "once the old primary has stopped, resume what is paused:")?;
+    }
+    done.paused.iter().try_for_each(|one| writeln!(out, "  holdfast {} check {} -e {}", one.kind, one.name, one.environment))
+}
