@@ -4,7 +4,7 @@ use crate::request::{Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::ids::{Revision, Stamp};
 use node_domain::limits::TIMELINES_MAX;
-use node_domain::recovery::Timeline;
+use node_domain::recovery::{Failback, Timeline};
 use proto::v1;
 use proto_record::leaf::Leaf;
 
@@ -41,7 +41,11 @@ pub async fn of_period(services: &ServiceContext, from_ms: u64, to_ms: u64, reac
         gaps.push(gap("restore", (0, oldest.since.as_ms()), oldest.after.0 + 1, text));
     }
     for timeline in timelines {
-        gaps.push(of_restore(timeline, time_of(services, timeline.after.0).await?.earliest_ms));
+        let from_ms = time_of(services, timeline.after.0).await?.earliest_ms;
+        gaps.push(match view.state.recovery().failback_into(timeline.epoch) {
+            Some(failback) => of_promotion(timeline, failback, from_ms),
+            None => of_restore(timeline, from_ms),
+        });
     }
     if let Some(copied) = timelines.last().filter(|_| view.state.recovery().is_test_copy()) {
         let since_ms = copied.since.as_ms();
@@ -68,9 +72,13 @@ pub(super) async fn of_count(services: &ServiceContext, from_ms: u64, last: u64)
 pub(super) async fn of_query(services: &ServiceContext, asked: &v1::QueryRequest, head: u64) -> Reply<v1::Coverage> {
     if asked.unrestored {
         let text = "only records that reached the audit backup were searched; the last ones before the loss may be missing";
-        let gaps = vec![gap("missing", (0, 0), 0, text.to_owned())];
+        let view = services.view();
+        let (recovery, timelines) = (view.state.recovery(), view.state.recovery().timelines());
+        let has_branch = |timeline: &Timeline| recovery.failback_into(timeline.epoch).is_some_and(Failback::is_complete);
+        let complete = (1..TIMELINES_MAX).contains(&timelines.len()) && timelines.iter().all(has_branch);
+        let gaps = if complete { Vec::new() } else { vec![gap("missing", (0, 0), 0, text.to_owned())] };
         let to_ms = if asked.to_ms == 0 { services.view().state.stamp().as_ms() } else { asked.to_ms };
-        return Ok(v1::Coverage { complete: false, from_ms: asked.from_ms, to_ms, gaps, notes: Vec::new() });
+        return Ok(v1::Coverage { complete, from_ms: asked.from_ms, to_ms, gaps, notes: Vec::new() });
     }
     let from_ms = asked.from_ms.max(time_of(services, asked.from_seq).await?.earliest_ms);
     let last = if asked.to_seq == 0 { head } else { asked.to_seq.min(head) };
@@ -109,6 +117,22 @@ fn of_restore(timeline: &Timeline, from_ms: u64) -> v1::CoverageGap {
         "the cluster was {how} to record {last} at {}, and requests between that record and then are not included; \
          `holdfast audit query --unrestored` searches those that were backed up",
         utc(to_ms)
+    );
+    gap("restore", (from_ms, to_ms), last + 1, text)
+}
+
+/// The old primary may have served beside the new one, so this gap stays open until it is known to have stopped.
+fn of_promotion(timeline: &Timeline, failback: &Failback, from_ms: u64) -> v1::CoverageGap {
+    let (last, to_ms) = (timeline.after.0, failback.ended().map_or(0, |ended| ended.max(timeline.since).as_ms()));
+    let which = match to_ms {
+        _ if failback.is_complete() => "all of them",
+        0 => "those that were backed up, and all after `holdfast cluster standby failback`",
+        _ => "those that were saved",
+    };
+    let text = format!(
+        "the standbys were promoted at {}, and the old primary's requests after record {last} are not included; \
+         `holdfast audit query --unrestored` searches {which}",
+        utc(timeline.since.as_ms())
     );
     gap("restore", (from_ms, to_ms), last + 1, text)
 }
