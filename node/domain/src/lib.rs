@@ -8,6 +8,7 @@
 
 pub mod areas;
 pub mod batch;
+mod cached;
 pub mod command;
 pub mod decide;
 pub mod detection;
@@ -25,6 +26,7 @@ pub mod members;
 pub mod mount_names;
 pub mod operation;
 pub mod policy;
+pub mod prefix_map;
 pub mod quantity;
 pub mod quoting;
 pub mod record;

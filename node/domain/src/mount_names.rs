@@ -45,7 +45,7 @@ pub fn identity_in_mount(path: &str, name: &str) -> String {
 /// The opposite of [`identity_in_mount`]. `None` for a name of another mount.
 #[must_use]
 pub fn name_in_mount<'a>(path: &str, identity: &'a str) -> Option<&'a str> {
-    // Every login asks this of every mount, so the hash is computed only where it can match.
+    // The hash is computed only where it can match.
     let shortened = || identity.contains('@').then(|| identity.strip_prefix(&short_start(path))).flatten();
     identity.strip_prefix(&start_of_names(path)).or_else(shortened)
 }

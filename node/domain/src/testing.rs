@@ -5,9 +5,11 @@ use crate::event::Event;
 use crate::head;
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::policy::Capability;
+use crate::policy::acl::{AclCapability, AclRule};
 use crate::policy::vault_settings::{self, Place};
 use crate::rejection::Rejection;
 use crate::rotation::{Asked, Beginning, Run, RunStep};
+use crate::state::acl::{Acl, Matched};
 use crate::state::{Receipt, Receipts, State};
 use std::collections::BTreeMap;
 
@@ -42,6 +44,26 @@ pub fn giving_by(capability: Capability, environment: &EnvironmentName, path: &s
 #[must_use]
 pub fn has_own_folder(said: &BTreeMap<String, String>, path: &str) -> bool {
     Place::of(said).is_own(path)
+}
+
+/// A Vault rule with the name of its policy, and whether that is the built-in `default`.
+pub type FoundRule = (String, AclRule, bool);
+
+/// The rule that decides about `path`, the first rule below it that has `operation`, and the rule whose template would get a wildcard.
+#[must_use]
+pub fn acl_rules_at(acl: &Acl<'_>, path: &str, operation: AclCapability) -> [Option<FoundRule>; 3] {
+    let shown = |Matched { policy, pattern, capabilities, constraints, is_built_in }| {
+        (policy.to_string(), AclRule { pattern, capabilities, constraints }, is_built_in)
+    };
+    let rules = &acl.rules;
+    [rules.lookup(path, operation.is_listing()), rules.below(path, |has| has.has(operation)), rules.poisoned()]
+        .map(|found| found.map(shown))
+}
+
+/// How many rules are compared with this path.
+#[must_use]
+pub fn acl_rules_compared(acl: &Acl<'_>, path: &str) -> usize {
+    acl.rules.candidates(path, false).count()
 }
 
 /// A rotation that begins.

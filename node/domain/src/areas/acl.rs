@@ -67,6 +67,10 @@ impl AclPolicies {
         self.policies.get(name).map(|policy| &**policy)
     }
 
+    pub(crate) fn shared(&self, name: &str) -> Option<&Arc<AclPolicy>> {
+        self.policies.get(name)
+    }
+
     /// All policies, by name.
     pub fn all(&self) -> impl Iterator<Item = &AclPolicy> {
         self.policies.values().map(|policy| &**policy)

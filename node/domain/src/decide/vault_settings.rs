@@ -306,6 +306,11 @@ impl State {
     /// `production`. With several others, and none of that name, there is no such environment.
     #[must_use]
     pub fn usual_environment(&self) -> Option<&Environment> {
+        let name = self.mount_index.usual.get(|| self.find_usual_environment().map(|usual| usual.about.name.clone()));
+        self.environments.get(name.as_ref()?)
+    }
+
+    fn find_usual_environment(&self) -> Option<&Environment> {
         let all = || self.environments.values().filter(|environment| environment.about.name.as_str() != HOME);
         // Creating a namespace must not change what `secret/` means outside it.
         let has_native = all().any(|environment| environment.namespace_path().is_none());

@@ -3,6 +3,8 @@
 use crate::record::Digest;
 use imbl::OrdMap;
 use serde::Serialize;
+use std::borrow::Borrow;
+use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
 /// Kinds of rows in the digest: 32 to 63 are of identities.
@@ -47,6 +49,14 @@ impl<K: Ord + Clone, V: Serialize + Clone> Table<K, V> {
     /// The rows from this key on.
     pub(super) fn from<'a>(&'a self, key: &K) -> impl Iterator<Item = &'a Arc<V>> + use<'a, K, V> {
         self.rows.range(key.clone()..).map(|(_, row)| row)
+    }
+
+    /// The rows whose key does not sort before this text.
+    pub(super) fn starting_at<'a>(&'a self, text: &'a str) -> impl Iterator<Item = &'a Arc<V>>
+    where
+        K: Borrow<str>,
+    {
+        self.rows.range::<_, str>((Included(text), Unbounded)).map(|(_, row)| row)
     }
 
     /// Takes in a row that the digest knows already.

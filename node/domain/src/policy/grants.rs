@@ -1,6 +1,7 @@
 //! All rules of a token together, made ready to be asked.
 
-use super::capability::Capability;
+use super::acl::index::RuleSet;
+use super::capability::{Capabilities, Capability};
 use super::condition::{Circumstances, Conditions};
 use super::judge::{Ground, Verdict};
 use super::rule::{Policy, Rule};
@@ -9,7 +10,10 @@ use super::view::PolicyView;
 use crate::ids::EnvironmentName;
 use crate::limits;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+
+/// A compiled native rule takes about as much memory as this many compiled Vault rules.
+const VAULT_RULES_PER_NATIVE: usize = 8;
 
 /// The rules of some policies. The answer does not depend on the order in which the policies were named.
 #[derive(Debug)]
@@ -22,6 +26,11 @@ pub struct Grants {
     trees: Option<Trees>,
     /// The native policies of the same names as the token's Vault policies. Their rules decide nothing.
     summaries: Vec<Arc<Policy>>,
+    /// The rules of the token's Vault policies.
+    pub(crate) acl: Arc<[RuleSet]>,
+    allows_something: bool,
+    /// All capabilities that [`Grants::estimate`] allows, by the environment that its rules name.
+    estimated: OnceLock<BTreeMap<Option<EnvironmentName>, Capabilities>>,
 }
 
 #[derive(Debug, Default)]
@@ -43,7 +52,16 @@ impl Grants {
             policies.iter().zip(0_u32..).flat_map(|(policy, at)| (0_u32..).zip(&policy.rules).map(move |(rule, _)| (at, rule)));
         let rules: Vec<(u32, u32)> = places.collect();
         let trees = (rules.len() <= limits::COMPILED_RULES_MAX).then(|| Trees::of(&policies));
-        Grants { policies, rules, trees, summaries: Vec::new() }
+        let allows_something = policies.iter().flat_map(|policy| &policy.rules).any(|rule| !rule.deny);
+        Grants {
+            policies,
+            rules,
+            trees,
+            summaries: Vec::new(),
+            acl: Arc::default(),
+            allows_something,
+            estimated: OnceLock::new(),
+        }
     }
 
     /// As `of`, for policies of both languages.
@@ -74,8 +92,27 @@ impl Grants {
         self.policies.iter().chain(&self.summaries).flat_map(|policy| &policy.rules)
     }
 
+    /// What some rule of [`Grants::estimate`] allows somewhere in this environment.
+    pub(crate) fn estimate_in(&self, environment: &EnvironmentName) -> Capabilities {
+        let estimated = self.estimated.get_or_init(|| {
+            let mut all = BTreeMap::new();
+            for rule in self.estimate().filter(|rule| !rule.deny) {
+                let allowed: &mut Capabilities = all.entry(rule.environment.clone()).or_default();
+                *allowed = allowed.with(rule.capabilities);
+            }
+            all
+        });
+        let allowed = |place: Option<EnvironmentName>| estimated.get(&place).copied().unwrap_or_default();
+        allowed(None).with(allowed(Some(environment.clone())))
+    }
+
     pub(crate) fn allows_something(&self) -> bool {
-        self.first(|rule| !rule.deny).is_some()
+        self.allows_something
+    }
+
+    /// Its share of [`limits::COMPILED_RULES_MAX`].
+    pub(super) fn weight(&self) -> usize {
+        self.rules.len() + self.acl.iter().map(|set| set.index.all().len()).sum::<usize>() / VAULT_RULES_PER_NATIVE
     }
 
     /// How many rules there are.

@@ -397,6 +397,11 @@ pub(crate) fn showing_role_id(path: &str) -> Option<&str> {
     path.strip_prefix(ROLE_IDS).or_else(|| path.strip_prefix(MACHINES))
 }
 
+/// The engine that a path of [`HOME`] belongs to, and the rest of the path from the name of the mount on.
+pub(crate) fn split_engine(path: &str) -> Option<(&'static str, &str)> {
+    ENGINES.into_iter().chain([SECRETS]).find_map(|engine| Some((engine, &path[before_name(engine, path)?.len()..])))
+}
+
 /// Whether a path of [`HOME`] belongs to the mount with these settings.
 pub(crate) fn is_in_mount(said: &BTreeMap<String, String>, path: &str) -> bool {
     let Place::In(engine, folder) = Place::of(said) else { return false };

@@ -204,6 +204,7 @@ impl State {
 
     fn fold_environment(&mut self, about: EnvironmentAbout) -> Result<(), &'static str> {
         self.digest.add(row::ENVIRONMENT, &about);
+        self.mount_index.usual.invalidate();
         let (name, fresh) = (about.name.clone(), Environment::fresh(Arc::new(about)));
         self.environments.insert(name, fresh).map_or(Ok(()), |_| Err("its environment exists already"))
     }
@@ -313,6 +314,7 @@ impl State {
             self.keys.uses.shift(environment, &Vec::new(), &tally(&secret));
             self.reuse.add(environment, &secret);
             home.place(Arc::new(secret));
+            self.mount_index.note_change(environment, path);
             return Ok(());
         }
         let writer = self.areas.entities.all_logins_of(&added.created_by);
@@ -372,6 +374,7 @@ impl State {
         let mut moved = Secret { path: to.clone(), updated: stamp, ..Secret::clone(&secret) };
         moved.summand = self.digest.add_noted(row::SECRET, &(environment, &moved));
         home.place(Arc::new(moved));
+        [from, to].into_iter().for_each(|path| self.mount_index.note_change(environment, path));
         Ok(Left { secret: secret.id, newest: secret.newest })
     }
 
@@ -417,6 +420,7 @@ impl State {
         let home = self.environments.get_mut(environment).ok_or("its environment does not exist")?;
         let slot = home.secrets.get_mut(path).ok_or("its secret does not exist")?;
         self.digest.subtract_noted(row::SECRET, &(environment, &**slot), &slot.summand);
+        self.mount_index.note_change(environment, path);
         let before = tally(slot);
         self.reuse.remove(slot);
         let secret = Arc::make_mut(slot);

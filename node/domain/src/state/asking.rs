@@ -7,7 +7,6 @@ use crate::policy::vault_settings::{Besides, CONNECTIONS, besides, besides_below
 use crate::policy::{Asking, Capability, Conditions, Explanation, Grants, PolicyView, Verdict};
 use crate::rejection::{ALSO_NEEDS, Rejection, SYSTEM};
 use crate::token::Token;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -255,12 +254,15 @@ impl State {
     /// The rules of a token, made ready to be asked.
     #[must_use]
     pub fn grants_of(&self, token: &Token) -> Arc<Grants> {
-        let given = self.policies_by_entity(token);
-        let mut policies: Cow<'_, [PolicyName]> = Cow::Borrowed(&token.policies);
-        if !given.is_empty() {
-            policies.to_mut().extend(given);
-        }
-        self.memo.grants(token.accessor, &policies, &token.roles, || Grants::of_views(self.policies_of(&policies, &token.roles)))
+        let entity = self.entity_of(token).map(|(entry, _)| (entry.id.0, self.areas.entities.generation.clone()));
+        let compile = |policies: &[PolicyName]| {
+            let mut grants = Grants::of_views(self.policies_of(policies, &token.roles));
+            if grants.has_acl() {
+                grants.acl = self.compile_acl(&grants);
+            }
+            grants
+        };
+        self.memo.grants(token.accessor, (&token.policies, &token.roles), entity, || self.policies_by_entity(token), compile)
     }
 
     fn permit<T: AsRef<str>>(

@@ -11,6 +11,7 @@ mod keys;
 mod listing;
 mod loader;
 mod members;
+mod mount_index;
 pub mod namespaces;
 mod offboarding;
 mod owners;
@@ -25,6 +26,7 @@ mod vault_mounts;
 mod vault_settings;
 
 use apply::row;
+use mount_index::MountIndex;
 
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
@@ -82,6 +84,8 @@ pub struct State {
     pub(crate) policies_changed: Revision,
     /// Rules made ready to be asked. Follows from `policies` and `roles`: whoever changes them puts an empty one here.
     pub(crate) memo: Memo,
+    /// Follows from `environments`.
+    pub(crate) mount_index: MountIndex,
     pub(crate) keys: KeysState,
     pub(crate) identity: IdentityState,
     pub(crate) guard: GuardState,
@@ -215,6 +219,7 @@ impl State {
             roles: OrdMap::new(),
             policies_changed: Revision(0),
             memo: Memo::default(),
+            mount_index: MountIndex::default(),
             keys: KeysState::default(),
             identity: IdentityState::default(),
             guard: GuardState::default(),

@@ -118,9 +118,11 @@ impl State {
         match piece {
             Piece::Head { .. } => return Err(BadPieces::OutOfPlace),
             Piece::Environment(about) => {
+                self.mount_index.usual.invalidate();
                 self.environments.insert(about.name.clone(), Environment::fresh(about));
             }
             Piece::Secret(name, secret) => {
+                self.mount_index.note_change(&name, &secret.path);
                 let environment = self.environments.get_mut(&name).ok_or(BadPieces::OutOfPlace)?;
                 self.keys.uses.shift(&name, &Vec::new(), &tally(&secret));
                 self.reuse.add(&name, &secret);

@@ -3,14 +3,12 @@
 //! The limits are looked up by identity, not by the path of a request, so they apply through every API.
 
 use super::State;
-use crate::folder::Folder;
 use crate::identity::TokenNote;
 use crate::ids::{EnvironmentName, IdentityName, Stamp};
 use crate::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
 use crate::operation::ACL_LEVEL;
 use crate::policy::vault_settings::{
-    BUILT_IN_MOUNTS, DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, MOUNTS, OFF, PKI, ROLES_ELSEWHERE,
-    USERS,
+    BUILT_IN_MOUNTS, DATABASE, FOLDER, HOME, LOGIN_TYPE, LOGINS, LOGINS_ELSEWHERE, MACHINES, OFF, PKI, ROLES_ELSEWHERE, USERS,
 };
 use crate::rejection::Rejection;
 use crate::token::{Login, Token};
@@ -130,8 +128,8 @@ impl State {
             Login::Jwt => &["jwt", "kubernetes", "ldap", "oidc"],
             _ => return None,
         };
-        let enabled = self.vault_mounts(LOGINS).into_iter().find_map(|(path, settings)| {
-            let kind = settings.get(LOGIN_TYPE)?.as_str();
+        let enabled = self.auth_mounts_naming(name).find_map(|path| {
+            let kind = self.vault_setting(&format!("{LOGINS}{path}"))?.get(LOGIN_TYPE)?.as_str();
             let has_prefix = kinds.contains(&kind) && !(kind == path && BUILT_IN.contains(&kind));
             Some((path, name_in_mount(path, name).filter(|_| has_prefix)?))
         });
@@ -194,7 +192,7 @@ impl State {
     /// The name that a database role has in its mount, and the `max_lease_ttl` of that mount in milliseconds.
     #[must_use]
     pub fn database_role_in_mount<'n>(&self, environment: &EnvironmentName, role: &'n str) -> (&'n str, Option<u64>) {
-        let mounts = if environment.as_str() == HOME { self.vault_mounts(MOUNTS) } else { Vec::new() };
+        let mounts = if environment.as_str() == HOME { self.mounts_above(DATABASE, role) } else { Vec::new() };
         let found = mounts.into_iter().find_map(|(_, settings)| {
             let prefix = settings.get(FOLDER)?.strip_prefix(DATABASE)?.strip_prefix('/')?.replace('/', ".");
             Some((role.strip_prefix(&prefix)?, lease_ms(settings, "max_lease_ttl")))
@@ -211,7 +209,7 @@ impl State {
     /// All settings of that mount.
     #[must_use]
     pub fn mount_settings(&self, environment: &EnvironmentName, engine: &str, path: &str) -> Option<&Settings> {
-        let mounts = if environment.as_str() == HOME { self.vault_mounts(MOUNTS) } else { Vec::new() };
+        let mounts = if environment.as_str() == HOME { self.mounts_above(engine, path) } else { Vec::new() };
         let found = mounts.into_iter().find_map(|(_, settings)| {
             let folder = settings.get(FOLDER)?.strip_prefix(engine)?.strip_prefix('/')?;
             (!folder.is_empty() && path.starts_with(folder)).then_some(settings)
@@ -231,8 +229,7 @@ impl State {
 
     /// The enabled mounts whose entries are in this folder, by path.
     pub(super) fn vault_mounts(&self, folder: &str) -> Vec<(&str, &Settings)> {
-        let (Some(home), Ok(parsed)) = (self.environments.get(HOME), Folder::parse(folder)) else { return Vec::new() };
-        let enabled = home.under(&parsed, "").filter(|entry| entry.live().is_some() && !entry.about.custom.contains_key(OFF));
+        let enabled = self.live_settings(folder).into_iter().filter(|entry| !entry.about.custom.contains_key(OFF));
         enabled.map(|entry| (&entry.path.as_str()[folder.len()..], &entry.about.custom)).collect()
     }
 }

@@ -13,6 +13,7 @@ mod model;
 mod names;
 mod operations;
 mod oracle;
+mod prefix_map;
 mod quantity;
 mod rebase;
 mod refusals;

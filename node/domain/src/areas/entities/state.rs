@@ -23,6 +23,8 @@ pub struct Entities {
     needing: OrdMap<EntityId, OrdSet<EntityId>>,
     /// How many entities are disabled.
     disabled: usize,
+    /// A new allocation after every change. Unlike a counter, it also tells apart two clones that have changed differently.
+    pub(crate) generation: Arc<()>,
 }
 
 /// Something of an entry, with the entry.
@@ -243,10 +245,12 @@ impl Entities {
         }
         self.disabled += usize::from(entry.entity().is_some_and(|entity| entity.disabled));
         self.entries.insert(entry.id, entry);
+        self.generation = Arc::new(());
     }
 
     fn remove(&mut self, id: EntityId, digest: &mut Digest) -> Option<Arc<Entry>> {
         let entry = self.entries.remove(&id)?;
+        self.generation = Arc::new(());
         digest.subtract(Self::ROWS, &*entry);
         for key in entry.keys() {
             self.keys.remove(&key);

@@ -1,9 +1,11 @@
 //! The stores, routes and copies of one environment, and what follows from them.
 
 use super::{CopyState, Direction, Route, Store, StoreCopy};
+use crate::cached::Cached;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath, Stamp};
 use crate::limits;
 use crate::policy::vault_settings;
+use crate::prefix_map::PrefixMap;
 use crate::secret::Secret;
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
@@ -20,6 +22,8 @@ pub struct Home {
     pub stores: OrdMap<IdentityName, Arc<Store>>,
     /// By name. Invariant: their stores exist.
     pub routes: OrdMap<IdentityName, Arc<Route>>,
+    /// Follows from `routes`.
+    pub(super) routes_by_folder: Cached<PrefixMap<Arc<Route>>>,
     /// By store. Invariant: it has an entry for each of `stores`.
     pub(super) copies: OrdMap<IdentityName, Copies>,
     /// Invariant: store and path of the copies that have drifted or failed.
@@ -105,6 +109,12 @@ impl Home {
         self.routes.values().filter(move |route| route.uses(store))
     }
 
+    /// The routes whose folder the path starts with, by name.
+    fn routes_above<'a>(&'a self, path: &SecretPath) -> impl Iterator<Item = &'a Arc<Route>> + use<'a> {
+        let index = || self.routes.values().map(|route| (route.prefix.clone(), route.clone())).collect();
+        self.routes_by_folder.get(index).matching(path.as_str())
+    }
+
     /// Whether a route can cover the path at all. Credentials of stores and Holdfast's own settings never leave or arrive by a route.
     fn is_routable(&self, path: &SecretPath) -> bool {
         let is_setting = path.as_str().starts_with('~') || (self.has_settings && !path.as_str().starts_with("kv/"));
@@ -114,7 +124,7 @@ impl Home {
     /// The route that pulls into this path: the one with the longest folder.
     #[must_use]
     pub fn pull_route(&self, path: &SecretPath) -> Option<&Arc<Route>> {
-        let routes = self.routes.values().filter(|route| route.direction == Direction::Pull && route.contains(path));
+        let routes = self.routes_above(path).filter(|route| route.direction == Direction::Pull && route.contains(path));
         routes.max_by_key(|route| route.prefix.len()).filter(|_| self.is_routable(path))
     }
 
@@ -135,8 +145,9 @@ impl Home {
     pub(crate) fn selecting_route(&self, store: &IdentityName, secret: &Secret) -> Option<&Arc<Route>> {
         let selects =
             |route: &&Arc<Route>| route.direction == Direction::Push && !route.status.is_removing && route.selects(secret);
-        let narrowest = self.routes.values().filter(selects).map(|route| route.narrowness()).max()?;
-        let route = self.routes.values().filter(selects).find(|route| route.narrowness() == narrowest && route.uses(store))?;
+        let narrowest = self.routes_above(&secret.path).filter(selects).map(|route| route.narrowness()).max()?;
+        let route =
+            self.routes_above(&secret.path).filter(selects).find(|route| route.narrowness() == narrowest && route.uses(store))?;
         let is_pulled = self.pull_route(&secret.path).is_some_and(|pull| pull.uses(store));
         (!is_pulled && self.is_routable(&secret.path)).then_some(route)
     }
@@ -232,6 +243,6 @@ impl Home {
     /// The same with this route, for a dry run.
     #[must_use]
     pub fn supposing(&self, route: Arc<Route>) -> Home {
-        Home { routes: self.routes.update(route.name.clone(), route), ..self.clone() }
+        Home { routes: self.routes.update(route.name.clone(), route), routes_by_folder: Cached::default(), ..self.clone() }
     }
 }

@@ -94,6 +94,7 @@ impl Stores {
                 home.stores.insert(store.name.clone(), store).map(|old| StoresRow::Store(environment, old))
             }
             StoresRow::Route(environment, route) => {
+                home.routes_by_folder.invalidate();
                 home.routes.insert(route.name.clone(), route).map(|old| StoresRow::Route(environment, old))
             }
             StoresRow::Copy(environment, copy) => {
@@ -148,7 +149,10 @@ impl Stores {
             self.put(StoresRow::Route(environment.clone(), route.clone()), digest);
             return Ok(());
         }
-        let old = self.homes.get_mut(environment).and_then(|home| home.routes.remove(&route.name));
+        let old = self.homes.get_mut(environment).and_then(|home| {
+            home.routes_by_folder.invalidate();
+            home.routes.remove(&route.name)
+        });
         digest.subtract(Self::ROWS, &StoresRow::Route(environment.clone(), old.ok_or("its route does not exist")?));
         Ok(())
     }

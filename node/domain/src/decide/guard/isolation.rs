@@ -54,12 +54,8 @@ impl State {
         if !bound.is_empty() && !bound.contains(environment) {
             return false;
         }
-        let grants = self.grants_of(token);
-        let mut rules = grants.estimate();
-        rules.any(|rule| {
-            let here = rule.environment.as_ref().is_none_or(|named| named == environment);
-            here && !rule.deny && ON_SECRETS.iter().any(|capability| rule.capabilities.has(*capability))
-        })
+        let allowed = self.grants_of(token).estimate_in(environment);
+        ON_SECRETS.iter().any(|capability| allowed.has(*capability))
     }
 }
 

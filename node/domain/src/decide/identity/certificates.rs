@@ -13,8 +13,7 @@ use crate::token::{Login, is_within};
 
 pub(super) fn judge(state: &State, context: &Context, login: &CertificateLogin) -> Result<Passed, Failed> {
     let failed = |cause| Failed { user: None, cause };
-    let asked = |role: &&CertRole| login.role.as_ref().is_none_or(|name| *name == role.name);
-    let fitting = state.identity.cert_roles().filter(asked).find_map(|role| Some((role, login.fits(role)?)));
+    let fitting = state.identity.cert_roles_for(login.role.as_ref()).find_map(|role| Some((role, login.fits(role)?)));
     let (role, name) = fitting.ok_or(failed(FailedBy::Unknown))?;
     if login.not_after <= context.stamp {
         return Err(failed(FailedBy::Secret));

@@ -207,6 +207,18 @@ impl IdentityState {
         self.cert_roles.values().map(|role| &**role)
     }
 
+    /// The certificate roles that a login tries: the one that it names, or else all.
+    pub fn cert_roles_for<'a>(&'a self, named: Option<&IdentityName>) -> impl Iterator<Item = &'a CertRole> + use<'a> {
+        let all = named.is_none().then(|| self.cert_roles());
+        named.and_then(|name| self.cert_role(name)).into_iter().chain(all.into_iter().flatten())
+    }
+
+    /// The issuers whose names start with `prefix`, by name.
+    pub fn issuers_from<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a Issuer> {
+        let issuers = self.issuers.starting_at(prefix).map(|issuer| &**issuer);
+        issuers.take_while(move |issuer| issuer.name.as_str().starts_with(prefix))
+    }
+
     /// The issuer with this name.
     #[must_use]
     pub fn issuer(&self, name: &IdentityName) -> Option<&Issuer> {

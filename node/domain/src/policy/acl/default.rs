@@ -3,7 +3,7 @@
 use super::rule::AclCapability::{self, Create, Delete, List, Read, Update};
 use super::rule::{AclPolicy, AclRule};
 use crate::ids::PolicyName;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 /// The policy that Vault attaches to every token unless it is told not to.
 pub const DEFAULT_POLICY: &str = "default";
@@ -27,17 +27,17 @@ const RULES: [(&str, &[AclCapability]); 16] = [
     ("identity/oidc/provider/+/authorize", &[Read, Update]),
 ];
 
-pub(crate) static BUILT_IN: LazyLock<AclPolicy> = LazyLock::new(|| {
+pub(crate) static BUILT_IN: LazyLock<Arc<AclPolicy>> = LazyLock::new(|| {
     let block = |(pattern, capabilities): (&str, &[AclCapability])| {
         let words: Vec<String> = capabilities.iter().map(|capability| format!("{:?}", capability.word())).collect();
         format!("path {pattern:?} {{\n  capabilities = [{}]\n}}\n", words.join(", "))
     };
-    AclPolicy {
+    Arc::new(AclPolicy {
         name: PolicyName::parse(DEFAULT_POLICY).expect("the name is valid"),
         namespace: None,
         rules: RULES.map(|(pattern, capabilities)| AclRule::new(pattern, capabilities)).into(),
         text: RULES.map(block).concat(),
-    }
+    })
 });
 
 /// The built-in policy `default` as HCL.

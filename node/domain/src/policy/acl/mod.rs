@@ -2,6 +2,7 @@
 
 mod constraints;
 mod default;
+pub(crate) mod index;
 pub(crate) mod pattern;
 mod request;
 mod rule;

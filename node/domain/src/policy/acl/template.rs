@@ -3,7 +3,7 @@
 /// The alias metadata that follows from the subject of a Kubernetes login, `system:serviceaccount:NAMESPACE:NAME`.
 pub(crate) const OF_SERVICE_ACCOUNT: [&str; 2] = ["service_account_namespace", "service_account_name"];
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Owner<'a> {
     Entity,
     /// The entity's alias at the mount with this accessor.
@@ -12,7 +12,7 @@ pub(crate) enum Owner<'a> {
     GroupByName(&'a str),
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Field<'a> {
     Id,
     Name,

@@ -1,23 +1,20 @@
 //! The merged Vault policies of a token, and which of their rules decides about a request.
 
-use super::templates::{self, Unfilled};
+use super::rules::Rules;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::policy::acl::{
-    AclCapabilities, AclCapability, AclPolicy, AclRequest, AclRule, BUILT_IN, Constraints, DEFAULT_POLICY, Scope, Spelling,
-    SpellingKind, is_template, pattern,
+    AclCapabilities, AclCapability, AclRequest, Constraints, DEFAULT_POLICY, Scope, Spelling, SpellingKind, pattern,
 };
 use crate::policy::vault_settings::HOME;
 use crate::policy::{Capabilities, Capability, Conditions, Grants, Ground, PathPattern, Policy, Rule};
 use crate::state::State;
 use crate::token::Token;
-use std::borrow::Cow;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The rules of all Vault policies of one token, with templates filled in.
+/// The rules of all Vault policies of one token.
 #[derive(Debug)]
 pub struct Acl<'a> {
-    entries: Vec<Entry<'a>>,
+    pub(crate) rules: Rules<'a>,
     /// A rule whose template would get a wildcard. As in OpenBao, the token is then denied everything: dropping the rule could allow more.
     poisoned: Option<Matched>,
     /// Whether the token also has native rules that allow something.
@@ -26,24 +23,14 @@ pub struct Acl<'a> {
     pub(super) ignores_constraints: bool,
 }
 
-#[derive(Debug)]
-struct Entry<'a> {
-    policy: &'a PolicyName,
-    /// With the namespace in front.
-    pattern: Cow<'a, str>,
-    rule: &'a AclRule,
-    /// Whether it is from the built-in policy `default`.
-    is_built_in: bool,
-}
-
 /// All rules with the pattern that decides about a path, merged.
 #[derive(Clone, Debug)]
-pub(super) struct Matched {
-    policy: PolicyName,
-    pub(super) pattern: String,
-    pub(super) capabilities: AclCapabilities,
-    pub(super) constraints: Constraints,
-    is_built_in: bool,
+pub(crate) struct Matched {
+    pub(crate) policy: PolicyName,
+    pub(crate) pattern: String,
+    pub(crate) capabilities: AclCapabilities,
+    pub(crate) constraints: Constraints,
+    pub(crate) is_built_in: bool,
 }
 
 /// What the rules say about all paths of a request.
@@ -97,52 +84,8 @@ impl State {
         if !grants.has_acl() {
             return None;
         }
-        let entity = self.entity_of(token).map(|(entry, _)| entry.id);
-        let mut acl =
-            Acl { entries: Vec::new(), poisoned: None, has_native_rules: grants.allows_something(), ignores_constraints: false };
-        for policy in self.acl_policies(token, grants) {
-            let is_built_in = std::ptr::eq(policy, &*BUILT_IN);
-            let namespace = if is_built_in { namespace } else { policy.namespace.as_ref() };
-            let prefix = namespace.filter(|_| !is_relative).map(|namespace| self.namespace_prefix(namespace.as_str()));
-            for rule in &policy.rules {
-                let mut entry = Entry { policy: &policy.name, pattern: Cow::Borrowed(&rule.pattern), rule, is_built_in };
-                if is_template(&rule.pattern) {
-                    match templates::fill(&rule.pattern, &self.areas.entities, entity) {
-                        Ok(filled) => entry.pattern = filled.into(),
-                        Err(Unfilled::Wildcard) if !is_built_in => {
-                            acl.poisoned = Some(entry.matched());
-                            continue;
-                        }
-                        Err(_) => continue,
-                    }
-                }
-                if let Some(prefix) = &prefix {
-                    entry.pattern = format!("{prefix}{}", entry.pattern).into();
-                }
-                acl.entries.push(entry);
-            }
-        }
-        Some(acl)
-    }
-
-    /// The Vault policies that the token has, and the `default` of each of their namespaces.
-    #[must_use]
-    pub fn acl_policies(&self, token: &Token, grants: &Grants) -> Vec<&AclPolicy> {
-        let named = grants.vault_policies().filter(|name| *name != DEFAULT_POLICY);
-        let mut policies: Vec<&AclPolicy> = named.filter_map(|name| self.areas.acl.get(name)).collect();
-        if self.identity.token_note(&token.accessor).is_some_and(|note| note.is_bare) {
-            return policies;
-        }
-        let mut namespaces: BTreeSet<_> = policies.iter().map(|policy| policy.namespace.as_ref()).collect();
-        if namespaces.is_empty() {
-            namespaces.insert(None);
-        }
-        for namespace in namespaces {
-            let name = namespace.map_or(Cow::Borrowed(DEFAULT_POLICY), |name| format!("{name}/{DEFAULT_POLICY}").into());
-            let written = self.areas.acl.get(&name).filter(|policy| policy.namespace.as_ref() == namespace);
-            policies.push(written.unwrap_or(&BUILT_IN));
-        }
-        policies
+        let rules = self.acl_rules(token, grants, namespace, is_relative);
+        Some(Acl { poisoned: rules.poisoned(), rules, has_native_rules: grants.allows_something(), ignores_constraints: false })
     }
 
     /// What the paths of a namespace begin with: `staging/`.
@@ -224,24 +167,7 @@ impl Acl<'_> {
     /// Whether the token is shown the mount at `prefix`: a rule allows something at it or below it.
     #[must_use]
     pub fn reaches(&self, prefix: &str) -> bool {
-        let patterns = || self.entries.iter().map(|entry| &*entry.pattern);
-        let is_below = |one: &str| one.starts_with(prefix) || (pattern::has_plus(one) && pattern::may_match_below(one, prefix));
-        let is_denied = |one: &str| self.entries.iter().any(|entry| entry.pattern == one && entry.rule.capabilities.is_deny());
-        let allows_below = |entry: &Entry<'_>| {
-            entry.rule.capabilities.allows_something() && is_below(&entry.pattern) && !is_denied(&entry.pattern)
-        };
-        // Where no pattern has a `+`, OpenBao shows a mount for any glob that covers it, even one that denies.
-        let is_covered =
-            !patterns().any(pattern::has_plus) && patterns().any(|one| !pattern::is_exact(one) && pattern::matches(one, prefix));
-        is_covered
-            || self.lookup(prefix, true).is_some_and(|rule| rule.capabilities.allows_something())
-            || self.entries.iter().any(allows_below)
-    }
-
-    /// A rule with such capabilities that matches some path that starts with `prefix`.
-    pub(super) fn below(&self, prefix: &str, is_wanted: impl Fn(AclCapabilities) -> bool) -> Option<Matched> {
-        let fits = |entry: &&Entry<'_>| is_wanted(entry.rule.capabilities) && pattern::may_match_below(&entry.pattern, prefix);
-        self.entries.iter().find(fits).map(Entry::matched)
+        self.rules.reaches(prefix)
     }
 
     pub(super) fn decide(&self, paths: &[Spelling], is_listing: bool, passes: impl Fn(&Matched) -> bool) -> Outcome {
@@ -249,7 +175,7 @@ impl Acl<'_> {
             return Outcome::Denied(rule.clone());
         }
         let found: Vec<(&Spelling, Matched)> =
-            paths.iter().filter_map(|spelling| Some((spelling, self.lookup(&spelling.path, is_listing)?))).collect();
+            paths.iter().filter_map(|spelling| Some((spelling, self.rules.lookup(&spelling.path, is_listing)?))).collect();
         let allowed = found.iter().find(|(spelling, rule)| spelling.kind == SpellingKind::Granting && passes(rule));
         let is_vetoing = |(spelling, rule): &&(&Spelling, Matched)| match allowed {
             _ if spelling.kind == SpellingKind::Normalized => rule.capabilities.is_deny() || (allowed.is_some() && !passes(rule)),
@@ -265,33 +191,6 @@ impl Acl<'_> {
                 let own = found.iter().find(|(spelling, _)| spelling.kind == SpellingKind::Granting);
                 Outcome::NotAllowed(own.map(|(_, rule)| rule.clone()))
             }
-        }
-    }
-
-    /// An exact pattern decides before one with wildcards. For a list, each kind is tried with the final slash and then without it.
-    fn lookup(&self, path: &str, is_listing: bool) -> Option<Matched> {
-        let spellings = [Some(path), path.strip_suffix('/').filter(|_| is_listing)];
-        let patterns = || self.entries.iter().map(|entry| &*entry.pattern);
-        let exact = |path: &str| patterns().find(|pattern| *pattern == path && pattern::is_exact(pattern));
-        let wild = |path: &str| {
-            let matching = patterns().filter(|pattern| !pattern::is_exact(pattern) && pattern::matches(pattern, path));
-            matching.max_by_key(|pattern| pattern::rank(pattern))
-        };
-        let deciding =
-            spellings.into_iter().flatten().find_map(exact).or_else(|| spellings.into_iter().flatten().find_map(wild))?;
-        let same = self.entries.iter().filter(|entry| entry.pattern == deciding);
-        same.map(Entry::matched).reduce(Matched::merged)
-    }
-}
-
-impl Entry<'_> {
-    fn matched(&self) -> Matched {
-        Matched {
-            policy: self.policy.clone(),
-            pattern: self.pattern.to_string(),
-            capabilities: self.rule.capabilities,
-            constraints: self.rule.constraints.clone(),
-            is_built_in: self.is_built_in,
         }
     }
 }
@@ -315,7 +214,7 @@ impl Matched {
         Ground { policy: Arc::new(policy), at: 0 }
     }
 
-    fn merged(mut self, other: Matched) -> Matched {
+    pub(super) fn merged(mut self, other: Matched) -> Matched {
         if !self.capabilities.is_deny() && (other.capabilities.is_deny() || self.is_of_default()) {
             self.policy = other.policy;
         }

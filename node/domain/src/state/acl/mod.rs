@@ -19,10 +19,12 @@ mod delegation;
 mod evaluation;
 mod native;
 mod routes;
+mod rules;
 mod templates;
 mod upgrade;
 
 pub use delegation::Delegation;
 pub(crate) use delegation::{Extent, Target};
+pub(crate) use evaluation::Matched;
 pub use evaluation::{Acl, Standing};
 pub use upgrade::{Difference, StoredPolicy};

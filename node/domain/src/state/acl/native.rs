@@ -63,7 +63,7 @@ impl State {
     pub(crate) fn acl_reaches(&self, token: &Token, environment: &EnvironmentName) -> bool {
         self.acl_with(token, &self.grants_of(token), None, false).is_some_and(|acl| {
             let mounts = self.built_in_mounts(environment.as_str(), "secret");
-            mounts.iter().any(|mount| acl.below(mount, AclCapabilities::allows_something).is_some())
+            mounts.iter().any(|mount| acl.rules.below(mount, AclCapabilities::allows_something).is_some())
         })
     }
 
@@ -116,7 +116,7 @@ impl Acl<'_> {
             let is_wanted = |has: AclCapabilities| {
                 if extent == Extent::All { has.is_deny() } else { route.grants && has.has(route.operation) }
             };
-            let below = route.paths.iter().find_map(|spelling| self.below(&spelling.path, is_wanted));
+            let below = route.paths.iter().find_map(|spelling| self.rules.below(&spelling.path, is_wanted));
             // The exact pattern of a list may lack the final slash.
             below.or_else(|| match self.outcome(route) {
                 Outcome::Allowed(rule) if is_wanted(rule.capabilities) => Some(rule),

@@ -1,6 +1,5 @@
 //! Which request to the Vault API does the same work as a capability on a path of an environment.
 
-use crate::folder::Folder;
 use crate::ids::EnvironmentName;
 use crate::policy::Capability;
 use crate::policy::acl::{AclCapability as Vault, Spelling};
@@ -125,19 +124,16 @@ impl State {
             });
         }
         let engine = if engine == SECRET { "kv" } else { engine };
-        let folder = Folder::parse(MOUNTS).ok()?;
-        let entries = self.environments.get(HOME)?.under(&folder, "");
-        let mut enabled = entries.filter(|entry| entry.live().is_some() && !entry.about.custom.contains_key(OFF));
-        enabled.find_map(|entry| {
-            let Place::In(kind, folder) = Place::of(&entry.about.custom) else { return None };
+        self.mounts_above(engine, name).into_iter().find_map(|(path, settings)| {
+            let Place::In(kind, folder) = Place::of(settings) else { return None };
             let folder = folder.strip_prefix(engine)?.strip_prefix('/').filter(|rest| kind == engine && !rest.is_empty())?;
             // Names of databases have a dot where their mount has a slash.
             let name = name.strip_prefix(&if engine == DATABASE { folder.replace('/', ".") } else { folder.to_owned() })?;
-            let path = to_vault(&entry.path.as_str()[MOUNTS.len()..]);
+            let path = to_vault(path);
             let mut mounts = vec![format!("{path}/")];
             mounts.extend(path.split_once('/').map(|(first, rest)| format!("{}{rest}/", self.namespace_prefix(first))));
             mounts.dedup();
-            let is_versioned = entry.about.custom.get("version").is_some_and(|version| version == "2");
+            let is_versioned = settings.get("version").is_some_and(|version| version == "2");
             Some(Mounted { mounts, name: decoded(name)?, is_versioned })
         })
     }

@@ -21,6 +21,7 @@ pub(crate) mod leases;
 mod matrix;
 mod meeting;
 pub(crate) mod members;
+mod mount_index;
 mod moving;
 mod offboarding;
 mod pipelines;

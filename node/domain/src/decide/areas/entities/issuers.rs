@@ -9,14 +9,12 @@
 use super::ALL;
 use crate::areas::entities::{Alias, Entry};
 use crate::decide::Desk;
-use crate::folder::Folder;
 use crate::identity::{Issuer, IssuerKeys, LoginSource};
-use crate::ids::{EnvironmentName, PrincipalName};
+use crate::ids::PrincipalName;
 use crate::policy::Capability;
-use crate::policy::vault_settings::{HOME, LOGINS_ELSEWHERE, accessor};
 use crate::rejection::Rejection;
 use crate::state::State;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 impl Issuer {
     /// Setting of a mount: whose tokens it takes, as [`Issuer::source_of`] says it.
@@ -39,18 +37,7 @@ impl State {
     #[must_use]
     pub fn is_issuer_of(&self, mount: &str, issuer: &Issuer) -> bool {
         // Settings that an earlier release has kept do not tell.
-        self.settings_of(mount).is_some_and(|said| said.get(Issuer::SOURCE).is_none_or(|source| *source == issuer.source()))
-    }
-
-    fn settings_of(&self, mount: &str) -> Option<&BTreeMap<String, String>> {
-        let (kind, _) = mount.rsplit_once('_')?;
-        let home = self.environment(&EnvironmentName::parse(HOME).ok()?).ok()?;
-        // Names of issuers begin with the path of such a mount. So it has plain characters only, and is kept as clients of Vault write it.
-        let is_meant = |path: &str| mount == accessor(kind, &format!("auth/{path}/"));
-        let folder = Folder::parse(LOGINS_ELSEWHERE).ok()?;
-        let kept = home.under(&folder, "").find(|kept| is_meant(&kept.path.as_str()[LOGINS_ELSEWHERE.len()..]))?;
-        kept.live()?;
-        Some(&kept.about.custom)
+        self.auth_mount_config(mount).is_some_and(|said| said.get(Issuer::SOURCE).is_none_or(|source| *source == issuer.source()))
     }
 
     /// Whether somebody is known by the name of this alias, but comes by other keys than those of its mount.

@@ -162,8 +162,7 @@ fn renamed(known: &Entities, (entry, alias): Owned<'_, Alias>, meeting: &Meeting
 fn new(state: &State, meeting: &Meeting) -> Vec<Change> {
     let Meeting { principal, mount, name, ids } = meeting;
     let digits = HEXLOWER.encode(&ids[0].0);
-    let path =
-        state.auth_mounts().into_iter().find(|known| known.accessor() == *mount).map(|known| known.path).unwrap_or_default();
+    let path = state.auth_mount_path(mount).unwrap_or_default();
     let namespace = path.split_once('/').and_then(|(first, _)| EnvironmentName::parse(first).ok());
     let prefix = namespace.filter(|name| state.environment(name).is_ok()).map(|name| format!("{name}/")).unwrap_or_default();
     let entity = Entity { name: format!("{prefix}entity_{digits}"), ..Entity::default() };

@@ -1,9 +1,11 @@
 //! Vault policies. `cluster-tests/drills/vault-policies.sh` compares their evaluation with a real OpenBao.
 
+mod compiled;
 mod could;
 mod delegation;
 mod evaluation;
 mod native;
+mod oracle;
 mod upgrade;
 
 use super::matrix::samples::Sample;

@@ -1,0 +1,133 @@
+//! Finds the mount that a stored path, an identity or an accessor belongs to, without looking at the other mounts.
+//!
+//! Mounts are stored by their own path. Each index for the other direction is built at its first use after one of its entries has changed.
+
+use super::State;
+use crate::cached::Cached;
+use crate::folder::Folder;
+use crate::ids::{EnvironmentName, SecretPath};
+use crate::mount_names::{BUILT_IN, short_start, start_of_names};
+use crate::policy::vault_settings::{
+    FOLDER, HOME, LOGINS, LOGINS_ELSEWHERE, MOUNTS, OFF, ROLES_ELSEWHERE, accessor, identities_of,
+};
+use crate::prefix_map::PrefixMap;
+use crate::secret::Secret;
+use crate::vault_paths::to_vault;
+use std::collections::{BTreeMap, BTreeSet};
+
+type Settings = BTreeMap<String, String>;
+
+/// The indexes hold paths, so settings are always read from the entries themselves.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MountIndex {
+    by_folder: Cached<PrefixMap<SecretPath>>,
+    auth_by_name: Cached<PrefixMap<String>>,
+    auth_by_accessor: Cached<BTreeMap<String, String>>,
+    config_by_name: Cached<PrefixMap<String>>,
+    config_by_accessor: Cached<BTreeMap<String, SecretPath>>,
+    roles_by_identity: Cached<BTreeMap<String, BTreeSet<SecretPath>>>,
+    /// The environment of `secret/`. It depends on the names, descriptions and number of environments.
+    pub(crate) usual: Cached<Option<EnvironmentName>>,
+}
+
+impl MountIndex {
+    /// Must be called when the secret at this path is created, changed or moved.
+    pub(super) fn note_change(&mut self, environment: &EnvironmentName, path: &SecretPath) {
+        let is_in = |folder: &str| environment.as_str() == HOME && path.as_str().starts_with(folder);
+        if is_in(MOUNTS) {
+            self.by_folder.invalidate();
+        } else if is_in(LOGINS) {
+            self.auth_by_name.invalidate();
+            self.auth_by_accessor.invalidate();
+        } else if is_in(LOGINS_ELSEWHERE) {
+            self.config_by_name.invalidate();
+            self.config_by_accessor.invalidate();
+        } else if is_in(ROLES_ELSEWHERE) {
+            self.roles_by_identity.invalidate();
+        }
+    }
+}
+
+impl State {
+    /// The stored paths of the enabled auth mounts whose users, machines or roles can have this name, in order.
+    pub fn auth_mounts_naming<'a>(&'a self, identity: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let index = || by_start_of_names(self.vault_mounts(LOGINS).into_iter().map(|(path, _)| path));
+        self.mount_index.auth_by_name.get(index).matching(identity).map(String::as_str)
+    }
+
+    /// The same for the mounts that have a JWT, Kubernetes or LDAP configuration, enabled or not.
+    pub fn configured_mounts_naming<'a>(&'a self, identity: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let index = || {
+            let entries = self.live_settings(LOGINS_ELSEWHERE).into_iter();
+            by_start_of_names(entries.map(|entry| &entry.path.as_str()[LOGINS_ELSEWHERE.len()..]))
+        };
+        self.mount_index.config_by_name.get(index).matching(identity).map(String::as_str)
+    }
+
+    /// The entries of the roles of auth mounts that an issuer with this name can be, by path.
+    #[must_use]
+    pub fn role_entries_of(&self, identity: &str) -> Vec<&Secret> {
+        let index = self.mount_index.roles_by_identity.get(|| {
+            let mut index: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+            for role in self.live_settings(ROLES_ELSEWHERE) {
+                for name in identities_of(&role.path.as_str()[ROLES_ELSEWHERE.len()..]) {
+                    index.entry(name).or_default().insert(role.path.clone());
+                }
+            }
+            index
+        });
+        let paths = index.get(identity).into_iter().flatten();
+        paths.filter_map(|path| Some(&**self.environments.get(HOME)?.secrets.get(path)?)).collect()
+    }
+
+    /// The path of the enabled auth mount with this accessor.
+    pub(crate) fn auth_mount_path(&self, accessor: &str) -> Option<&str> {
+        let index = || self.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
+        self.mount_index.auth_by_accessor.get(index).get(accessor).map(String::as_str)
+    }
+
+    /// The configuration of the JWT, Kubernetes or LDAP mount with this accessor.
+    pub(crate) fn auth_mount_config(&self, mount: &str) -> Option<&Settings> {
+        let index = self.mount_index.config_by_accessor.get(|| {
+            let with_accessors = self.live_settings(LOGINS_ELSEWHERE).into_iter().flat_map(|entry| {
+                // Names of issuers begin with the path of such a mount, so it has only characters that are stored unchanged.
+                let path = format!("auth/{}/", &entry.path.as_str()[LOGINS_ELSEWHERE.len()..]);
+                // The configuration does not say which type its mount has.
+                BUILT_IN.into_iter().chain(["ldap", "oidc"]).map(move |kind| (accessor(kind, &path), entry.path.clone()))
+            });
+            with_accessors.collect()
+        });
+        self.vault_setting(index.get(mount)?.as_str())
+    }
+
+    /// The enabled ones of [`State::mount_entries_above`].
+    pub(super) fn mounts_above(&self, engine: &str, name: &str) -> Vec<(&str, &Settings)> {
+        let mut found = self.mount_entries_above(engine, name);
+        found.retain(|(_, settings)| !settings.contains_key(OFF));
+        found
+    }
+
+    /// Path and settings of the mounts whose folder may contain `name`, by path. `name` is relative to the folder of the engine.
+    ///
+    /// Names of databases have a dot where their mount has a slash. The index takes both as equal, so callers compare the folder again.
+    pub(super) fn mount_entries_above(&self, engine: &str, name: &str) -> Vec<(&str, &Settings)> {
+        let index = self.mount_index.by_folder.get(|| {
+            let entries = self.live_settings(MOUNTS).into_iter();
+            entries.filter_map(|entry| Some((entry.about.custom.get(FOLDER)?.replace('/', "."), entry.path.clone()))).collect()
+        });
+        let paths = index.matching(&format!("{engine}/{name}").replace('/', ".")).map(SecretPath::as_str);
+        paths.filter_map(|path| Some((&path[MOUNTS.len()..], self.vault_setting(path)?))).collect()
+    }
+
+    /// The entries in a folder of the environment `vault` that are not deleted.
+    pub(super) fn live_settings(&self, folder: &str) -> Vec<&Secret> {
+        let (Some(home), Ok(folder)) = (self.environments.get(HOME), Folder::parse(folder)) else { return Vec::new() };
+        home.under(&folder, "").filter(|entry| entry.live().is_some()).map(|entry| &**entry).collect()
+    }
+}
+
+/// The Vault API shortens the path as its clients write it, and the domain shortens the stored path.
+fn by_start_of_names<'a>(paths: impl Iterator<Item = &'a str>) -> PrefixMap<String> {
+    let starts = |path: &str| BTreeSet::from([start_of_names(path), short_start(path), short_start(&to_vault(path))]);
+    paths.flat_map(|path| starts(path).into_iter().map(move |start| (start, path.to_owned()))).collect()
+}

@@ -1,0 +1,200 @@
+//! Compiled Vault rules give the answers of a scan of all rules, and look at few of them.
+
+use super::oracle::{Oracle, TEMPLATES};
+use super::*;
+use crate::oracle::dice::Dice;
+use node_domain::State;
+use node_domain::areas::entities::{About, Alias, Change, EntitiesEvent, Entity, EntityId, Entry, Group};
+use node_domain::identity::{IdentityEvent, TokenNote};
+use node_domain::ids::{Accessor, PolicyName};
+use node_domain::state::namespaces::{description, environment_name};
+use node_domain::testing::{acl_rules_at, acl_rules_compared};
+use node_domain::token::{Login, Token};
+
+const POLICIES: [&str; 7] = ["one", "two", "zero", "default", "a/one", "a/default", "a--b/one"];
+const SEGMENTS: [&str; 10] = ["a", "a", "b", "ab", "", "+", "+", "+a", "a*b", "é"];
+const ENTITIES: [EntityId; 2] = [EntityId([1; 16]), EntityId([2; 16])];
+const GROUPS: [EntityId; 2] = [EntityId([3; 16]), EntityId([4; 16])];
+const ALIAS: EntityId = EntityId([5; 16]);
+
+#[test]
+fn compiled_rules_agree_with_a_scan_right_after_every_change() {
+    let (mut found, start) = ([0; 3], given([]));
+    for seed in 0..12 {
+        let mut dice = Dice::new(seed);
+        let mut world = with_tokens(start.clone(), &mut dice);
+        for step in 0..40 {
+            let before = world.state.clone();
+            let events = change(&before, &mut dice);
+            world = world.recorded(events);
+            // Both states share their caches, as the leader's head and the committed state do.
+            for state in [&world.state, &before] {
+                for token in state.tokens() {
+                    compare(state, token, &mut dice, &mut found, &format!("seed {seed}, step {step}"));
+                }
+            }
+        }
+    }
+    assert!(found.iter().all(|count| *count > 100), "too few deciding, lower or poisoned rules: {found:?}");
+}
+
+#[test]
+fn a_path_is_compared_with_one_of_a_thousand_rules() {
+    for (pattern, path) in [
+        ("secret/data/N/db", "secret/data/70/db"),
+        ("secret/data/app-N-*", "secret/data/app-70-db"),
+        ("+/+/N/*", "secret/data/70/db"),
+        ("secret/{{identity.entity.name}}/N/*", "secret/ana/70/db"),
+        ("+/+/+/+/+/+/+/+/N", "+/+/+/+/+/+/+/+/70"),
+    ] {
+        let rules = (0..1000).map(|number| acl_rule(&pattern.replace('N', &number.to_string()), "read")).collect();
+        let world = with_tokens(given([]), &mut Dice::new(0));
+        let entity = Entity { name: "ana".into(), policies: vec![policy("many")], ..Entity::default() };
+        let named = put_entry(&world.state, ENTITIES[0], About::Entity(entity));
+        let world = world.recorded(enforced(AclPolicy { rules, ..acl_policy("many", &[]) })).recorded(vec![named]);
+        let acl = world.state.acl(world.state.token(&[1; 32]).unwrap(), &request_for("read", path)).unwrap();
+        assert_eq!(acl_rules_compared(&acl, path), 1, "{pattern}");
+    }
+}
+
+fn compare(state: &State, token: &Token, dice: &mut Dice, found: &mut [usize; 3], when: &str) {
+    let scope = if dice.once_in(5) { Scope::OwnToken } else { Scope::Other };
+    let namespace = dice.pick(&[None, Some("a"), Some("a--b")]).map(environment);
+    let request = AclRequest { namespace, scope, ..request_for("read", "") };
+    let (acl, oracle) = (state.acl(token, &request), Oracle::of(state, token, &request));
+    assert_eq!(acl.is_some(), oracle.is_some(), "{when}");
+    let Some((acl, oracle)) = acl.zip(oracle) else { return };
+    let patterns: Vec<&str> = oracle.patterns().chain(["+", "+/+", "+/+/*"]).collect();
+    for _ in 0..8 {
+        let path = path_near(patterns[dice.below(patterns.len())], dice);
+        let operation = *dice.pick(&[AclCapability::Read, AclCapability::List, AclCapability::Deny]);
+        let expected =
+            [oracle.lookup(&path, operation == AclCapability::List), oracle.below(&path, operation), oracle.poisoned.clone()];
+        assert_eq!(acl_rules_at(&acl, &path, operation), expected, "{when}: {operation:?} {path:?} in {patterns:?}");
+        assert_eq!(acl.reaches(&path), oracle.reaches(&path), "{when}: {path:?} in {patterns:?}");
+        found.iter_mut().zip(expected).for_each(|(count, rule)| *count += usize::from(rule.is_some()));
+    }
+}
+
+/// A path that matches the pattern, or the start of one, or one with a final slash.
+fn path_near(pattern: &str, dice: &mut Dice) -> String {
+    let mut path = String::new();
+    for sign in pattern.chars() {
+        match sign {
+            '+' | '*' if !dice.once_in(4) => path += SEGMENTS[dice.below(SEGMENTS.len())],
+            _ => path.push(sign),
+        }
+    }
+    match dice.below(4) {
+        0 => path.chars().take(dice.below(path.len() + 1)).collect(),
+        1 => path + "/",
+        _ => path,
+    }
+}
+
+/// Two logins of `ana`, the second without the policy `default`. Her alias belongs to the first entity.
+fn with_tokens(world: World, dice: &mut Dice) -> World {
+    let mut events = vec![entity(&world.state, 0, dice), entity(&world.state, 1, dice), alias(&world.state, 0)];
+    for number in [1, 2] {
+        let (hash, accessor) = ([number; 32], Accessor::of(&[number; 32]));
+        let root = world.state.tokens().next().unwrap().clone();
+        let (policies, roles) = (some_policies(dice), vec![role("team")]);
+        let token = Token { hash, accessor, principal: principal("ana"), login: Login::Password, policies, roles, ..root };
+        let note = TokenNote {
+            token: accessor,
+            holder: None,
+            is_bare: number == 2,
+            is_batch: false,
+            metadata: [].into(),
+            makers: Vec::new(),
+        };
+        events.push(Event::Identity(IdentityEvent::TokenCreatedWith { token: Box::new(token), note: Box::new(note) }));
+    }
+    world.recorded(events)
+}
+
+fn change(state: &State, dice: &mut Dice) -> Vec<Event> {
+    let (name, at) = (*dice.pick(&POLICIES), dice.below(2));
+    let nested = environment(&environment_name("a/b"));
+    let event = match dice.below(16) {
+        0 if state.policy(&policy(name)).is_some() => Event::PolicyDeleted { name: policy(name) },
+        1 => Event::PolicyPut { name: policy(name), rules: Vec::new(), version: 1 },
+        2 => Event::RolePut { name: role("team"), description: String::new(), policies: some_policies(dice), version: 1 },
+        3 if state.environment(&nested).is_err() => {
+            Event::environment_created(nested, [9; 16], description("a/b"), bytes::Bytes::new())
+        }
+        4 if state.areas().entities.entry(GROUPS[at]).is_some() => entities_changed(Change::Drop(GROUPS[at])),
+        5 => alias(state, at),
+        6 | 7 => entity(state, at, dice),
+        8 | 9 => group(state, at, dice),
+        _ => {
+            let namespace = name.split_once('/').map(|(namespace, _)| environment(namespace));
+            let rules = (0..dice.below(16)).map(|_| some_rule(dice)).collect();
+            return enforced(AclPolicy { namespace, rules, ..acl_policy(name, &[]) });
+        }
+    };
+    vec![event]
+}
+
+fn some_rule(dice: &mut Dice) -> AclRule {
+    let segments = (0..=dice.below(3)).map(|_| match dice.below(10) {
+        0 => dice.pick(&TEMPLATES).to_string(),
+        1 => format!("{}{}", dice.pick(&["a", "+", TEMPLATES[1]]), dice.pick(&TEMPLATES)),
+        _ => dice.pick(&SEGMENTS).to_string(),
+    });
+    let pattern = segments.collect::<Vec<_>>().join("/") + *dice.pick(&["", "", "*", "/*"]);
+    let words = *dice.pick(&["read", "list", "read list", "deny", ""]);
+    let mut rule = acl_rule(if dice.once_in(20) { "cubbyhole/*" } else { &pattern }, words);
+    // The merged list shows which rules were merged, how often and in which order.
+    rule.constraints.allowed.insert("id".into(), vec![ParameterValue::Text(dice.below(1000).to_string())]);
+    rule
+}
+
+fn some_policies(dice: &mut Dice) -> Vec<PolicyName> {
+    POLICIES.into_iter().filter(|_| dice.once_in(4)).map(policy).collect()
+}
+
+fn some_metadata(dice: &mut Dice) -> (String, String) {
+    ("k".to_owned(), dice.pick(&["a", "a", "b", "ab", "", "a/b", "*"]).to_string())
+}
+
+fn entity(state: &State, at: usize, dice: &mut Dice) -> Event {
+    let name = [["a", "ab"], ["b", "b+"]][at][dice.below(2)].to_owned();
+    let entity = Entity { name, policies: some_policies(dice), metadata: [some_metadata(dice)].into(), ..Entity::default() };
+    put_entry(state, ENTITIES[at], About::Entity(entity))
+}
+
+/// The first group may be a member of the second.
+fn group(state: &State, at: usize, dice: &mut Dice) -> Event {
+    let group = Group {
+        name: format!("g{at}"),
+        is_external: false,
+        policies: some_policies(dice),
+        metadata: [some_metadata(dice)].into(),
+        entities: ENTITIES.into_iter().filter(|_| dice.once_in(2)).collect(),
+        groups: GROUPS.into_iter().take(at).filter(|_| dice.once_in(2)).collect(),
+    };
+    put_entry(state, GROUPS[at], About::Group(group))
+}
+
+fn alias(state: &State, at: usize) -> Event {
+    let alias = Alias { principals: vec![principal("ana")], ..Alias::new(ENTITIES[at], false, "userpass".into(), "ana".into()) };
+    put_entry(state, ALIAS, About::Alias(alias))
+}
+
+fn put_entry(state: &State, id: EntityId, about: About) -> Event {
+    entities_changed(match state.areas().entities.entry(id) {
+        Some(known) => Change::update(known, about),
+        None => Change::Put(Arc::new(Entry::new(id, about))),
+    })
+}
+
+fn entities_changed(change: Change) -> Event {
+    let changed = EntitiesEvent::Changed { operation: Operation::EntityMet, subject: String::new(), changes: vec![change] };
+    Event::Area(AreaEvent::Entities(changed))
+}
+
+fn enforced(policy: AclPolicy) -> Vec<Event> {
+    let put = Event::PolicyPut { name: policy.name.clone(), rules: Vec::new(), version: 1 };
+    vec![put, Event::Area(AreaEvent::Acl(AclEvent::Enforced(Arc::new(policy))))]
+}
