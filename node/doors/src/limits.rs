@@ -17,11 +17,16 @@ use node_domain::limits::{
 use node_services::request::grpc::RECEIVE_BYTES_MAX;
 use node_services::request::json_limits::{Excess, JsonLimits};
 use prost_reflect::FieldDescriptor;
+use std::time::Duration;
 
 /// The largest HTTP body: as much as a gRPC message, which is a third larger as JSON.
 pub(crate) const BODY_BYTES_MAX: usize = 12 << 20;
 /// Parameters in the query of a REST request, and items of most lists.
 pub const ITEMS_MAX: usize = 1024;
+/// Vault API requests that a node completes at the same time after their clients have disconnected.
+pub(crate) const ABANDONED_REQUESTS_MAX: usize = 128;
+/// How long it goes on with one of them.
+pub(crate) const ABANDONED_REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
 /// Room for what a request has besides its value: metadata, options, and the objects around them.
 const ENVELOPE: usize = 512;
 

@@ -13,6 +13,7 @@ mod audit;
 mod auth;
 mod authorization;
 mod call;
+mod completion;
 mod cubbyhole;
 mod database;
 mod fields;
@@ -44,7 +45,8 @@ use answer::{Answer, Denial, Refusal};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::routing::any;
-use call::Call;
+use call::{Call, Verb};
+use completion::Completion;
 use futures::FutureExt;
 use mounts::{DATABASE, Mount, PKI, SSH};
 use node_core::clock::Clock;
@@ -81,6 +83,7 @@ pub struct Vault {
     door: Arc<ServiceContext>,
     seal: SealService,
     attempts: Arc<Attempts>,
+    completion: Completion,
     counters: Arc<quotas::Counters>,
     parsed_quotas: Arc<quotas::Parsed>,
     /// Held while this node reads, translates and writes a policy, so that no other request to it changes the policy meanwhile.
@@ -95,7 +98,19 @@ impl Vault {
     pub fn new(inside: Inside, door: Arc<ServiceContext>, seal: SealService, takes_strangers_shares: bool) -> Vault {
         door.authn.learn_own_keys(identity::key_set);
         let (attempts, counters, parsed_quotas, policies) = Default::default();
-        Vault { inside, door, seal, attempts, counters, parsed_quotas, policies, since: Instant::now(), takes_strangers_shares }
+        let completion = Completion::new(door.gate.clone());
+        Vault {
+            inside,
+            door,
+            seal,
+            attempts,
+            completion,
+            counters,
+            parsed_quotas,
+            policies,
+            since: Instant::now(),
+            takes_strangers_shares,
+        }
     }
 }
 
@@ -122,7 +137,7 @@ async fn answer_running(State(vault): State<Arc<Vault>>, request: Request) -> Re
 }
 
 impl Vault {
-    async fn answer(&self, request: Request) -> Result<Answer, Refusal> {
+    async fn answer(self: Arc<Self>, request: Request) -> Result<Answer, Refusal> {
         self.founded().await;
         let request = self.admit(request).boxed().await?;
         let mut call = Call::read(&self.inside, request, self.door.authn.clock.now()).await?;
@@ -130,6 +145,14 @@ impl Vault {
             // Strangers do not learn which environments there are.
             return Err(self.on_record(&call, refusal).await);
         }
+        if matches!(call.verb, Verb::Read | Verb::List) || self.is_stranger(&call) || self.is_open(&call.path) {
+            return self.answer_call(call).await;
+        }
+        let vault = self.clone();
+        self.completion.run(async move { vault.answer_call(call).await }.boxed()).await
+    }
+
+    async fn answer_call(&self, mut call: Call) -> Result<Answer, Refusal> {
         let (asked, namespace) = (call.whole(&call.path), call.namespace.clone());
         let of_logins = namespace.clone().filter(|_| call.path.starts_with("auth/"));
         let refused = self.attach_acl(&mut call);
