@@ -239,33 +239,35 @@ pub(super) fn described(kind: &str, path: &str, about: &Entry) -> Value {
 impl Vault {
     /// Every mount of secrets that the caller's namespace has, by path.
     pub(super) fn mounts(&self, call: &Call) -> BTreeMap<String, Mount> {
-        self.mounts_named(call, |_| true)
+        self.mounts_above(call, None)
     }
 
-    /// The same, of those whose path without its last slash is wanted.
-    fn mounts_named(&self, call: &Call, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Mount> {
+    /// The same, but with a path only the mounts that contain it.
+    fn mounts_above(&self, call: &Call, path: Option<&str>) -> BTreeMap<String, Mount> {
+        // The path of a built-in mount has one segment.
+        let first = path.and_then(|path| path.split('/').next());
+        let is_wanted = |name: &str| first.is_none_or(|first| first == name);
         let of_secret = is_wanted("secret").then(|| self.environment_of(call)).flatten();
         let mut mounts: BTreeMap<String, Mount> = of_secret
             .iter()
             .map(|name| ("secret/".to_owned(), self.with_settings(Mount::of_environment("secret/", name))))
             .collect();
-        let shelved = |kind: &str| self.shelf_where(kind, &is_wanted).into_iter();
+        let shelved = |kind: &str| path.map_or_else(|| self.shelf(kind), |path| self.shelf_above(kind, path)).into_iter();
         if let Some(name) = &call.namespace {
-            let engines = OF_NAMESPACE.map(|engine| Mount::of_engine(engine, name)).into_iter();
-            mounts.extend(
-                engines
-                    .filter(|mount| is_wanted(mount.path.trim_end_matches('/')))
-                    .map(|mount| (mount.path.clone(), self.with_settings(mount))),
-            );
+            let engines =
+                OF_NAMESPACE.into_iter().filter(|(kind, _)| is_wanted(kind)).map(|engine| Mount::of_engine(engine, name));
+            mounts.extend(engines.map(|mount| (mount.path.clone(), self.with_settings(mount))));
             let own = shelved(&format!("{SHELF}/{name}"));
             mounts.extend(own.filter_map(|(path, about)| Some((format!("{path}/"), Mount::kept(format!("{path}/"), about)?))));
             return mounts;
         }
         let view = self.door.view();
+        let names: Vec<&str> = match first {
+            Some(first) => [first].into_iter().filter(|name| *name != HOME && self.has_environment(name)).collect(),
+            None => environments(&view.state).collect(),
+        };
         // An environment called `secret` has no mount of its name: `secret/` would change its meaning when that environment is made.
-        for name in
-            environments(&view.state).filter(|name| *name != "secret" && is_wanted(name) && !self.is_deleted_namespace(name))
-        {
+        for name in names.into_iter().filter(|name| *name != "secret" && !self.is_deleted_namespace(name)) {
             let path = format!("{name}/");
             mounts.insert(path.clone(), Mount::of_environment(&path, name));
         }
@@ -353,8 +355,7 @@ impl Vault {
 
     /// The mount that a path belongs to, and the rest of the path.
     pub(super) fn mount_of(&self, call: &Call, path: &str) -> Option<(Mount, String)> {
-        let is_above = |name: &str| path.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        let mount = self.mounts_named(call, is_above).into_values().max_by_key(|mount| mount.path.len())?;
+        let mount = self.mounts_above(call, Some(path)).into_values().max_by_key(|mount| mount.path.len())?;
         let rest = path.get(mount.path.len()..).unwrap_or_default().to_owned();
         Some((mount, rest))
     }

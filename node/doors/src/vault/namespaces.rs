@@ -86,10 +86,11 @@ impl Vault {
     /// Gives a request the whole path of what its namespace has of its own: then it needs no namespace.
     pub(super) fn lead(&self, call: &mut Call) {
         let Some(namespace) = call.namespace.clone() else { return };
-        let mut own = self.shelf(&format!("{SHELF}/{namespace}"));
         // An entry without a folder is no mount.
-        own.retain(|(_, about)| about.contains_key(FOLDER) && !about.contains_key(OFF));
-        let is_mount = |path: &str| own.iter().any(|(own, _)| format!("{path}/").starts_with(&format!("{own}/")));
+        let is_mount = |path: &str| {
+            let above = self.shelf_above(&format!("{SHELF}/{namespace}"), path);
+            above.iter().any(|(_, about)| about.contains_key(FOLDER) && !about.contains_key(OFF))
+        };
         let is_login = |path: &str| auth::is_of_namespace(self, &namespace, path);
         let (path, is_writing) = (call.path.clone(), call.verb == Verb::Write);
         let is_new = |path: &str| is_writing && !path.is_empty() && !path.ends_with("/tune");

@@ -176,7 +176,7 @@ fn find(table: Table, path: &str) -> ByVerb {
 }
 
 fn of_login(vault: &Vault, rest: &str) -> ByVerb {
-    let logins = vault.logins();
+    let logins = vault.logins_above(rest);
     let mounts = logins
         .iter()
         .filter_map(|(path, about)| Some((rest.strip_prefix(path.as_str())?.strip_prefix('/')?, about.get("type")?)));

@@ -7,6 +7,7 @@ use super::shelf::{Entry, HOME, all_of, entry, mark, one_of};
 use super::{Vault, auth};
 use node_core::network::{Network, network};
 use node_core::strangers::shares::{Buckets, Measure};
+use node_domain::prefix_map::PrefixMap;
 use node_domain::state::Environment;
 use parking_lot::{Mutex, RwLock};
 use std::collections::HashMap;
@@ -127,6 +128,9 @@ impl Default for Settings {
 pub(super) struct Quotas {
     pub(super) all: Vec<(String, Quota)>,
     pub(super) settings: Settings,
+    /// Positions in `all`, by how every path that the quota covers starts.
+    by_path: PrefixMap<usize>,
+    has_roles: bool,
 }
 
 impl Quotas {
@@ -135,21 +139,37 @@ impl Quotas {
         let kept = one_of(home, SETTINGS.0, SETTINGS.1).unwrap_or_default();
         let exempt = kept.get("exempt").and_then(|json| serde_json::from_str(json).ok());
         let exempt = exempt.unwrap_or_else(|| Settings::default().exempt);
-        Quotas { all, settings: Settings { is_recorded: kept.contains_key("recorded"), exempt } }
+        Quotas::new(all, Settings { is_recorded: kept.contains_key("recorded"), exempt })
+    }
+
+    fn new(all: Vec<(String, Quota)>, settings: Settings) -> Quotas {
+        let by_path = all.iter().map(|(_, quota)| quota.path.trim_end_matches(['*', '/']).to_owned()).zip(0..).collect();
+        Quotas { has_roles: all.iter().any(|(_, quota)| !quota.role.is_empty()), by_path, all, settings }
+    }
+
+    /// The most specific quota for a request; of equal ones, the last by name.
+    fn closest(&self, asked: &Asked) -> Option<&(String, Quota)> {
+        let paths = asked.everywhere.iter().chain([&asked.path]).chain(asked.login.as_ref().map(|(mount, _)| mount));
+        let candidates = paths.flat_map(|path| self.by_path.matching(path));
+        let (_, at) = candidates.filter_map(|at| Some((self.all[*at].1.closeness(asked)?, *at))).max()?;
+        self.all.get(at)
     }
 }
 
-/// The quotas as they were parsed last, with the environment that says them. Nobody parses them again before something changes there.
+/// The quotas as they were parsed last, with the environment that says them. They are parsed again only after one has changed.
 #[derive(Default)]
 pub(super) struct Parsed(RwLock<Option<(Environment, Arc<Quotas>)>>);
 
 impl Parsed {
     fn of(&self, home: &Environment) -> Arc<Quotas> {
         let known = self.0.read().clone();
-        if let Some((_, quotas)) = known.filter(|(known, _)| known.secrets.ptr_eq(&home.secrets)) {
-            return quotas;
-        }
-        let fresh = Arc::new(Quotas::of(home));
+        let is_quota = |path: &str| path.starts_with(SHELF) || path.starts_with(SETTINGS.0);
+        let fresh = match known {
+            Some((known, quotas)) if known.secrets.ptr_eq(&home.secrets) => return quotas,
+            // The secrets of all mounts are in the same environment.
+            Some((known, quotas)) if !home.changed_since(&known).any(|entry| is_quota(entry.path.as_str())) => quotas,
+            _ => Arc::new(Quotas::of(home)),
+        };
         *self.0.write() = Some((home.clone(), fresh.clone()));
         fresh
     }
@@ -198,11 +218,10 @@ impl Counter {
 pub(super) struct Counters(Mutex<HashMap<String, Counter>>);
 
 impl Counters {
-    /// Counts a request for the quota of `all` that names it most closely.
-    fn take(&self, all: &[(String, Quota)], asked: &Asked, from: Network, now: Instant) -> Result<(), Duration> {
-        let about = all.iter().filter_map(|(name, quota)| Some((quota.closeness(asked)?, name, quota)));
-        let Some((_, name, quota)) = about.max_by_key(|(closeness, ..)| *closeness) else { return Ok(()) };
-        let mut counters = self.0.lock();
+    /// Counts a request for the quota that names it most closely.
+    fn take(&self, quotas: &Quotas, asked: &Asked, from: Network, now: Instant) -> Result<(), Duration> {
+        let Some((name, quota)) = quotas.closest(asked) else { return Ok(()) };
+        let (all, mut counters) = (&quotas.all, self.0.lock());
         if counters.len() > all.len() {
             counters.retain(|name, _| all.iter().any(|(known, _)| known == name));
         }
@@ -222,7 +241,7 @@ impl Vault {
     /// Refuses a request of an address that has sent too many. `path` is the one that it had, with the namespace before it.
     pub(super) async fn check_quotas(&self, call: &Call, path: String, is_in_namespace: bool) -> Result<(), Refusal> {
         let quotas = self.quotas();
-        let Quotas { all, settings } = &*quotas;
+        let Quotas { all, settings, .. } = &*quotas;
         if all.is_empty() {
             return Ok(());
         }
@@ -230,11 +249,11 @@ impl Vault {
         if settings.exempt.iter().any(|pattern| covers(pattern, everywhere.as_ref().unwrap_or(&path))) {
             return Ok(());
         }
-        let login = if all.iter().any(|(_, quota)| !quota.role.is_empty()) { auth::login_of(self, call) } else { None };
+        let login = if quotas.has_roles { auth::login_of(self, call) } else { None };
         let is_in_namespace = is_in_namespace && everywhere.is_none();
         let asked = Asked { path, everywhere, is_in_namespace, login };
         let (_, address) = call.introduction();
-        let Err(wait) = self.counters.take(all, &asked, address.map(network), Instant::now()) else { return Ok(()) };
+        let Err(wait) = self.counters.take(&quotas, &asked, address.map(network), Instant::now()) else { return Ok(()) };
         metrics::counter!("holdfast_throttled_total").increment(1);
         if settings.is_recorded {
             // This is for the record. Even a caller without a valid token is told about the quota.
@@ -306,6 +325,7 @@ mod tests {
             ("one".to_owned(), quota("secret/data/app", "", 4.0)),
             ("ci".to_owned(), quota("auth/approle/", "ci", 5.0)),
         ];
+        let all = Quotas::new(all.into(), Settings::default());
         let login = |role| asked("auth/approle/login", Some(("auth/approle/", role)));
         for (asked, allowed) in [
             (asked("sys/mounts", None), 1),
@@ -335,7 +355,9 @@ mod tests {
         let (now, blocking) = (Instant::now(), Quota { block_ms: 60_000, ..quota("", "", 1.0) });
         let (one, other) = (Some(IpAddr::from([192u8, 0, 2, 1])), Some(IpAddr::from([192u8, 0, 2, 2])));
         let (asked, counters) = (asked("a", None), Counters::default());
-        let take = |quota: &Quota, from, at| counters.take(&[("all".to_owned(), quota.clone())], &asked, from, at);
+        let take = |quota: &Quota, from, at| {
+            counters.take(&Quotas::new(vec![("all".to_owned(), quota.clone())], Settings::default()), &asked, from, at)
+        };
         assert_eq!(take(&blocking, one, now), Ok(()));
         assert_eq!(take(&blocking, one, now), Err(Duration::from_secs(60)));
         assert_eq!(

@@ -62,14 +62,10 @@ pub(super) fn one_of(home: &Environment, kind: &str, name: &str) -> Option<Entry
 
 /// Everything of this kind that the environment [`HOME`] keeps, by name.
 pub(super) fn all_of(home: &Environment, kind: &str) -> Vec<(String, Entry)> {
-    some_of(home, kind, |_| true)
-}
-
-fn some_of(home: &Environment, kind: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, Entry)> {
     let Ok(folder) = Folder::parse(kind) else { return Vec::new() };
     let live = home.under(&folder, "").filter(|secret| secret.live().is_some());
     let named = live.filter_map(|secret| {
-        let name = name_at(&secret.path.as_str()[folder.as_str().len()..]).filter(|name| is_wanted(name))?;
+        let name = name_at(&secret.path.as_str()[folder.as_str().len()..])?;
         Some((name, secret.about.custom.clone()))
     });
     named.collect()
@@ -120,12 +116,24 @@ impl Vault {
 
     /// Everything of this kind, by name.
     pub(super) fn shelf(&self, kind: &str) -> Vec<(String, Entry)> {
-        self.shelf_where(kind, |_| true)
+        self.environment(HOME).map(|home| all_of(&home, kind)).unwrap_or_default()
     }
 
-    /// The same, of those whose name is wanted.
-    pub(super) fn shelf_where(&self, kind: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, Entry)> {
-        self.environment(HOME).map(|home| some_of(&home, kind, is_wanted)).unwrap_or_default()
+    /// The entries of this kind whose name is `path` or a folder above it, the shortest first.
+    pub(super) fn shelf_above(&self, kind: &str, path: &str) -> Vec<(String, Entry)> {
+        let Some(home) = self.environment(HOME) else { return Vec::new() };
+        let (mut stored, mut end, mut found) = (kind.to_owned(), 0, Vec::new());
+        for segment in path.split('/') {
+            stored.extend(["/", to_holdfast(segment).as_str()]);
+            // Usually ends the search right after the mount, however long the path is.
+            let next = home.secrets.get_next(stored.as_str()).filter(|(next, _)| next.as_str().starts_with(&stored));
+            let Some((next, secret)) = next else { break };
+            if next.as_str() == stored && secret.live().is_some() {
+                found.push((path[..end + segment.len()].to_owned(), secret.about.custom.clone()));
+            }
+            end += segment.len() + 1;
+        }
+        found
     }
 
     /// When something of this kind was last made, changed or taken away.

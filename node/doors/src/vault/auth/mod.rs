@@ -19,6 +19,7 @@ pub(super) use tokens::{find, path_of, revoke};
 use super::Vault;
 use super::answer::{Answer, Envelope, Refusal};
 use super::call::Call;
+use super::paths::name_at;
 use super::shelf::{Entry, entry};
 use super::times::seconds_between;
 use known::Holder;
@@ -60,7 +61,7 @@ pub(super) fn is_kind(kind: &str) -> bool {
 /// Whether a request to this path logs somebody in. It needs no token.
 pub(super) fn is_login(vault: &Vault, path: &str) -> bool {
     let Some(rest) = path.strip_prefix("auth/") else { return false };
-    let logins = vault.logins();
+    let logins = vault.logins_above(rest);
     mount_of(&logins, rest).is_some_and(|(mount, rest)| {
         let is_of_browser = ["oidc/auth_url", "oidc/callback"].contains(&rest) && has_browsers(mount.kind);
         is_of_browser || rest == "login" || rest.starts_with("login/")
@@ -74,25 +75,27 @@ fn has_browsers(kind: &str) -> bool {
 
 /// Whether there is a way to log in at a path below `auth/`.
 pub(super) fn is_mounted(vault: &Vault, rest: &str) -> bool {
-    mount_of(&vault.logins(), rest).is_some()
+    mount_of(&vault.logins_above(rest), rest).is_some()
 }
 
 /// Whether a path below `auth/` leads to a way to log in that this namespace has of its own.
 pub(super) fn is_of_namespace(vault: &Vault, namespace: &str, rest: &str) -> bool {
-    let (logins, start) = (vault.logins(), format!("{namespace}/"));
-    mount_of(&logins, &format!("{start}{rest}")).is_some_and(|(mount, _)| mount.path.starts_with(&start))
+    let (start, whole) = (format!("{namespace}/"), format!("{namespace}/{rest}"));
+    mount_of(&vault.logins_above(&whole), &whole).is_some_and(|(mount, _)| mount.path.starts_with(&start))
 }
 
 /// The mount and the role of a request that logs in.
 pub(super) fn login_of(vault: &Vault, call: &Call) -> Option<(String, String)> {
     let path = call.path.strip_prefix("auth/")?;
-    let logins = vault.logins();
+    let logins = vault.logins_above(path);
     let (mount, rest) = mount_of(&logins, path)?;
     let of_path = rest.strip_prefix("login")?.trim_matches('/');
     let named = |field: &str| call.text(field).ok().flatten();
     let role = match mount.kind {
-        "approle" => mount
-            .written_name(vault, mount.name_of(approle::machine_of(vault, &named("role_id")?)?.name.as_str(), &logins)?.as_str()),
+        "approle" => {
+            let machine = approle::machine_of(vault, &named("role_id")?)?;
+            mount.written_name(vault, &mount.name_of(vault, machine.name.as_str())?)
+        }
         "userpass" | LDAP => of_path.to_owned(),
         "cert" => named("name")?,
         _ => named("role")?,
@@ -112,12 +115,34 @@ impl Vault {
     /// Ways to log in, by the path of their mount. Other APIs can write an entry with an unknown type. It is left out, because the type says
     /// which names a mount has, and who vouches for its people.
     pub(super) fn logins(&self) -> BTreeMap<String, Entry> {
-        let of_kind = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
-        let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().map(of_kind).collect();
-        all.extend(self.shelf(SHELF));
-        all.retain(|_, about| !about.contains_key("off") && about.get("type").is_some_and(|kind| is_kind(kind)));
-        all
+        enabled_logins(self.shelf(SHELF), |_| true)
     }
+
+    /// Those of [`Vault::logins`] that contain a path below `auth/`.
+    pub(super) fn logins_above(&self, path: &str) -> BTreeMap<String, Entry> {
+        enabled_logins(self.shelf_above(SHELF, path), |kind| path.split('/').next() == Some(kind))
+    }
+
+    /// Those of [`Vault::logins`] that a user, machine or role with this name can belong to.
+    fn logins_naming(&self, identity: &str) -> BTreeMap<String, Entry> {
+        let view = self.door.view();
+        let paths = view.state.auth_mounts_naming(identity).chain(BUILT_IN).filter_map(name_at);
+        enabled_logins(paths.filter_map(|path| self.shelved(SHELF, &path).map(|about| (path, about))).collect(), |_| true)
+    }
+
+    /// Those of [`Vault::logins`] that a token can come from.
+    pub(super) fn logins_of(&self, token: &v1::Token) -> BTreeMap<String, Entry> {
+        tokens::identity_of(token).map(|identity| self.logins_naming(identity)).unwrap_or_default()
+    }
+}
+
+/// The enabled ones among the wanted built-in mounts and the stored mounts, which replace them.
+fn enabled_logins(stored: Vec<(String, Entry)>, is_wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Entry> {
+    let of_kind = |kind: &str| (kind.to_owned(), entry([("type", kind.to_owned())]));
+    let mut all: BTreeMap<String, Entry> = BUILT_IN.into_iter().filter(|kind| is_wanted(kind)).map(of_kind).collect();
+    all.extend(stored);
+    all.retain(|_, about| !about.contains_key("off") && about.get("type").is_some_and(|kind| is_kind(kind)));
+    all
 }
 
 /// A mount of a way to log in.
@@ -168,17 +193,17 @@ impl<'a> Mount<'a> {
     }
 
     /// The stored name of a user or machine with the name `identity` in Holdfast. `None` if it belongs to another mount.
-    fn name_of(&self, identity: &str, logins: &BTreeMap<String, Entry>) -> Option<String> {
+    fn name_of(&self, vault: &Vault, identity: &str) -> Option<String> {
         if !self.is_first() {
             return name_in_mount(self.path, identity).map(str::to_owned);
         }
         let is_elsewhere = |path: &String| path != self.kind && name_in_mount(path, identity).is_some();
-        (!logins.keys().any(is_elsewhere)).then(|| identity.to_owned())
+        (!vault.logins_naming(identity).keys().any(is_elsewhere)).then(|| identity.to_owned())
     }
 
     /// Refuses a name by which a built-in mount would reach a user or role of another mount. Policies name the path of that one.
     fn check_own(&self, vault: &Vault, identity: &str) -> Result<(), Refusal> {
-        let logins = vault.logins();
+        let logins = vault.logins_naming(identity);
         let (owner, _) = tokens::place_of(&logins, if self.kind == "kubernetes" { "jwt" } else { self.kind }, identity);
         if !self.is_first() || owner.is_first() {
             return Ok(());
@@ -189,7 +214,7 @@ impl<'a> Mount<'a> {
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Answer, Refusal> {
-    let logins = vault.logins();
+    let logins = vault.logins_above(rest);
     let unknown = || Refusal::unsupported(format!("no handler for route \"auth/{rest}\". route entry not found."));
     let (mount, rest) = mount_of(&logins, rest).ok_or_else(unknown)?;
     let answer = match mount.kind {
@@ -207,7 +232,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
 
 /// Whether a write to this path below `auth/` creates a role or a user. Vault checks this only for these paths.
 pub(super) fn is_missing(vault: &Vault, call: &Call, rest: &str) -> bool {
-    let (logins, view) = (vault.logins(), vault.door.view());
+    let (logins, view) = (vault.logins_above(rest), vault.door.view());
     let Some((mount, rest)) = mount_of(&logins, rest) else { return false };
     let Some((folder, name)) = rest.trim_end_matches('/').split_once('/').filter(|(_, name)| !name.contains('/')) else {
         return false;
@@ -247,11 +272,10 @@ pub(super) fn warning_for_alias(vault: &Vault, kind: &str, path: &str) -> Option
 /// The user whom an alias with this name is about. Case makes no difference there, unless two users differ in nothing else.
 fn user_of(vault: &Vault, mount: &Mount<'_>, name: &str) -> Option<IdentityName> {
     let name = IdentityName::parse(&mount.identity(&mount.stored_name(name))).ok()?;
-    let (view, logins) = (vault.door.view(), vault.logins());
+    let view = vault.door.view();
     let identity = view.state.identity();
-    let is_meant = |user: &&IdentityName| {
-        user.as_str().eq_ignore_ascii_case(name.as_str()) && mount.name_of(user.as_str(), &logins).is_some()
-    };
+    let is_meant =
+        |user: &&IdentityName| user.as_str().eq_ignore_ascii_case(name.as_str()) && mount.name_of(vault, user.as_str()).is_some();
     let other = || identity.users().map(|user| &user.name).find(is_meant);
     Some(identity.user(&name).map(|user| &user.name).or_else(other).unwrap_or(&name).clone())
 }

@@ -79,7 +79,7 @@ fn described(vault: &Vault, call: &Call, token: &v1::Token, text: &str) -> Value
         "meta": metadata(vault, token),
         "num_uses": token.uses_left.unwrap_or(0),
         "orphan": token.parent.is_empty(),
-        "path": path_of(&vault.logins(), token),
+        "path": path_of(&vault.logins_of(token), token),
         "policies": policies(token, holder.note.as_ref()),
         "renewable": is_renewable(token),
         "ttl": seconds_left(token, call.now),
@@ -121,7 +121,7 @@ fn wrapping_token(vault: &Vault, call: &Call, accessor: &str, failed: &Status) -
 
 /// What Vault says of a login besides its token.
 fn metadata(vault: &Vault, token: &v1::Token) -> Value {
-    let logins = vault.logins();
+    let logins = vault.logins_of(token);
     let written = |(mount, stored): (Mount<'_>, &str)| mount.written_name(vault, stored);
     match (token.login.as_str(), token.principal.strip_prefix("machine/")) {
         ("machine", Some(name)) => json!({ "role_name": written(place_of(&logins, "approle", name)) }),
@@ -137,12 +137,23 @@ fn metadata(vault: &Vault, token: &v1::Token) -> Value {
     }
 }
 
+/// The name of the user, machine or role that a token has logged in with.
+pub(super) fn identity_of(token: &v1::Token) -> Option<&str> {
+    let principal = token.principal.as_str();
+    match token.login.as_str() {
+        "password" => Some(principal),
+        "machine" => Some(principal.strip_prefix("machine/").unwrap_or(principal)),
+        "certificate" | "jwt" => principal.split('/').nth(1),
+        _ => None,
+    }
+}
+
 /// Where a token was asked for.
 pub(in crate::vault) fn path_of(logins: &BTreeMap<String, Entry>, token: &v1::Token) -> String {
     let principal = token.principal.as_str();
     let (Mount { kind, path }, name) = match token.login.as_str() {
         "password" => place_of(logins, "userpass", principal),
-        "machine" => place_of(logins, "approle", principal.strip_prefix("machine/").unwrap_or(principal)),
+        "machine" => place_of(logins, "approle", identity_of(token).unwrap_or_default()),
         "certificate" | "jwt" => role_of(logins, token),
         // The first token has no parent, either.
         _ if token.parent.is_empty() && !token.policies.iter().any(|policy| policy == ROOT) => {

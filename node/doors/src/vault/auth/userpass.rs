@@ -37,8 +37,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount<'_>, rest: 
     match (area, part, call.verb) {
         ("login", "", Verb::Write) => login(vault, call, mount, name).await,
         ("users", "", Verb::List) if name.is_empty() => {
-            let logins = vault.logins();
-            let stored = users(call).await?.into_iter().filter_map(|user| mount.name_of(&user.name, &logins));
+            let stored = users(call).await?.into_iter().filter_map(|user| mount.name_of(vault, &user.name));
             Answer::keys(stored.map(|name| mount.written_name(vault, &name)).collect())
         }
         ("users", "", Verb::Read) => {
@@ -69,7 +68,7 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>, name: &str) -> Res
     let made = client!(call.asker(), login_client::LoginClient).password(asked).await;
     let made = made.map_err(|status| not_logged_in(status, "invalid username or password"))?.into_inner();
     let token = made.details.unwrap_or_default();
-    let logins = vault.logins();
+    let logins = vault.logins_naming(&token.principal);
     let (own, known_as) = place_of(&logins, mount.kind, &token.principal);
     meet(vault, &own, &token, &own.written_name(vault, known_as)).await?;
     Ok(granted(vault, &made.token, &token, json!({ "username": name }), call.now))
@@ -193,9 +192,8 @@ async fn delete(vault: &Vault, call: &Call, user: String) -> Result<Answer, Refu
 }
 
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    let logins = vault.logins();
     for user in users(call).await? {
-        if mount.name_of(&user.name, &logins).is_some() {
+        if mount.name_of(vault, &user.name).is_some() {
             delete(vault, call, user.name).await?;
         }
     }

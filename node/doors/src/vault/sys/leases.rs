@@ -74,7 +74,7 @@ fn accessor(lease: &str) -> Option<&str> {
 async fn is_of_token(vault: &Vault, call: &Call, lease: &str) -> Result<bool, Refusal> {
     let Some(accessor) = accessor(lease) else { return Ok(false) };
     match find(call, accessor).await {
-        Ok(token) => Ok(format!("{}/{accessor}", path_of(&vault.logins(), &token)) == lease),
+        Ok(token) => Ok(format!("{}/{accessor}", path_of(&vault.logins_of(&token), &token)) == lease),
         Err(status) if matches!(status.code(), tonic::Code::NotFound | tonic::Code::InvalidArgument) => Ok(false),
         Err(status) => Err(status.into()),
     }
@@ -83,8 +83,7 @@ async fn is_of_token(vault: &Vault, call: &Call, lease: &str) -> Result<bool, Re
 /// Every lease, with the accessor of its token. A token without an end, such as the first, has none.
 async fn all(vault: &Vault, call: &Call) -> Result<Vec<(String, String)>, Refusal> {
     let listed = client!(call.asker(), tokens_client::TokensClient).list(v1::ListTokensRequest {}).await?.into_inner();
-    let logins = vault.logins();
-    let lease = |token: v1::Token| (format!("{}/{}", path_of(&logins, &token), token.accessor), token.accessor);
+    let lease = |token: v1::Token| (format!("{}/{}", path_of(&vault.logins_of(&token), &token), token.accessor), token.accessor);
     Ok(listed.tokens.into_iter().filter(|token| token.expires_at_ms > 0).map(lease).collect())
 }
 

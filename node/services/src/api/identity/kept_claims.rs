@@ -7,10 +7,9 @@ use crate::authn::claims;
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::decide::Purpose;
-use node_domain::folder::Folder;
 use node_domain::identity::Issuer;
 use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::{HOME, ROLES_ELSEWHERE, identities_of};
+use node_domain::policy::vault_settings::HOME;
 use node_domain::secret::Secret;
 use prost::Message as _;
 use proto::v1;
@@ -49,17 +48,11 @@ fn home() -> Result<EnvironmentName, String> {
 }
 
 /// What is kept of the role that is this issuer, where there may be claims in it that the issuer lacks.
-fn kept_of(view: &View, issuer: &Issuer) -> Vec<Arc<Secret>> {
+fn kept_of<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
     if issuer.bound_claims.keys().any(|claim| claim != SUBJECT) {
         return Vec::new();
     }
-    let home = home().ok().and_then(|home| view.state.environment(&home).ok());
-    let (Some(home), Ok(roles)) = (home, Folder::parse(ROLES_ELSEWHERE)) else { return Vec::new() };
-    let is_of = |secret: &&Arc<Secret>| {
-        let names = identities_of(&secret.path.as_str()[ROLES_ELSEWHERE.len()..]);
-        names.iter().any(|name| name == issuer.name.as_str())
-    };
-    home.under(&roles, "").filter(is_of).cloned().collect()
+    view.state.role_entries_of(issuer.name.as_str())
 }
 
 /// The claims of a role that came as a text. All others were understood when the role was written.

@@ -244,8 +244,7 @@ impl LoginService {
                 certificate::authority_names(&chain, &authn.client_authorities(), |way| authn.check_certificate(way).is_ok());
             login.names.extend(authority);
             let view = self.0.view();
-            let mut asked =
-                view.state.identity().cert_roles().filter(|role| login.role.as_ref().is_none_or(|name| *name == role.name));
+            let mut asked = view.state.identity().cert_roles_for(login.role.as_ref());
             let by_rules = asked.find_map(|role| crate::authn::certificate_rules::name_if_met(role, &chain[0], &login.names));
             login.names.extend(by_rules);
             Ok(LoginCommand::Certificate(login))

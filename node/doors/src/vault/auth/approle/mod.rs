@@ -197,7 +197,7 @@ async fn login(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, 
     let token = made.details.unwrap_or_default();
     let known_as = machine.or_else(|| machine_of(vault, &role_id)).map_or(role_id, |machine| role_id_of(vault, &machine));
     let role_name = token.principal.strip_prefix("machine/").unwrap_or(&token.principal).to_owned();
-    let logins = vault.logins();
+    let logins = vault.logins_naming(&role_name);
     let (own, stored) = place_of(&logins, mount.kind, &role_name);
     if own.path != mount.path {
         call.warn(format!("the role belongs to auth/{}, not to auth/{}: the settings of that mount apply", own.path, mount.path));
@@ -225,8 +225,7 @@ async fn machines(call: &Call) -> Result<Vec<v1::Machine>, Refusal> {
 }
 
 async fn list(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Refusal> {
-    let logins = vault.logins();
-    let names = machines(call).await?.into_iter().filter_map(|machine| mount.name_of(&machine.name, &logins));
+    let names = machines(call).await?.into_iter().filter_map(|machine| mount.name_of(vault, &machine.name));
     Answer::keys(names.map(|name| mount.written_name(vault, &name)).collect())
 }
 
@@ -471,9 +470,8 @@ async fn delete(role: &Role<'_>) -> Result<Answer, Refusal> {
 }
 
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<(), Refusal> {
-    let logins = vault.logins();
     for machine in machines(call).await? {
-        let Some(name) = mount.name_of(&machine.name, &logins) else { continue };
+        let Some(name) = mount.name_of(vault, &machine.name) else { continue };
         let role = Role { vault, call, name: &name, machine: machine.name };
         if mount.path != mount.kind || role.settings().contains_key(MADE_HERE) {
             delete(&role).await?;

@@ -346,7 +346,8 @@ impl Desk<'_> {
         meet(vault, mount, &token, written.map_or(known_as, |(_, alias)| &alias.name)).await?;
         if view.state.areas().entities.has_group_aliases() {
             // As in Vault, the groups that the mount itself lists for the user also match aliases.
-            let local = self.known("users").into_iter().find(|(_, name, _)| *name == known.name).unwrap_or_default().2;
+            let user = self.role("users", &known.name).ok().and_then(|(_, kept_at)| vault.shelved(ROLES, &kept_at));
+            let local = user.and_then(|mut user| user.remove(OWN_GROUPS)).unwrap_or_default();
             let groups = known.groups.iter().cloned().chain(local.split_terminator(',').map(str::to_owned));
             vault.door.sync_groups(&token, None, Some(groups.collect())).await?;
         }
@@ -364,8 +365,8 @@ impl Desk<'_> {
 pub(super) fn start(vault: &Vault, mount: &Mount<'_>) -> String {
     let (whole, short) = (start_of_names(mount.path), short_start(mount.path));
     let (view, keys) = (vault.door.view(), IssuerKeys::of_directory(mount.path));
-    let has_whole = |role: &Issuer| role.keys == keys && role.name.as_str().starts_with(&whole);
-    if whole == short || view.state.identity().issuers().any(has_whole) { whole } else { short }
+    let is_whole = whole == short || view.state.identity().issuers_from(&whole).any(|role| role.keys == keys);
+    if is_whole { whole } else { short }
 }
 
 /// Who logs in under this name at a mount, as the journal calls him.

@@ -65,7 +65,7 @@ pub(super) async fn let_in(
     role: &str,
 ) -> Result<Answer, Refusal> {
     let token = made.details.unwrap_or_default();
-    let (logins, view) = (vault.logins(), vault.door.view());
+    let (logins, view) = (vault.logins_of(&token), vault.door.view());
     let issuer = naming::issuer_of(&view.state, &token);
     // `holdfast issuer` can put another issuer under the name of a role. What that one calls its people is no name at the mount.
     let kept = |role: &str| {
@@ -113,6 +113,6 @@ fn issuer(vault: &Vault, mount: &Mount<'_>, role: &str) -> String {
         .into_iter()
         .find(|name| IdentityName::parse(name).is_ok_and(|name| identity.issuer(&name).is_some()));
     let mut all = identity.issuers().filter(|issuer| !issuer.is_directory() && !issuer.is_of_browser());
-    let only = all.next().filter(|_| all.next().is_none()).map(|issuer| issuer.name.to_string());
-    named.map(str::to_owned).or(only).unwrap_or(own)
+    let only = || all.next().filter(|_| all.next().is_none()).map(|issuer| issuer.name.to_string());
+    named.map(str::to_owned).or_else(only).unwrap_or(own)
 }

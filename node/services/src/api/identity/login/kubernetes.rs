@@ -5,12 +5,12 @@ use crate::authn::token_reviews;
 use crate::request::ServiceContext;
 use node_core::engine::View;
 use node_domain::Rejection;
-use node_domain::folder::Folder;
 use node_domain::identity::{Issuer, IssuerKeys};
 use node_domain::ids::EnvironmentName;
 use node_domain::mount_names::name_in_mount;
 use node_domain::policy::vault_settings::{DIRECTORIES, HOME, LOGINS_ELSEWHERE, ROLES_ELSEWHERE};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use zeroize::Zeroizing;
 
@@ -43,13 +43,13 @@ impl ServiceContext {
 fn mount_and_role(view: &View, issuer: &Issuer) -> Option<(String, String)> {
     let home = view.state.environment(&EnvironmentName::parse(HOME).ok()?).ok()?;
     let (IssuerKeys::Inline(keys) | IssuerKeys::Url(keys)) = &issuer.keys;
-    let (source, folder) = (Issuer::source_of(&issuer.url, keys), Folder::parse(LOGINS_ELSEWHERE).ok()?);
-    // `holdfast issuer` can put an issuer with other keys under the name of a role.
-    let mut mounts = home
-        .under(&folder, "")
-        .filter(|mount| mount.live().is_some() && mount.about.custom.get(Issuer::SOURCE).is_none_or(|own| *own == source));
-    mounts.find_map(|mount| {
-        let (path, name) = (&mount.path.as_str()[LOGINS_ELSEWHERE.len()..], issuer.name.as_str());
+    let (source, name) = (Issuer::source_of(&issuer.url, keys), issuer.name.as_str());
+    let paths: BTreeSet<&str> = view.state.configured_mounts_naming(name).chain([KUBERNETES]).collect();
+    paths.into_iter().find_map(|path| {
+        let mount = home.secrets.get(format!("{LOGINS_ELSEWHERE}{path}").as_str());
+        // `holdfast issuer` can put an issuer with other keys under the name of a role.
+        mount
+            .filter(|mount| mount.live().is_some() && mount.about.custom.get(Issuer::SOURCE).is_none_or(|own| *own == source))?;
         let name = if path == KUBERNETES { name } else { name_in_mount(path, name)? };
         let stored_at = format!("{ROLES_ELSEWHERE}{path}/{name}");
         let role = home.secrets.get(stored_at.as_str()).filter(|role| role.live().is_some())?;
