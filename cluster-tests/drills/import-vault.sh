@@ -76,9 +76,17 @@ for _ in $(seq 200); do here kv list secret/many > "$home/begun" 2> /dev/null &&
 kill -9 "$importing" && wait "$importing" 2> /dev/null || true
 echo "$(grep -c / "$home/begun") of 100 folders were begun"
 
+# What a kill leaves between writing a placeholder and destroying it.
+json secret/many/refused "{\"$(printf 'n%.0s' {1..200})\": 1}"
+here kv put secret/many/refused holdfast_import='placeholder for a refused value' > /dev/null
+
 say "the import"
 "$holdfast" import vault --yes | tee "$home/first" || [ "${PIPESTATUS[0]}" = 9 ]
 grep -q 'not taken: policies: unsupported' "$home/first" || fail "an unsupported policy was not reported"
+grep -q 'secret/many/refused: version 1 was refused in an earlier import' "$home/first" || fail "a placeholder was taken for a value"
+for refused in refused many/refused; do
+    [[ $(here kv metadata get -format=json "secret/$refused") == *'"destroyed": true'* ]] || fail "the placeholder of $refused is readable"
+done
 
 for changed in production/ auth/approle/ secret/expiring; do
     grep -q "not taken: $changed:" "$home/first" || fail "$changed means something else here, and that was not reported"

@@ -31,6 +31,19 @@ pub(super) struct Outlook {
     pub(super) lacks: Option<String>,
 }
 
+/// How the versions here relate to those in Vault.
+enum Comparison {
+    Same,
+    /// An interrupted import has not destroyed the placeholder with this number.
+    Placeholder(u64),
+    Different(String),
+}
+
+/// What takes the number of a version whose value is refused. An empty value could not be told from one that a user has written.
+fn placeholder() -> Value {
+    json!({ "holdfast_import": "placeholder for a refused value" })
+}
+
 impl Secrets<'_> {
     /// Looks at what is known of a secret on both sides; no value is read.
     pub(super) async fn look(&self, name: &Name) -> Result<Outlook, Trouble> {
@@ -76,15 +89,18 @@ impl Secrets<'_> {
         let path = name.text.as_str();
         let Some(theirs) = self.known(self.source, path).await? else { return Ok(Fate::There) };
         let found = if name.is_here { self.known(self.target, path).await? } else { None };
-        let (is_new, ours) = (found.is_none(), found.unwrap_or_else(Known::blank));
-        let difference = match theirs.flaw(&ours) {
-            Some(why) => Some(why),
-            None => self.difference(path, &theirs, &ours).await?,
-        };
-        if let Some(why) = difference {
-            return if self.overwrite { self.replace(path, &theirs, &ours).await } else { Ok(Fate::Left(why)) };
-        }
+        let (is_new, mut ours) = (found.is_none(), found.unwrap_or_else(Known::blank));
         let mut refused = Vec::new();
+        match self.compare(path, &theirs, &ours).await? {
+            Comparison::Same => {}
+            Comparison::Placeholder(number) => {
+                self.change("destroy", path, &json!({ "versions": [number] })).await?;
+                ours.versions.insert(number, Standing::Destroyed);
+                refused.extend(theirs.is_live(number).then(|| format!("version {number} was refused in an earlier import")));
+            }
+            Comparison::Different(_) if self.overwrite => return self.replace(path, &theirs, &ours).await,
+            Comparison::Different(why) => return Ok(Fate::Left(why)),
+        }
         let first = ours.newest + 1;
         if ours.newest == 0 && theirs.expiring.contains_key(&first) {
             // A version gets its expiry from the settings that it is written under.
@@ -106,7 +122,7 @@ impl Secrets<'_> {
             self.hide(path, number, standing).await?;
             is_hidden = true;
         }
-        if theirs.newest > 0 && theirs.newest == ours.newest && theirs.is_live(theirs.newest) && !ours.is_live(ours.newest) {
+        if refused.is_empty() && theirs.newest == ours.newest && theirs.is_live(theirs.newest) && !ours.is_live(ours.newest) {
             refused.push(format!("version {} is deleted or destroyed here, and was left that way", ours.newest));
         }
         Ok(match (refused.is_empty(), is_described || is_hidden || theirs.newest > ours.newest) {
@@ -132,22 +148,28 @@ impl Secrets<'_> {
         self.target.write(&format!("{}{operation}/{path}", self.mount), body).await
     }
 
-    /// Why what stands here is not what came from Vault before.
-    async fn difference(&self, path: &str, theirs: &Known, ours: &Known) -> Result<Option<String>, Trouble> {
-        let Some(number) = theirs.comparable(ours) else { return Ok(None) };
-        let Some(here) = self.value(self.target, path, number).await? else { return Ok(None) };
+    async fn compare(&self, path: &str, theirs: &Known, ours: &Known) -> Result<Comparison, Trouble> {
+        if let Some(why) = theirs.flaw(ours) {
+            return Ok(Comparison::Different(why));
+        }
+        let Some(number) = theirs.comparable(ours) else { return Ok(Comparison::Same) };
+        let Some(here) = self.value(self.target, path, number).await? else { return Ok(Comparison::Same) };
         let there = if theirs.is_live(number) { self.value(self.source, path, number).await? } else { None };
+        let is_gone = !theirs.versions.contains_key(&number);
         Ok(match there {
-            Some(there) if there == here => None,
-            Some(_) => Some(format!("version {number} has a different value here")),
-            // An import that was interrupted has left it.
-            None if here == json!({}) => None,
-            None => Some(format!("version {number} is here, and cannot be compared: Vault does not show its value any more")),
+            Some(there) if there == here => Comparison::Same,
+            _ if here == placeholder() || (is_gone && here == json!({})) => Comparison::Placeholder(number),
+            Some(_) => Comparison::Different(format!("version {number} has a different value here")),
+            // An interrupted import has left it. `hide` destroys it.
+            None if here == json!({}) => Comparison::Same,
+            None => Comparison::Different(format!(
+                "version {number} is here, and cannot be compared: Vault does not show its value any more"
+            )),
         })
     }
 
-    /// Puts a version under its number. One without a value that can be had is empty, and destroyed at once. Returns why Holdfast refuses
-    /// the value, where it does.
+    /// Puts a version under its number. If its value is unreadable or refused, another one takes the number and is destroyed at once.
+    /// Returns why Holdfast refuses the value, where it does.
     async fn add(&self, path: &str, number: u64, theirs: &Known) -> Result<Option<String>, Trouble> {
         let put = |value: Value| json!({ "data": value, "options": { "cas": number - 1 } });
         let value = if theirs.is_live(number) { self.value(self.source, path, number).await? } else { None };
@@ -160,7 +182,12 @@ impl Secrets<'_> {
                 done => return done.map(|()| None),
             }
         }
-        self.change("data", path, &put(json!({}))).await?;
+        let filler = if refusal.is_some() { placeholder() } else { json!({}) };
+        match self.change("data", path, &put(filler)).await {
+            // A value rule may refuse the placeholder too.
+            Err(Trouble::Refused(_)) if refusal.is_some() => self.change("data", path, &put(json!({}))).await?,
+            done => done?,
+        }
         self.change("destroy", path, &json!({ "versions": [number] })).await?;
         Ok(refusal)
     }
