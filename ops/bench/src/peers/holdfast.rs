@@ -1,4 +1,4 @@
-//! Holdfast, asked over gRPC.
+//! Holdfast, asked over gRPC or through the Vault API.
 
 use std::{
     path::{Path, PathBuf},
@@ -11,7 +11,7 @@ use proto_client::{Client, ClientConfig, Service, v1, v1::login_client::LoginCli
 use tokio::task::JoinSet;
 
 use super::{
-    PeersPlan, program,
+    PeersPlan, VaultClient, program,
     rows::{TOKEN_HOURS, Work, all_names},
 };
 use crate::{
@@ -25,6 +25,7 @@ use crate::{
     plan,
     stage::{
         CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, VALUE_BYTES, cluster,
+        http::Http,
         seed::{self, READ_FOLDER},
     },
 };
@@ -40,6 +41,9 @@ pub(super) struct Holdfast {
     without_token: Nodes,
     machines: Arc<[v1::LoginMachineRequest]>,
     config: ClientConfig,
+    root: ClientConfig,
+    /// Only in the row that needs it, so that the others have no Vault policies or mounts.
+    vault: Option<VaultClient>,
     server: PathBuf,
     directory: PathBuf,
 }
@@ -60,11 +64,18 @@ impl Holdfast {
         Ok(Holdfast {
             nodes,
             without_token,
-            machines: machines(root).await?,
+            machines: machines(root.clone()).await?,
+            root,
+            vault: None,
             config,
             server: binary,
             directory: directory.to_owned(),
         })
+    }
+
+    pub(super) async fn set_up_vault_api(&mut self, http: Http, processes: &mut Processes) -> Result<(), Fault> {
+        self.vault = Some(VaultClient::for_holdfast(&self.root, http, processes).await?.0);
+        Ok(())
     }
 
     pub(super) async fn leader(&self) -> Result<usize, Fault> {
@@ -91,6 +102,9 @@ impl Holdfast {
         let calls = |work| measure::begin_calls(work, in_flight, &nodes, ENVIRONMENT, window);
         match work {
             Work::Reads => calls(plan::Work::Reads),
+            Work::VaultReads => {
+                self.vault.as_ref().expect("the stage is prepared for its row").begin(work, in_flight, window, only)
+            }
             Work::Writes => calls(plan::Work::Writes),
             Work::Many => calls(plan::Work::Many),
             Work::Lists => worker::start(in_flight, nodes.len(), window, |worker| (Lists, nodes.route(worker, in_flight))),

@@ -20,6 +20,7 @@ use clap::Args;
 
 use crate::{fault::Fault, outcome::showing::show, say, stage::Processes};
 pub(crate) use etcd::Etcd;
+pub(crate) use openbao::{Api, VaultClient};
 use report::Report;
 use rows::Part;
 

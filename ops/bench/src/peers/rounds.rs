@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{
     PeersPlan,
-    rows::{ROWS, Route, Row, Who},
+    rows::{ROWS, Route, Row, Who, Work},
     stage::Stage,
 };
 use crate::{
@@ -46,7 +46,11 @@ pub(super) async fn all(plan: &PeersPlan, processes: &mut Processes) -> Result<R
     let mut rounds = Rounds::new(plan.rounds, plan.foreign_max as f64 / 100.0);
     for row in ROWS.iter().filter(|row| plan.measures(row.work.part())) {
         say(&format!("measuring {}", row.title()));
-        let stage = Stage::set_up(plan, processes).await?;
+        let mut stage = Stage::set_up(plan, processes).await?;
+        if row.work == Work::VaultReads {
+            // Both are read over the version of HTTP that is faster for OpenBao.
+            stage.holdfast.set_up_vault_api(stage.openbao.http, processes).await?;
+        }
         rounds.stage = stage.description();
         let mut routes = Vec::new();
         for who in row.everybody() {

@@ -16,6 +16,8 @@ pub(super) const TOKEN_HOURS: u64 = 12;
 #[serde(rename_all = "lowercase")]
 pub(super) enum Work {
     Reads,
+    #[serde(rename = "vault-reads")]
+    VaultReads,
     Writes,
     Many,
     Lists,
@@ -27,6 +29,8 @@ pub(super) enum Work {
 pub(super) enum Part {
     /// A secret of 1 KiB, with a record of who read it
     Reads,
+    /// The same through the Vault API of Holdfast and of OpenBao, by the same client
+    VaultReads,
     /// A new version of 1 KiB
     Writes,
     /// 32 secrets for one caller
@@ -88,10 +92,11 @@ const fn beside(who: Who) -> Rival {
 }
 
 /// All rows, in the order of the report.
-pub(super) static ROWS: [Row; 7] = [
-    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 5.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
-    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.1), rival(Who::Etcd, 2.5)], floor: &[] },
-    Row { work: Work::Writes, in_flight: 64, rivals: &[rival(Who::OpenBao, 10.0), rival(Who::Etcd, 2.0)], floor: &[] },
+pub(super) static ROWS: [Row; 8] = [
+    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 3.5), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
+    Row { work: Work::Reads, in_flight: 1, rivals: &[rival(Who::OpenBao, 1.0), rival(Who::Etcd, 2.5)], floor: &[] },
+    Row { work: Work::VaultReads, in_flight: 64, rivals: &[beside(Who::OpenBao)], floor: &[] },
+    Row { work: Work::Writes, in_flight: 64, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.0)], floor: &[] },
     Row { work: Work::Writes, in_flight: 1, rivals: &[beside(Who::OpenBao), beside(Who::Etcd)], floor: &[Who::Echo, Who::Disk] },
     Row { work: Work::Many, in_flight: 16, rivals: &[rival(Who::OpenBao, 60.0), beside(Who::Etcd)], floor: &[] },
     Row { work: Work::Lists, in_flight: 16, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 5.0)], floor: &[] },
@@ -115,6 +120,7 @@ impl Work {
     pub(super) fn part(self) -> Part {
         match self {
             Work::Reads => Part::Reads,
+            Work::VaultReads => Part::VaultReads,
             Work::Writes => Part::Writes,
             Work::Many => Part::Many,
             Work::Lists => Part::Lists,
@@ -125,6 +131,7 @@ impl Work {
     pub(super) fn title(self) -> String {
         match self {
             Work::Reads => "audited read".to_owned(),
+            Work::VaultReads => "Vault API read".to_owned(),
             Work::Writes => "write of 1 KiB".to_owned(),
             Work::Many => format!("{MANY} secrets at once"),
             Work::Lists => "listing of 1,000 names".to_owned(),

@@ -71,7 +71,7 @@ impl Stage {
         let window = Window::after_warming(length);
         let workers = match who {
             Who::Holdfast => self.holdfast.begin(row.work, row.in_flight, window, only),
-            Who::OpenBao => self.openbao.begin(row.work, row.in_flight, window, only),
+            Who::OpenBao => self.openbao.client.begin(row.work, row.in_flight, window, only),
             Who::Etcd => self.etcd.begin(row.work, row.in_flight, window, only),
             Who::Echo => measure::begin_calls(plan::Work::Echo, row.in_flight, &self.echo, "", window),
             Who::Disk => self.raw.begin(window),

@@ -81,6 +81,7 @@ impl Caller for Job {
             Work::Writes => self.write(connection).await,
             Work::Many => self.read(connection, MANY).await,
             Work::Lists => self.list(connection).await,
+            Work::VaultReads => (Instant::now(), Err("etcd has no Vault API".into())),
             Work::Logins => (Instant::now(), Err("etcd knows no machines".into())),
         }
     }

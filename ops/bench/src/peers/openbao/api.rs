@@ -11,7 +11,7 @@ const ERROR_CHARS_MAX: usize = 200;
 
 /// The way to one server, for one caller.
 #[derive(Clone)]
-pub(super) struct Api {
+pub(crate) struct Api {
     client: Client,
     /// `https://HOST:PORT`
     address: String,
@@ -42,7 +42,7 @@ impl Api {
     }
 
     /// Writes what has no answer.
-    pub(super) async fn set(&self, path: &str, body: &impl Serialize) -> Result<(), String> {
+    pub(crate) async fn set(&self, path: &str, body: &impl Serialize) -> Result<(), String> {
         self.send(Method::POST, path, to_json(body)?).await.map(drop)
     }
 

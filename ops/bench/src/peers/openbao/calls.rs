@@ -1,4 +1,4 @@
-//! What one worker asks OpenBao.
+//! What one worker asks through the Vault API.
 
 use std::{sync::Arc, time::Instant};
 
@@ -26,7 +26,7 @@ pub(super) struct Credentials {
     pub(super) machine: Machine,
 }
 
-#[derive(Serialize)]
+#[derive(Clone, Serialize)]
 pub(super) struct Machine {
     pub(super) role_id: String,
     pub(super) secret_id: String,
@@ -102,7 +102,7 @@ impl Caller for Job {
     async fn call(&mut self, api: &mut Api) -> Outcome {
         let caller = api.clone().with_token(&self.credentials.token);
         match self.work {
-            Work::Reads => self.read(caller).await,
+            Work::Reads | Work::VaultReads => self.read(caller).await,
             Work::Writes => self.write(&caller).await,
             Work::Many => self.read_each(&caller).await,
             Work::Lists => list(&caller).await,
@@ -121,7 +121,7 @@ async fn list(api: &Api) -> Outcome {
 async fn found(api: Api, path: String) -> Result<(), String> {
     let answer: Answer<Answer<Text>> = api.read(&format!("secret/data/{path}")).await?;
     let bytes = answer.data.data.value.len();
-    if bytes == VALUE_BYTES { Ok(()) } else { Err(format!("OpenBao answered with {bytes} bytes, not {VALUE_BYTES}")) }
+    if bytes == VALUE_BYTES { Ok(()) } else { Err(format!("the server answered with {bytes} bytes, not {VALUE_BYTES}")) }
 }
 
 /// Adds a version.

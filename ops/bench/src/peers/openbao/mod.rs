@@ -2,28 +2,24 @@
 
 mod api;
 mod calls;
+mod client;
 mod servers;
 
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    sync::Arc,
     time::Duration,
 };
 
-use reqwest::Client;
 use serde::Deserialize;
-use tokio::task::JoinSet;
 
-use self::{
-    api::Api,
-    calls::{Credentials, Job, store},
-};
+use self::calls::store;
+pub(crate) use self::{api::Api, client::VaultClient};
 use super::{program, rows::Work};
 use crate::{
     fault::Fault,
-    measure::{self, Servers, Window, tally::Tally, worker},
-    stage::{CONNECTIONS, Certified, Dice, Ports, Processes, cluster, http::Http, seed, spread},
+    measure::{self, Servers, Window},
+    stage::{Certified, Dice, Ports, Processes, cluster, http::Http, seed},
 };
 
 /// How long each protocol is tried in a turn, and with how many reads under way.
@@ -35,11 +31,8 @@ const ASKED_AGAIN: Duration = Duration::from_millis(500);
 
 pub(super) struct OpenBao {
     pub(super) version: String,
-    http: Http,
-    /// `https://HOST:PORT` of each server.
-    addresses: Vec<String>,
-    clients: Vec<Client>,
-    credentials: Arc<Credentials>,
+    pub(super) http: Http,
+    pub(super) client: VaultClient,
     directory: PathBuf,
 }
 
@@ -72,9 +65,7 @@ impl OpenBao {
         let mut openbao = OpenBao {
             version: status.version,
             http: Http::One,
-            addresses,
-            clients,
-            credentials,
+            client: VaultClient { addresses, clients, credentials },
             directory: directory.to_owned(),
         };
         openbao.choose(&certified.certificate).await?;
@@ -91,21 +82,22 @@ impl OpenBao {
         let mut answered = [0; 2];
         // Each comes first once, and last once.
         for way in [0, 1, 1, 0] {
-            (self.http, self.clients) = ways[way].clone();
+            (self.http, self.client.clients) = ways[way].clone();
             let window = Window::after_warming(TRIED);
-            let workers = self.begin(Work::Reads, TRIED_IN_FLIGHT, window, None);
+            let workers = self.client.begin(Work::Reads, TRIED_IN_FLIGHT, window, None);
             let nobody = Servers { measured: None, waiting: None };
-            let slot = measure::finish((), workers, self.addresses.len(), window, &nobody).await?;
+            let slot = measure::finish((), workers, self.client.addresses.len(), window, &nobody).await?;
             answered[way] += slot.tally.operations();
         }
         let [one, two] = ways;
-        (self.http, self.clients) = if answered[1] > answered[0] { two } else { one };
+        (self.http, self.client.clients) = if answered[1] > answered[0] { two } else { one };
         Ok(())
     }
 
     /// Stores `count` more secrets.
     pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
-        let api = Api::new(self.clients[0].clone(), &self.addresses[self.active().await]).with_token(&self.credentials.token);
+        let api = Api::new(self.client.clients[0].clone(), &self.client.addresses[self.active().await])
+            .with_token(&self.client.credentials.token);
         let api = &api;
         let puts = (0..count)
             .map(|number| async move { store(api, &seed::filler_path(number), &seed::text(&mut Dice::new(number))).await });
@@ -115,8 +107,8 @@ impl OpenBao {
     /// `bao kv get` at the active server.
     pub(super) async fn read_command(&self, bao: &Path, path: &str) -> Result<Command, Fault> {
         let mut command = program::command(bao, &self.directory.join("command"))?;
-        let token = self.credentials.token.to_str().map_err(Fault::cluster("take a token of OpenBao"))?;
-        command.env("BAO_ADDR", &self.addresses[self.active().await]).env("BAO_TOKEN", token).env("HOME", &self.directory);
+        let token = self.client.credentials.token.to_str().map_err(Fault::cluster("take a token of OpenBao"))?;
+        command.env("BAO_ADDR", &self.client.addresses[self.active().await]).env("BAO_TOKEN", token).env("HOME", &self.directory);
         command.env("BAO_CACERT", self.directory.join("certificate.pem")).args([
             "kv",
             "get",
@@ -127,25 +119,12 @@ impl OpenBao {
         Ok(command)
     }
 
-    /// Calls go to all servers, or `only` to one.
-    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
-        let nodes: Vec<usize> = only.map_or_else(|| (0..self.addresses.len()).collect(), |only| vec![only]);
-        worker::start(in_flight, self.addresses.len(), window, |worker| {
-            let places = spread(worker, in_flight, nodes.len()).into_iter();
-            let way = |(place, turn): (usize, usize)| {
-                let client = &self.clients[turn % (CONNECTIONS / nodes.len())];
-                (nodes[place], Api::new(client.clone(), &self.addresses[nodes[place]]))
-            };
-            (Job::new(work, &self.credentials, worker), places.map(way).collect())
-        })
-    }
-
     /// Which server is active. Where none is for long, the errors of the first one tell why.
     pub(super) async fn active(&self) -> usize {
-        let first = Api::new(self.clients[0].clone(), &self.addresses[0]);
+        let first = Api::new(self.client.clients[0].clone(), &self.client.addresses[0]);
         for _ in 0..QUESTIONS {
             let leader = first.read::<Leader>("sys/leader").await.map(|leader| leader.leader_address);
-            if let Some(at) = leader.ok().and_then(|leader| self.addresses.iter().position(|address| *address == leader)) {
+            if let Some(at) = leader.ok().and_then(|leader| self.client.addresses.iter().position(|address| *address == leader)) {
                 return at;
             }
             tokio::time::sleep(ASKED_AGAIN).await;

@@ -130,17 +130,24 @@ pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) 
         if voters == count { Ok(()) } else { Err(format!("{voters} of {count} servers have a vote")) }
     };
     processes.answered("wait until all servers of OpenBao have a vote", all_vote).await?;
-    let credentials = enrol(&root).await.map_err(Fault::cluster("set OpenBao up"))?;
-    let caller = first.clone().with_token(&credentials.token);
+    populate(&root, processes).await
+}
+
+/// Creates a caller, a machine and all secrets through the Vault API.
+pub(super) async fn populate(root: &Api, processes: &mut Processes) -> Result<Arc<Credentials>, Fault> {
+    let credentials = enrol(root).await.map_err(Fault::cluster("set up the Vault API"))?;
+    let caller = root.clone().with_token(&credentials.token);
     let mut dice = Dice::new(0);
     // A new mount is not ready at once.
     let value = text(&mut dice);
-    processes.answered("put the first secret into OpenBao", async || store(&caller, "bench/first", &value).await).await?;
+    processes
+        .answered("put the first secret through the Vault API", async || store(&caller, "bench/first", &value).await)
+        .await?;
     let puts = paths().map(|path| {
         let (caller, value) = (caller.clone(), text(&mut dice));
         async move { store(&caller, &path, &value).await }
     });
-    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into OpenBao"))?;
+    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets through the Vault API"))?;
     Ok(credentials)
 }
 
@@ -160,8 +167,8 @@ async fn enrol(root: &Api) -> Result<Arc<Credentials>, String> {
     Ok(Arc::new(Credentials { token, machine: Machine { role_id, secret_id } }))
 }
 
-fn header(token: &str) -> Result<HeaderValue, Fault> {
-    let mut value = HeaderValue::from_str(token).map_err(Fault::cluster("take a token of OpenBao"))?;
+pub(super) fn header(token: &str) -> Result<HeaderValue, Fault> {
+    let mut value = HeaderValue::from_str(token).map_err(Fault::cluster("put a token into a header"))?;
     value.set_sensitive(true);
     Ok(value)
 }

@@ -1,0 +1,100 @@
+//! CPU time of a Vault API read with many mounts or rules that it does not use.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{CostsPlan, Figure, Node};
+use crate::{
+    fault::Fault,
+    measure::{self, Servers, Window},
+    outcome::summary::median,
+    peers::{Api, VaultClient},
+    stage::{Processes, http::Http, seed},
+};
+
+const MOUNTS: u64 = 1_000;
+const RULES: u64 = 2_000;
+const RULES_PER_POLICY: usize = 100;
+const IN_FLIGHT: usize = 64;
+/// The two sides of a ratio take turns, because the speed of a shared machine drifts.
+const ROUNDS: u64 = 7;
+const SLOT: Duration = Duration::from_secs(1);
+
+/// A client and the process of its node.
+type Side = (VaultClient, u32);
+
+pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
+    let (many, root) = start(plan, processes).await?;
+    let (count, root, settings) = (plan.scaled(MOUNTS), &root, &json!({ "type": "kv", "options": { "version": "2" } }));
+    let enabled = (0..count).map(|number| async move { root.set(&format!("sys/mounts/team-{number}"), settings).await });
+    seed::at_once(8, enabled).await.map_err(Fault::cluster("enable mounts"))?;
+
+    let (second_plan, mut second) = (CostsPlan { port: plan.port.map(|port| port + 2), ..plan.clone() }, Processes::default());
+    let figures = match start(&second_plan, &mut second).await {
+        Ok((few, _)) => compare([few, many], ["without more mounts", &format!("with {count} mounts")], 1.2).await,
+        Err(fault) => Err(fault),
+    };
+    second.clear().await;
+    figures
+}
+
+pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
+    let ((client, pid), root) = start(plan, processes).await?;
+    let (count, mut policies) = (plan.scaled(RULES), vec![seed::NAME.to_owned()]);
+    let one = client.with_policies(&root, &policies).await?;
+    let unused: Vec<String> = (1..count).map(unused_rule).collect();
+    for (number, rules) in unused.chunks(RULES_PER_POLICY).enumerate() {
+        let name = format!("team-{number}");
+        let written = root.set(&format!("sys/policies/acl/{name}"), &json!({ "policy": rules.concat() })).await;
+        written.map_err(Fault::cluster("write a policy"))?;
+        policies.push(name);
+    }
+    let many = client.with_policies(&root, &policies).await?;
+    compare([(one, pid), (many, pid)], ["with one rule", &format!("with {count} rules")], 1.3).await
+}
+
+/// Patterns of every kind, in the mount that is read.
+fn unused_rule(number: u64) -> String {
+    let pattern = match number % 4 {
+        0 => format!("secret/data/bench/team-{number}"),
+        1 => format!("secret/data/team-{number}/*"),
+        2 => format!("secret/+/team-{number}/*"),
+        _ => format!("secret/data/{{{{identity.entity.name}}}}/team-{number}/*"),
+    };
+    format!("path {pattern:?} {{ capabilities = [\"read\"] }}\n")
+}
+
+async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<(Side, Api), Fault> {
+    let node = Node::start(plan, &plan.server().await?, &[], processes).await?;
+    let (client, root) = VaultClient::for_holdfast(&node.config, Http::One, processes).await?;
+    Ok(((client, node.pid), root))
+}
+
+/// The medians of both sides, and of the second divided by the first in each round.
+async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<Vec<Figure>, Fault> {
+    let mut rounds = Vec::new();
+    for number in 0..ROUNDS {
+        let mut round = [0.0; 2];
+        for at in if number % 2 == 0 { [0, 1] } else { [1, 0] } {
+            round[at] = cpu_per_read_us(&sides[at]).await?;
+        }
+        rounds.push(round);
+    }
+    let of = |figure: fn(&[f64; 2]) -> f64| median(rounds.iter().map(figure));
+    Ok(vec![
+        Figure::new(format!("CPU of a Vault API read {few}"), of(|round| round[0]), "µs"),
+        Figure::new(format!("CPU of a Vault API read {many}"), of(|round| round[1]), "µs"),
+        Figure::new(format!("{many} ÷ {few}"), of(|round| round[1] / round[0]), "").at_most(goal),
+    ])
+}
+
+async fn cpu_per_read_us((client, pid): &Side) -> Result<f64, Fault> {
+    let (window, servers) = (Window::after_warming(SLOT), Servers { measured: Some(vec![*pid]), waiting: None });
+    let slot = measure::finish((), client.begin_reads(IN_FLIGHT, window), 1, window, &servers).await?;
+    match (slot.tally.operations(), slot.spent.servers, slot.tally.first_error) {
+        (_, _, Some(why)) => Err(Fault::Cluster { doing: "read through the Vault API", why }),
+        (reads @ 1.., Some(seconds), None) => Ok(seconds * 1e6 / reads as f64),
+        _ => Err(Fault::Unexpected(format!("no read was answered within {SLOT:?}"))),
+    }
+}

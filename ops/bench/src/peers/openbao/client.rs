@@ -1,0 +1,72 @@
+//! The load generator for the Vault API. It treats OpenBao and Holdfast alike.
+
+use std::sync::Arc;
+
+use proto_client::ClientConfig;
+use reqwest::Client;
+use serde_json::json;
+use tokio::task::JoinSet;
+
+use super::{
+    api::Api,
+    calls::{Credentials, Job, LoggedIn},
+    servers::{header, populate},
+};
+use crate::{
+    fault::Fault,
+    measure::{Window, tally::Tally, worker},
+    peers::rows::Work,
+    stage::{CONNECTIONS, Processes, http::Http, spread},
+};
+
+#[derive(Clone)]
+pub(crate) struct VaultClient {
+    /// `https://HOST:PORT` of each server.
+    pub(super) addresses: Vec<String>,
+    pub(super) clients: Vec<Client>,
+    pub(super) credentials: Arc<Credentials>,
+}
+
+impl VaultClient {
+    /// Gives a new Holdfast cluster the mount, the policy, the token and the secrets that OpenBao gets. Also returns root's connection.
+    pub(crate) async fn for_holdfast(
+        root: &ClientConfig,
+        http: Http,
+        processes: &mut Processes,
+    ) -> Result<(VaultClient, Api), Fault> {
+        let (Some(certificate), Some(token)) = (&root.ca_pem, &root.token) else {
+            return Err(Fault::Unexpected("the settings of a new cluster lack the CA certificate or the token".to_owned()));
+        };
+        let (addresses, clients) = (root.endpoints.clone(), http.clients(&String::from_utf8_lossy(certificate))?);
+        let api = Api::new(clients[0].clone(), &addresses[0]).with_token(&header(token.expose())?);
+        let credentials = populate(&api, processes).await?;
+        Ok((VaultClient { addresses, clients, credentials }, api))
+    }
+
+    /// The same client with a new token that has these policies, and `default`.
+    pub(crate) async fn with_policies(&self, root: &Api, policies: &[String]) -> Result<VaultClient, Fault> {
+        let created = root.write::<LoggedIn>("auth/token/create", &json!({ "policies": policies })).await;
+        let token = header(&created.map_err(Fault::cluster("create a token"))?.auth.client_token)?;
+        Ok(VaultClient {
+            credentials: Arc::new(Credentials { token, machine: self.credentials.machine.clone() }),
+            ..self.clone()
+        })
+    }
+
+    pub(crate) fn begin_reads(&self, in_flight: usize, window: Window) -> JoinSet<Tally> {
+        self.begin(Work::VaultReads, in_flight, window, None)
+    }
+
+    /// Calls go to all servers, or `only` to one.
+    pub(in crate::peers) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+        let nodes: Vec<usize> = only.map_or_else(|| (0..self.addresses.len()).collect(), |only| vec![only]);
+        worker::start(in_flight, self.addresses.len(), window, |worker| {
+            let places = spread(worker, in_flight, nodes.len()).into_iter();
+            let way = |(place, turn): (usize, usize)| {
+                let client = &self.clients[turn % (CONNECTIONS / nodes.len())];
+                (nodes[place], Api::new(client.clone(), &self.addresses[nodes[place]]))
+            };
+            (Job::new(work, &self.credentials, worker), places.map(way).collect())
+        })
+    }
+}
