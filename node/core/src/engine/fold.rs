@@ -112,13 +112,15 @@ impl Fold {
         let revision = state.revision().0;
         self.idle.lock().count(batch.record_count(), effects.changes);
         if !effects.is_empty() {
-            self.snapshots.removals.add(effects.removed.iter().map(|(_, key)| *key));
             effects.added.iter().for_each(|(_, key, payload)| self.values.added(*key, payload.clone()));
             effects.rewrapped.iter().for_each(|(_, key, payload)| self.values.rewrapped(*key, payload.clone()));
             effects.removed.iter().for_each(|(_, key)| self.values.removed(*key));
             let Effects { mut added, rewrapped, removed, .. } = effects;
             added.extend(rewrapped);
+            let removed_keys: Vec<ValueKey> = removed.iter().map(|(_, key)| *key).collect();
             self.materializer.applied(Applied { revision, added, removed });
+            // In this order, a snapshot that begins now either flushes the removals or records them.
+            self.snapshots.removals.add(removed_keys);
         }
         Ok(Reply::Accepted { revision })
     }
