@@ -13,7 +13,7 @@ use storage::journal::JournalError;
 use storage::journal_index::{Deed, JournalIndex, Subject, Times, Wanted};
 
 /// How often it is told how far the index has come.
-const TELLING: Duration = Duration::from_secs(1);
+const TELLING: Duration = Duration::from_secs(5);
 
 /// Somebody who has read a version of a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
