@@ -30,6 +30,8 @@ type LeaderId = <TypeConfig as openraft::RaftTypeConfig>::LeaderId;
 pub struct PositionAbout {
     /// Term of the last entry.
     pub term: u64,
+    /// The leader that wrote it. Of two leaders in one term, the higher id is the later one.
+    pub leader: u64,
     /// Its index.
     pub index: u64,
     /// The members, as of it.
@@ -47,7 +49,8 @@ pub fn read_position(position: &[u8]) -> io::Result<PositionAbout> {
     let (term, index) = meta.last_log_id.map_or((0, 0), |log_id| (log_id.committed_leader_id().term(), log_id.index));
     let membership = meta.last_membership.membership();
     let members = membership.nodes().map(|(id, member)| (*id, member.clone())).collect();
-    Ok(PositionAbout { term, index, members, voters: membership.voter_ids().collect() })
+    let leader = meta.last_log_id.map_or(0, |log_id| *log_id.committed_leader_id().node_id());
+    Ok(PositionAbout { term, leader, index, members, voters: membership.voter_ids().collect() })
 }
 
 /// The position that a timeline starts at: one entry and one term after `before`, with `members`, of which only node `id` votes.

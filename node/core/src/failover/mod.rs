@@ -217,9 +217,13 @@ impl Promoter {
 
     async fn ask(&self, id: u64) -> Result<SurveyResponse, Status> {
         if id == self.replica.id() {
-            self.report().await
-        } else {
-            Ok(self.client(id)?.survey(SurveyRequest {}).await?.into_inner())
+            return self.report().await;
+        }
+        let mut client = self.client(id)?;
+        // After a restart of the member, the first call only finds the old connection dead.
+        match client.survey(SurveyRequest {}).await {
+            Ok(answer) => Ok(answer.into_inner()),
+            Err(_) => Ok(client.survey(SurveyRequest {}).await?.into_inner()),
         }
     }
 
@@ -237,15 +241,21 @@ impl Promoter {
         let view = self.published.view();
         let (state, recovery) = (&view.state, view.state.recovery());
         let is_started = state.epoch() == recovery.started_epoch();
+        let mut standbys: Vec<u64> = end.members.into_keys().filter(|id| state.members().is_marked_standby(*id)).collect();
+        // A planned switch marks the voters too. Only while both regions vote can either be promoted.
+        if is_started && standbys.iter().any(|id| !end.voters.contains(id)) {
+            standbys.retain(|id| !end.voters.contains(id));
+        }
         Ok(SurveyResponse {
             node_id: self.replica.id(),
             epoch: state.epoch(),
             is_started,
             last_term: end.term,
+            last_leader: end.leader,
             last_index: end.index,
             revision: state.revision().0,
             stamp_ms: state.stamp().as_ms(),
-            standbys: end.members.into_keys().filter(|id| state.members().is_marked_standby(*id)).collect(),
+            standbys,
             voters: end.voters.into_iter().collect(),
             promoted: recovery.failback_into(state.epoch()).map(|failback| failback.failover.voters.clone()).unwrap_or_default(),
             fork_revision: recovery.fork().filter(|_| is_started).map_or(state.revision().0, |fork| fork.revision.0),

@@ -43,7 +43,8 @@ impl Survey {
         }
         let usable = |report: &&Report| report.standbys.contains(&report.node_id) && !without.contains(&report.node_id);
         let candidates: Vec<&Report> = self.reports.iter().filter(usable).collect();
-        let rank = |report: &&Report| (report.epoch, report.last_term, report.last_index, Reverse(report.node_id));
+        let rank =
+            |report: &&Report| (report.epoch, report.last_term, report.last_leader, report.last_index, Reverse(report.node_id));
         let best = candidates.iter().copied().max_by_key(rank).unwrap_or(own);
         self.check_primary_is_gone(best)?;
         let voters: Vec<u64> = candidates.iter().map(|report| report.node_id).filter(|id| best.standbys.contains(id)).collect();
@@ -127,9 +128,6 @@ fn check_voters(best: &Report, voters: &[u64], without: &[u64]) -> Result<(), St
     if let Some(unknown) = without.iter().find(|id| best.is_started && !best.standbys.contains(id)) {
         return Err(format!("node {unknown} cannot be left out, because the standbys are {:?}", best.standbys));
     }
-    if is_majority(voters, &best.voters) {
-        return Err(format!("nodes {voters:?} are a majority of the voters: they elect a leader, and nothing is lost"));
-    }
     let expected: Vec<u64> = best.standbys.iter().copied().filter(|id| !without.contains(id)).collect();
     if is_majority(voters, &expected) {
         return Ok(());
@@ -155,7 +153,8 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_term_wins_and_then_the_longest_log() {
+    fn the_latest_leader_wins_and_then_the_longest_log() {
+        assert_eq!(plan(&[member(4, 2, 90), Report { last_leader: 3, ..member(5, 2, 10) }], &[]), Ok((5, vec![4, 5])));
         assert_eq!(plan(&[member(4, 2, 90), member(5, 3, 10), member(6, 3, 11)], &[]), Ok((6, vec![4, 5, 6])));
     }
 

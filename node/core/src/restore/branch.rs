@@ -55,7 +55,7 @@ fn export(
     let branch = Branch {
         epoch,
         node,
-        log_end: (held.last_term, held.last_index),
+        log_end: (held.last_term, raft::timeline::read_position(&survivor.position)?.leader, held.last_index),
         voters: held.voters,
         after: Revision(held.revision.min(*after)),
         head: chain_point(&folded.standing),

@@ -37,8 +37,8 @@ pub struct Branch {
     pub epoch: u32,
     /// The node whose log they come from.
     pub node: u64,
-    /// Term and index of the last entry in that log.
-    pub log_end: (u64, u64),
+    /// Term, leader and index of the last entry in that log.
+    pub log_end: (u64, u64, u64),
     /// The voters as of that entry.
     pub voters: Vec<u64>,
     /// The record before the first one. The branch is empty if this is its head.

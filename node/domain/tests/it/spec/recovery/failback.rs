@@ -9,9 +9,9 @@ pub(super) fn promotion() -> RecoveryEvent {
     RecoveryEvent::StandbyPromoted(Box::new(Failover { epoch: 900, parent: 1, fork, committed: fork, voters: vec![4, 5, 6] }))
 }
 
-pub(crate) fn branch(node: u64, log_end: (u64, u64)) -> Branch {
-    let head = ChainPoint { revision: Revision(log_end.1), chain: [6; 32] };
-    Branch { epoch: 1, node, log_end, voters: vec![1, 2, 3], after: Revision(20), head, stamp: Stamp(log_end.1) }
+pub(crate) fn branch(node: u64, (term, index): (u64, u64)) -> Branch {
+    let head = ChainPoint { revision: Revision(index), chain: [6; 32] };
+    Branch { epoch: 1, node, log_end: (term, 1, index), voters: vec![1, 2, 3], after: Revision(20), head, stamp: Stamp(index) }
 }
 
 /// A request to a cluster whose standbys were promoted.
