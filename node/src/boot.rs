@@ -61,7 +61,6 @@ const LETTING_GO: Duration = Duration::from_secs(10);
 
 /// A running node.
 pub struct Node {
-    id: u64,
     client_address: std::net::SocketAddr,
     routes: tonic::service::Routes,
     replica: Replica,
@@ -73,15 +72,20 @@ pub struct Node {
     stop_peers: CancellationToken,
     clients: JoinSet<Result<(), String>>,
     others: JoinSet<Result<(), String>>,
-    wal: Wal,
-    journal: Journal,
-    index: IndexKeeper,
-    materializer: Arc<Materializer>,
+    writers: Writers,
     stores: Weak<Stores>,
     custody: Arc<Custody>,
     digests: Arc<Digests>,
     promoter: Arc<Promoter>,
     _lock: DataDirLock,
+}
+
+/// What writes to the node's disk.
+struct Writers {
+    wal: Wal,
+    journal: Journal,
+    index: IndexKeeper,
+    materializer: Arc<Materializer>,
 }
 
 /// Where a node listens, how it reaches the others, and the desk of its seal.
@@ -150,7 +154,10 @@ impl Node {
         let clock = Arc::new(AgreedClock::new(ambient.clock.clone()));
         let ambient = Ambient { clock: clock.clone(), ..ambient };
         let ports = Ports { peer_listener, client_listener, certificates, trust, channels, clock, desk };
-        Self::connect(config, ambient, local, opened, ports).await
+        let zone = config.node.zone.clone();
+        let node = Self::connect(config, ambient, local, opened, ports).await?;
+        tracing::info!(node = node.id(), %zone, client = %node.client_address, "node started");
+        Ok(node)
     }
 
     async fn connect(config: Config, ambient: Ambient, local: Local, opened: Opened, ports: Ports) -> Result<Node, BootError> {
@@ -203,9 +210,7 @@ impl Node {
         let serving = Serving::new(services, &promoter, features, &config, Board::new(seal_desk, &config.node.zone));
         let (routes, Opened { wal, journal, index, materializer, stores, digests, .. }) = (serving.routes.clone(), opened);
         clients.spawn(serve::clients(client_listener, certificates.client(), serving, stop_clients.clone()));
-        tracing::info!(node = id, zone = %config.node.zone, client = %client_address, "node started");
         Ok(Node {
-            id,
             client_address,
             routes,
             replica,
@@ -217,10 +222,7 @@ impl Node {
             stop_peers,
             clients,
             others,
-            wal,
-            journal,
-            index,
-            materializer,
+            writers: Writers { wal, journal, index, materializer },
             stores,
             custody: local.custody,
             digests,
@@ -232,7 +234,7 @@ impl Node {
     /// Its id.
     #[must_use]
     pub fn id(&self) -> u64 {
-        self.id
+        self.replica.id()
     }
 
     /// Where clients reach it.
@@ -314,7 +316,8 @@ impl Node {
 
     /// Whether the node failed because its disk is full. `reason` is what [`failed`](Node::failed) returned: it may be a consequence only.
     pub(crate) fn ran_out_of_space(&self, reason: &str) -> bool {
-        let stores = [self.wal.failed(), self.journal.failed(), self.materializer.watch_failure().borrow().clone()];
+        let Writers { wal, journal, materializer, .. } = &self.writers;
+        let stores = [wal.failed(), journal.failed(), materializer.watch_failure().borrow().clone()];
         stores.iter().flatten().map(String::as_str).chain([reason]).any(crate::disk_full::is_cause_of)
     }
 
@@ -380,7 +383,7 @@ impl Node {
     /// # Errors
     /// When something still holds the stores.
     pub(crate) async fn close(self) -> Result<(), String> {
-        let (wal, journal, index, materializer) = (self.wal, self.journal, self.index, self.materializer);
+        let Writers { wal, journal, index, materializer } = self.writers;
         let closing = raft::offload(move || {
             drop(index);
             if let Err(error) = journal.sync_blocking() {
@@ -396,7 +399,7 @@ impl Node {
         if let Err(error) = closing.await {
             tracing::warn!(%error, "the stores did not close cleanly");
         }
-        tracing::info!(node = self.id, "node stopped");
+        tracing::info!(node = self.replica.id(), "node stopped");
         // The replica holds the machine, and the machine the stores; the door of the health report holds them, too.
         drop(self.replica);
         drop(self.health);

@@ -60,6 +60,7 @@ pub async fn serve(
     say: impl Fn(&str),
 ) -> Result<(), ServerError> {
     let read_node = ReadNode::prepare(&mut config, &ambient)?;
+    warn_of_memory();
     let ended = serve_phases((config, ambient), read_node.as_ref(), stop, say).await;
     if let Some(read_node) = read_node {
         read_node.leave().await;
@@ -77,11 +78,9 @@ async fn serve_phases(
     let listener = listen_for_clients(&config)?;
     let (desk, mut opened) = open_seal(&config, &ambient)?;
     let health = HealthPort::open(&config, &desk).await?;
-    warn_of_memory();
-    let mut by_itself = true;
     // What a node that starts again by itself had been unsealed with.
     let (mut again, mut failed_promotion) = (None, None);
-    let mut disk = DiskSpace::of(&config);
+    let (mut disk, mut by_itself) = (DiskSpace::of(&config), true);
     let sealed_port = || SealedPort::open(&config, &listener, desk.clone(), health.board.without_node());
     let mut sealed = sealed_port()?;
     loop {
