@@ -56,6 +56,10 @@ BUILT_IN_CONTROLS = {
     "00994dd42669f33bf8e68b40ae185068de73eef90b1a6fc2be52a635806c6eed",  # hipaa, format 2
     "3172a4489f491c8399b8f6a7251c66a211cc7780ce15905d2d260f5cdfdbb37b",  # pci, format 2
     "e60ad7be5f49140f53eac6af074dd31bb0c318e90ad3dfcecb581fa5d7758fce",  # gdpr, format 2
+    "c0c6e8deb7d7a61753c5b9009d334ad19ce0593284e5ded9d8cf7b750efb7483",  # soc2, format 2
+    "ee7158ac46cd3fdf511edd553cc4c4ec9019037f30fb1aa1329340363a499603",  # hipaa, format 2
+    "a2fdfe4331fcb3f870d09b86a2bbb325541b1bf05d31ae9ffaadac9ed894dea5",  # pci, format 2
+    "640768b9a3ca5a31ebf716d3b098063657071b0a1aae973a0197050270f2480e",  # gdpr, format 2
 }
 
 
