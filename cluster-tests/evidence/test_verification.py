@@ -120,6 +120,22 @@ class Recounts(Case):
             (self.home / "saved.json").write_text(self.read("readers.json"), encoding, newline="\r\n")
             self.sh(f"{VERIFY} --readers saved.json --bundle period.hfj")
 
+    def test_a_move_does_not_let_a_reader_list_be_about_another_secret(self):
+        self.sh(f"""set -e
+            holdfast secret move $APP/key $APP/moved
+            holdfast secret readers $APP/moved --since {self.since} -o json > moved.json
+            holdfast secret move $APP/moved $APP/later
+            holdfast audit export --since {self.since} --out moved.hfj
+            {VERIFY} --readers readers.json moved.json --bundle moved.hfj
+        """)
+        for words, name, change in [
+            ("another secret was moved to this path", "moved.json", {"readers": [], "secret_id": 1}),
+            (f"is at {self.app}/moved", "moved.json", {"path": f"{self.app}/key"}),
+            (f"is at {self.app}/key", "readers.json", {"path": "unread"}),
+        ]:
+            self.write("edited.json", json.dumps({**json.loads(self.read(name)), **change}))
+            self.fails(8, words, f"{VERIFY} --readers edited.json --bundle moved.hfj")
+
 
 class Rollback(Case):
     def start_cluster(self):

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use proto_record::leaf::{Leaf, Outcome};
+use proto_record::{
+    codec::{self, Kind},
+    leaf::{Leaf, Outcome},
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -14,6 +17,8 @@ use crate::output::time;
 
 /// The numbers of `secret.read` and `secret.forward`.
 const DISCLOSURES: [u16; 2] = [12, 710];
+/// The number of `secret.move`.
+const MOVE: u16 = 22;
 /// The numbers of `cluster.restored` and `cluster.recovered`.
 const RESTORES: [u16; 2] = [238, 239];
 
@@ -53,6 +58,8 @@ pub(super) struct ReaderList {
     reads: BTreeMap<(String, u64), Reads>,
     /// The first record that a complete list would have had to mention.
     gap: Option<String>,
+    /// Where the newest read or move shows the listed secret. The list's own pairing of path and id is not trusted.
+    last_path: Option<String>,
 }
 
 impl ReaderList {
@@ -74,7 +81,7 @@ impl ReaderList {
                 return Err(format!("it lists {} twice, or without a read", reader.principal));
             }
         }
-        Ok(ReaderList { saved, from_ms, records, to_ms: 0, reads, gap: None })
+        Ok(ReaderList { saved, from_ms, records, to_ms: 0, reads, gap: None, last_path: None })
     }
 
     pub(super) fn add(&mut self, leaf: &Leaf<'_>) {
@@ -90,10 +97,27 @@ impl ReaderList {
         if is_read && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
             (reads.found, reads.found_last_ms) = (reads.found + 1, time_ms);
+            self.last_path = Some(leaf.subject.to_owned());
         } else if is_read && leaf.subject == self.saved.path {
             self.gap.get_or_insert_with(|| format!("{} read another secret at this path (record {})", leaf.actor, leaf.seq));
+        } else if leaf.operation == MOVE && leaf.environment == self.saved.environment {
+            self.add_move(leaf);
         } else if RESTORES.contains(&leaf.operation) {
             self.gap.get_or_insert_with(|| format!("the cluster was restored (record {})", leaf.seq));
+        }
+    }
+
+    fn add_move(&mut self, leaf: &Leaf<'_>) {
+        // The stored event: its variant, the environment, both paths, and the secret's id.
+        match codec::decode::<(u32, String, String, String, u64)>(Kind::Event, leaf.detail) {
+            Ok((.., to, id)) if id == self.saved.secret_id => self.last_path = Some(to),
+            Ok((.., to, _)) if to == self.saved.path => {
+                self.gap.get_or_insert_with(|| format!("another secret was moved to this path (record {})", leaf.seq));
+            }
+            Ok(_) => {}
+            Err(_) => {
+                self.gap.get_or_insert_with(|| format!("this release cannot read the move in record {}", leaf.seq));
+            }
         }
     }
 
@@ -108,6 +132,9 @@ impl ReaderList {
             }
         }
         let Saved { environment, path, readers, coverage, .. } = self.saved;
+        if let Some(other) = self.last_path.filter(|found| *found != path) {
+            return Err(format!("it names {path}, but its secret is at {other} in the export"));
+        }
         if moment_ms(&coverage["to"]) > Some(self.to_ms) {
             return Err(format!("its period ends after record {}, the last one that it counts", self.records.end()));
         }
