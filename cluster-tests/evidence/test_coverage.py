@@ -1,7 +1,7 @@
 """Every answer from the audit log states what it covers, and says "nobody" only when it is complete."""
 
 import os
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 from support import Case, until
 
@@ -99,6 +99,34 @@ class Restores(CoverageCase):
         self.assertEqual(self.gaps("policy review $APP"), ["restore"])
         for command in ["rotate now --seen-by $APP --yes", "offboard $APP"]:
             self.assertIn("--unrestored", self.attempt(f"holdfast {command}").stderr, command)
+        self.check_replays(before, after)
+        self.check_unused()
+
+    def check_replays(self, before, after):
+        self.write("rules", '{"rules": [{"environment": "staging", "path": "*", "capabilities": ["read"]}]}')
+        simulate = "policy simulate $APP rules"
+        self.assertEqual((self.gaps(f"{simulate} --last 10000"), self.gaps(f"{simulate} --last 2")), (["restore"], []))
+        for command in [f"{simulate} --last 10000", "detect replay"]:
+            self.assertIn("incomplete: the cluster was restored", self.remarks(f"{command} --quiet"), command)
+        for period, count in [("", 1), (f"--since {after}", 0), (f"--until {before}", 0)]:
+            self.assertEqual(len(self.json(f"holdfast detect replay {period}")["gaps"]), count, period)
+
+    def check_unused(self):
+        def report(idle):
+            return self.json(f"holdfast posture --fail-on never --kind unused --unused-after {idle}")
+
+        until("a time without the gap is checked", lambda: report("1s")["findings"])
+        created = datetime.fromisoformat(self.records("--operation secret.put --subject $APP/key")[0]["time"])
+        restored = datetime.fromisoformat(self.json("holdfast audit query")["coverage"]["gaps"][0]["to"])
+
+        def report_across_gap():
+            idle = (datetime.now(timezone.utc) - created) // timedelta(milliseconds=1) - 1
+            answer = report(f"{idle}ms")
+            return datetime.now(timezone.utc) - timedelta(milliseconds=idle) < restored and answer
+
+        answer = until("the period starts before the restore", report_across_gap)
+        self.assertEqual(answer["findings"], [])
+        self.assertRegex(str(answer["not_checked"]), "unused secrets, because a restore")
 
     def test_a_test_copy_has_no_complete_answer_about_the_present(self):
         self.sh("holdfast snapshot save")

@@ -11,6 +11,9 @@ use storage::journal::JournalError;
 use storage::journal_index::Wanted;
 
 const TOO_SHORT: &str = "this node's audit log does not reach back far enough: use a shorter --unused-after";
+const RESTORED: &str = "a restore or recovery left a gap in the audit log of that time: use a shorter --unused-after";
+const PROMOTED: &str = "the old primary may have served requests in that time: fail back, then use a shorter --unused-after";
+const TEST_COPY: &str = "a test copy does not have the requests of the live cluster";
 const UNREADABLE: &str = "this node's audit log cannot be read";
 
 /// An error is the reason why nothing can be said, which never means that nothing was used.
@@ -59,6 +62,18 @@ impl<'a> Usage<'a> {
 
     fn search(&self) -> Result<Used, &'static str> {
         let (index, state) = (&self.engine.index, self.viewer.state());
+        if state.recovery().is_test_copy() {
+            return Err(TEST_COPY);
+        }
+        // After a promotion, the gap lasts until the old primary is known to have stopped.
+        let timelines = state.recovery().timelines();
+        let mut failbacks = timelines.iter().filter_map(|timeline| state.recovery().failback_into(timeline.epoch));
+        if failbacks.any(|failback| failback.ended().is_none_or(|ended| ended >= self.since)) {
+            return Err(PROMOTED);
+        }
+        if timelines.iter().any(|timeline| timeline.since >= self.since) {
+            return Err(RESTORED);
+        }
         let (first, from) = (self.engine.journal.first_seq(), index.first_since(self.since.0).map_err(unreadable)?);
         if from <= first && first > 1 {
             return Err(TOO_SHORT);
