@@ -159,7 +159,7 @@ impl Drop for Materializer {
 struct Writer {
     stores: Arc<Stores>,
     values: Arc<Values>,
-    /// Where the markers are after a flush.
+    /// Where the markers are after a flush for a snapshot.
     reach: Reach,
     failure: watch::Sender<Option<String>>,
 }
@@ -237,13 +237,14 @@ impl Writer {
         Ok(())
     }
 
-    /// Moves every marker to the newest state, then makes everything durable.
+    /// Makes everything durable. With a `reach`, it first moves every marker to the newest state. Only a snapshot needs that, and it reopens
+    /// all closed databases.
     fn flush(&mut self, reach: Option<Reach>) -> Result<(), MaterializedError> {
         if let Some(reach) = reach {
             self.reach.move_to(reach);
-        }
-        for home in &self.reach.homes {
-            self.stores.write(home, Vec::new(), self.reach.revision)?;
+            for home in &self.reach.homes {
+                self.stores.write(home, Vec::new(), self.reach.revision)?;
+            }
         }
         self.stores.make_durable()
     }
