@@ -1,0 +1,37 @@
+"""A node closes databases to stay within its cache budget, and loses no value by it."""
+
+import urllib.request
+
+from support import Case, Cluster, testkit, until
+
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+BUDGET = 32 << 20
+ENVIRONMENTS = [f"team-{number}" for number in range(7)]
+
+
+def metric(port, prefix):
+    with HTTP.open(f"http://127.0.0.1:{port}/metrics") as answer:
+        return sum(float(line.split()[-1]) for line in answer.read().decode().splitlines() if line.startswith(prefix))
+
+
+class CacheBudget(Case):
+    def test_values_of_closed_databases_are_scrubbed_saved_and_read(self):
+        [port] = testkit.free_ports(1)
+        with Cluster(1, f"storage.cache_bytes={BUDGET}", f"listen.health=127.0.0.1:{port}", home=self.home) as cluster:
+            for name in ENVIRONMENTS:
+                cluster.run("env", "create", name)
+                cluster.run("put", "-e", name, "app/key", "-", stdin=f"value of {name}")
+            cluster.run("cluster", "snapshot")
+            # After a start, all databases are idle.
+            cluster.stop()
+            cluster.start()
+            until("the scrub has checked all values", lambda: metric(port, "holdfast_scrub_passes_total"))
+            until("idle databases are closed", lambda: 0 < metric(port, "holdfast_open_databases") < len(ENVIRONMENTS))
+            self.assertEqual(metric(port, "holdfast_cache_limit_bytes"), BUDGET)
+            self.assertGreater(metric(port, "holdfast_database_evictions_total"), 0)
+
+            cluster.run("cluster", "snapshot")
+            for name in [*ENVIRONMENTS, ENVIRONMENTS[0]]:
+                self.assertEqual(cluster.get("app/key", "-e", name), f"value of {name}")
+            self.assertEqual(metric(port, "holdfast_value_cache_misses_total"), len(ENVIRONMENTS))
+            self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)
