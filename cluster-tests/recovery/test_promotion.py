@@ -87,6 +87,8 @@ class Promotion(Case):
             snapshot.unlink()
         saved = self.backups.rename(self.home / "saved")
         cluster.run("token", "revoke", late["accessor"])
+        # The branch gets longer than the new journal.
+        cluster.run("import", "-", "--format=dotenv", "--prefix=bulk/", stdin="".join(f"K{number}=v\n" for number in range(200)))
         read = cluster.json("get", "app/key")["index"]
         cluster.run("audit", "checkpoint", "--out", checkpoint)
         cluster.stop()
@@ -119,7 +121,7 @@ class Promotion(Case):
         cluster.launch(5)
         self.assertTrue(branch["complete"] and gap_end())
         self.assertEqual([one["subject"] for one in branch["revocations"]], [f"{late['accessor']} of late"])
-        self.assertEqual([(one["subject"], one["version"]) for one in branch["writes"]], [("app/key", 2)])
+        self.assertEqual((len(branch["writes"]), branch["writes"][0]["subject"], branch["writes"][0]["version"]), (201, "app/key", 2))
         found = cluster.json("audit", "query", "--unrestored", "--operation=secret.read")
         self.assertEqual(([one["seq"] for one in found["records"]], found["coverage"]["complete"]), ([read], True))
 

@@ -83,13 +83,15 @@ impl ProofsService {
             _ => Err(Rejection::invalid(format!("give 1 to {PROOFS_MAX} record numbers"))),
         };
         let done = self.services.submit(&caller, &message, command).await?;
-        if let Some(record) = message.records.iter().find(|record| !(1..=done.index).contains(record)) {
+        let (given, mut view) = (parse_optional(&message.checkpoint)?, done.view);
+        // The branch of an old primary can be longer than the journal.
+        let last = given.as_ref().map_or(0, |given| given.head.last()).max(done.index);
+        if let Some(record) = message.records.iter().find(|record| !(1..=last).contains(record)) {
             return Err(Refused::not_found(format!(
                 "record {record} does not exist: the journal has records 1 to {}",
                 done.index
             )));
         }
-        let (given, mut view) = (parse_optional(&message.checkpoint)?, done.view);
         for record in message.records.iter().filter(|_| given.is_none()) {
             view = self.checkpoints.cover(*record).await?;
         }
