@@ -1,6 +1,8 @@
 """A cluster with its voters in one region and standby members in another."""
 
+import json
 from collections.abc import Iterable
+from typing import Any
 
 from .cluster import Cluster, node_flags
 from .link import Link
@@ -50,6 +52,12 @@ class Regions:
             addresses = [f"--peer-address={cluster.address(node, 'peer')}", f"--client-address={cluster.address(node)}"]
             cluster.run("cluster", "standby", "add", str(node), f"--zone=z{node}", *addresses)
         cluster.wait(*nodes)
+
+    def promote(self, *flags: str) -> Any:
+        """Runs the promotion against the standbys. Without `--i-accept-loss` it is a preview."""
+        key = self.cluster.config(self.standbys[0]).with_name("seal.key").read_text()
+        command = ["--addr", self.addresses(self.standbys), "cluster", "standby", "promote", "-o", "json", *flags]
+        return json.loads(self.cluster.run(*command, stdin=key))
 
     def _place(self, nodes: range) -> None:
         for node in nodes:
