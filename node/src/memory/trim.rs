@@ -5,7 +5,8 @@
 #![allow(unsafe_code, reason = "the mimalloc crate does not wrap `mi_collect`")]
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// A busy thread has to fault in again what it has returned, so this is longer than mimalloc's own delay of one second.
 const INTERVAL: Duration = Duration::from_secs(3);
