@@ -11,6 +11,7 @@ pub mod batch;
 mod cached;
 pub mod command;
 pub mod decide;
+mod dense_map;
 pub mod detection;
 pub mod event;
 pub mod folder;

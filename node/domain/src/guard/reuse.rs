@@ -1,8 +1,8 @@
 //! Which values stand in several environments, by keyed fingerprints: nothing is learnt of a value but that it is the same.
 
+use crate::dense_map::dense_map;
 use crate::ids::{EnvironmentName, SecretId};
 use crate::secret::{Secret, VersionState};
-use crate::state::dense_map;
 use imbl::OrdMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;

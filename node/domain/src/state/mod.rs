@@ -32,7 +32,6 @@ pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::Misfit;
 pub use listing::Sight;
 pub use loader::StateLoader;
-pub(crate) use loader::dense_map;
 pub use pieces::{BadPieces, Piece};
 pub use receipts::{Receipt, Receipts};
 pub(crate) use vault_mounts::TokenLimits;
