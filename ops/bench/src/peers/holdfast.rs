@@ -82,6 +82,15 @@ impl Holdfast {
         self.nodes.leader_position().await
     }
 
+    /// Has every node write its snapshot now. Otherwise it would do so once it is idle, while another system is measured.
+    pub(super) async fn take_snapshots(&self) -> Result<(), Fault> {
+        let client = Client::connect(self.root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+        for (_, node) in client.each_node() {
+            node.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.map_err(Fault::cluster("take a snapshot"))?;
+        }
+        Ok(())
+    }
+
     /// Stores `count` more secrets.
     pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
         let client = Client::connect(self.config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;

@@ -7,7 +7,7 @@ use super::{
     etcd::Etcd,
     holdfast::Holdfast,
     openbao::OpenBao,
-    rows::{Route, Row, Who},
+    rows::{Route, Row, Who, Work},
 };
 use crate::{
     fault::Fault,
@@ -80,7 +80,11 @@ impl Stage {
             Who::Echo | Who::Disk => 1,
             _ => cluster::NODES,
         };
-        measure::finish(who, workers, nodes, window, &self.servers_of(who)).await
+        let slot = measure::finish(who, workers, nodes, window, &self.servers_of(who)).await?;
+        if who == Who::Holdfast && matches!(row.work, Work::Writes | Work::Logins) {
+            self.holdfast.take_snapshots().await?;
+        }
+        Ok(slot)
     }
 
     pub(super) fn servers_of(&self, whose: Who) -> Servers {
