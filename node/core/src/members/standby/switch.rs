@@ -10,9 +10,9 @@
 
 use super::Standbys;
 use crate::engine::Engine;
-use crate::members::{LOOK, PATIENCE, SOURCE, upkeep};
+use crate::fault;
+use crate::members::{LOOK, PATIENCE, SOURCE, placement, upkeep};
 use crate::status::Refused;
-use crate::{fault, leadership};
 use node_domain::members::MembersUpkeep;
 use raft::MembershipError;
 use std::collections::BTreeSet;
@@ -86,7 +86,10 @@ impl Standbys {
             sleep(CHECK_INTERVAL).await;
         }
         if !self.replica.voters().contains(&engine.node_id) {
-            return leadership::hand_over(&self.replica).await.map(drop).map_err(retry);
+            let successor = placement::successor(&self.primary_members(), &self.replica.status());
+            let successor =
+                successor.ok_or_else(|| Refused::unavailable("none of the new voters has answered this node as the leader"))?;
+            return self.replica.transfer_leader(successor).await.map_err(retry);
         }
         let marked_voters: Vec<u64> = self.marked().iter().filter(|member| member.voter).map(|member| member.id).collect();
         if marked_voters.is_empty() { Ok(()) } else { mark(engine, marked_voters, false).await }
