@@ -121,10 +121,14 @@ impl Peers {
     pub async fn describe(&self, member: &MemberState) -> Result<peer::DescribeResponse, String> {
         let mut client = self.client(member);
         // The first call after the other side began anew may only find out that the connection is gone.
-        match within(member, client.describe(peer::DescribeRequest {})).await {
-            Err(_) => within(member, client.describe(peer::DescribeRequest {})).await,
-            answer => answer,
-        }
+        // Both share one timeout, or the client's deadline would pass before it learns which member is missing.
+        let described = async move {
+            match client.describe(peer::DescribeRequest {}).await {
+                Err(_) => client.describe(peer::DescribeRequest {}).await,
+                answer => answer,
+            }
+        };
+        within(member, described).await
     }
 
     pub async fn adopt(&self, member: &MemberState, file: &[u8], handover: &[u8]) -> Result<u64, String> {
