@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures::{StreamExt, future};
-use proto_client::{Client, ClientError, v1};
+use proto_client::{Client, ClientError, Timeline, v1};
 use proto_time::Backoff;
 use tokio::time::sleep;
 use tonic::Code;
@@ -24,11 +24,13 @@ pub(crate) struct Watcher {
     backoff: Backoff,
     /// Secrets that the token is known to see in a watch.
     visible: BTreeSet<SecretId>,
+    /// That of the last stream. What was read before a stream shows another one may be from a replaced timeline.
+    timeline: Option<Timeline>,
 }
 
 impl Default for Watcher {
     fn default() -> Watcher {
-        Watcher { backoff: RETRY, visible: BTreeSet::new() }
+        Watcher { backoff: RETRY, visible: BTreeSet::new(), timeline: None }
     }
 }
 
@@ -52,7 +54,7 @@ impl Watcher {
         if has_failed {
             // Not every cure shows in a watch: a corrected policy does not.
             let retry = tokio::time::Instant::now() + self.backoff.next_delay();
-            match tokio::time::timeout_at(retry, changed(client, interest)).await {
+            match tokio::time::timeout_at(retry, changed(client, interest, &mut self.timeline)).await {
                 Ok(Err(failure)) if failure.exit == Exit::NotAuthenticated => return Err(failure),
                 Ok(Err(_)) => tokio::time::sleep_until(retry).await,
                 _ => {}
@@ -62,7 +64,9 @@ impl Watcher {
         let watched = match self.check(client, interest).await {
             Ok(()) => {
                 self.backoff = RETRY;
-                tokio::time::timeout(until_expiry(interest), changed(client, interest)).await.unwrap_or(Ok(()))
+                tokio::time::timeout(until_expiry(interest), changed(client, interest, &mut self.timeline))
+                    .await
+                    .unwrap_or(Ok(()))
             }
             refused => refused,
         };
@@ -103,13 +107,17 @@ fn until_expiry(interest: &Interest) -> Duration {
 }
 
 /// Follows one stream for each environment.
-async fn changed(client: &Client, interest: &Interest) -> Result<(), Failure> {
+async fn changed(client: &Client, interest: &Interest, timeline: &mut Option<Timeline>) -> Result<(), Failure> {
     if interest.first_index.is_empty() {
         return future::pending().await;
     }
-    let streams = interest.first_index.iter().map(|(name, index)| Box::pin(changed_in(client, interest, name, *index)));
+    let expected = *timeline;
+    let streams = interest.first_index.iter().map(|(name, index)| Box::pin(changed_in(client, interest, name, *index, expected)));
     match future::select_all(streams).await.0 {
-        Ok(()) => sleep(DEBOUNCE).await,
+        Ok(found) => {
+            *timeline = found;
+            sleep(DEBOUNCE).await;
+        }
         Err(error) if matches!(error.code, Code::Unavailable | Code::DeadlineExceeded | Code::OutOfRange | Code::Cancelled) => {
             // Reading again, instead of resuming at an index, is also right after a restore, when indexes go back.
             sleep(RETRY.delay(0)).await;
@@ -119,20 +127,29 @@ async fn changed(client: &Client, interest: &Interest) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn changed_in(client: &Client, interest: &Interest, environment: &str, after_index: u64) -> Result<(), ClientError> {
+/// Returns the stream's timeline, at once if it is not the `expected` one.
+async fn changed_in(
+    client: &Client,
+    interest: &Interest,
+    environment: &str,
+    after_index: u64,
+    expected: Option<Timeline>,
+) -> Result<Option<Timeline>, ClientError> {
     let folders = || interest.folders.iter().filter(|folder| folder.environment == environment);
     let paths = || interest.secrets.iter().filter(|id| id.environment == environment).map(|id| id.path.as_str());
     let prefix = common_folder(folders().map(|folder| folder.prefix.as_str()).chain(paths())).to_owned();
     let mut events =
         client.secrets().watch(v1::WatchRequest { environment: environment.to_owned(), prefix, after_index }).await?;
-    while let Some(event) = events.next().await.transpose()? {
+    while events.timeline() == expected
+        && let Some(event) = events.next().await.transpose()?
+    {
         let is_read = folders().any(|folder| folder.contains(environment, &event.path)) || paths().any(|path| path == event.path);
         // A move is reported at its destination only, so any move may have taken a secret away.
         if !event.progress && (event.change == "move" || (is_read && event.change != "metadata")) {
             break;
         }
     }
-    Ok(())
+    Ok(events.timeline())
 }
 
 /// The deepest folder that contains all these paths and folders.
