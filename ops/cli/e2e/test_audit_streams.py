@@ -23,9 +23,11 @@ class Collector(ThreadingHTTPServer):
                 body, is_down = self.rfile.read(int(self.headers["content-length"])), collector.is_down
                 if not is_down:
                     collector.accepted.append((self.path, self.headers["authorization"], json_lines(body.decode())))
+                reply = b"planted-response" if is_down else b""
                 self.send_response(503 if is_down else 200)
-                self.send_header("content-length", "0")
+                self.send_header("content-length", str(len(reply)))
                 self.end_headers()
+                self.wfile.write(reply)
 
             def log_message(self, *_):
                 pass
@@ -64,6 +66,7 @@ class AuditStreams(Case):
         self.sh(f"echo planted-c | holdfast audit stream put hec --splunk {collector.url} --secret-stdin")
         self.put("db", "planted-value")
         until("the outage is shown", lambda: "503" in self.stream("web")["last_error"])
+        self.assertNotIn("planted", self.stream("web")["last_error"])
         self.assertGreater(self.stream("web")["lag_records"], 0)
         self.assertIn("an audit stream is failing", self.attempt("holdfast cluster health").stdout)
         newest = self.api.head()["seq"]

@@ -2,6 +2,7 @@
 
 use super::*;
 use node_domain::areas::break_glass::{Effect, audit_tag};
+use node_domain::areas::posture::PostureCommand;
 use node_domain::policy::vault_settings;
 
 #[test]
@@ -95,6 +96,8 @@ fn a_grant_changes_permissions_or_leaves_credentials_only_if_its_profile_says_so
         let world = wide.clone().when("grant", asked()).then_is_done();
         assert!(activity(&world).actions.keys().any(|action| action.effect != Effect::Unchanged), "the report lists the change");
     }
+    let inspect = crate::spec::posture::ask(PostureCommand::Inspect { environment: environment("production") });
+    wide.clone().when("grant", inspect).then_fails_with("a break-glass grant can never do this");
     wide.when("grant", put_profile(profile())).then_fails_with("a break-glass grant can never do this");
     let half = start(Profile { allow_permission_changes: true, ..profile() });
     half.when("grant", create_user("back-door", &["emergency"])).then_fails_with(LASTING);

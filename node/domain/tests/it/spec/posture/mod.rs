@@ -70,7 +70,7 @@ fn days(count: u64) -> Fact {
     later_ms(count * DAY_MS)
 }
 
-fn ask(command: PostureCommand) -> Request {
+pub(super) fn ask(command: PostureCommand) -> Request {
     after([current()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
 }
 
