@@ -79,11 +79,11 @@ class Promotion(Case):
         cluster.wait_until_saved(1)
         cluster.wait(4)
         cluster.kill(4)
-        # These reach the audit backup, but no snapshot.
+        # These reach the audit backup, and a full snapshot that no incremental one leads to.
         cluster.run("token", "revoke", early["accessor"])
         cluster.put("app/key", "version 2")
         cluster.run("snapshot", "save")
-        for snapshot in filter(lambda file: file.is_file(), self.backups.iterdir()):
+        for snapshot in self.backups.glob("*.incr*"):
             snapshot.unlink()
         saved = self.backups.rename(self.home / "saved")
         cluster.run("token", "revoke", late["accessor"])
@@ -96,6 +96,8 @@ class Promotion(Case):
         cluster.settings[0] = f"backup.to={saved}"
         cluster.launch(4)
         regions.use([4])
+        preview = regions.promote()
+        self.assertEqual(preview["revision"], preview["standbys"][0]["revision"])
         regions.promote(PROMOTE)
         self.assertIn("revoked", cluster.attempt("--token-file", self.home / "early", "get", "app/key").stderr)
         self.assertEqual(cluster.get("app/key", f"--token-file={self.home}/late"), "shared")

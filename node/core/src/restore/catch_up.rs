@@ -28,10 +28,27 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// A primary that still runs merges its files, so the location may have to be listed again.
 const LISTINGS_MAX: usize = 3;
 
-/// The number and time of an epoch's newest record in the location's snapshots. `None` if there is none, or no answer in time.
-pub async fn newest_in_backup(place: &Place, sealing: &Sealing, epoch: u32) -> Option<(u64, u64)> {
-    let listed = async { files_of(&place.store().await.ok()?, sealing, epoch).await.ok() };
-    timeout(SURVEY_TIMEOUT, listed).await.ok()??.entries.iter().map(|entry| (entry.revision, entry.stamp_us)).max()
+/// The snapshots of the old primary, as their manifests describe them.
+pub struct BackupListing(Vec<Entry>);
+
+impl BackupListing {
+    /// Empty if the location does not answer in time.
+    pub async fn read(place: &Place, sealing: &Sealing, epoch: u32) -> BackupListing {
+        let listed = async { files_of(&place.store().await.ok()?, sealing, epoch).await.ok() };
+        BackupListing(timeout(SURVEY_TIMEOUT, listed).await.ok().flatten().map(|files| files.entries).unwrap_or_default())
+    }
+
+    /// The newest record in any file, or 0.
+    pub fn newest(&self) -> u64 {
+        self.0.iter().map(|entry| entry.revision).max().unwrap_or(0)
+    }
+
+    /// Number and time of the newest saved record that a standby at `revision` has, or reaches through incremental snapshots.
+    pub fn usable_from(&self, revision: u64) -> Option<(u64, u64)> {
+        let reached =
+            increments(&self.0).into_iter().fold(revision, |at, entry| if continues(entry, at) { entry.revision } else { at });
+        self.0.iter().filter(|entry| entry.revision <= reached).map(|entry| (entry.revision, entry.stamp_us)).max()
+    }
 }
 
 pub(super) struct CatchUp<'a> {
@@ -90,16 +107,19 @@ impl CatchUp<'_> {
 
     /// Returns whether the state has reached the newest file.
     async fn fold_all(&mut self, store: &Store, files: &BackupSet) -> bool {
-        let mut increments: Vec<&Entry> = files.entries.iter().filter(|entry| entry.kind == EntryKind::Increment).collect();
-        increments.sort_by_key(|entry| entry.after_revision);
-        for entry in increments {
-            if (entry.after_revision..entry.revision).contains(&self.folded.standing.state.revision().0)
+        for entry in increments(&files.entries) {
+            if continues(entry, self.folded.standing.state.revision().0)
                 && let Err(error) = self.fold(store, entry).await
             {
                 tracing::warn!(%error, file = entry.file, "an incremental snapshot cannot be used for the promotion");
             }
         }
-        files.entries.iter().all(|entry| entry.revision <= self.folded.standing.state.revision().0)
+        let reached = self.folded.standing.state.revision().0;
+        let newest = files.entries.iter().map(|entry| entry.revision).max().unwrap_or(0);
+        if newest > reached {
+            tracing::warn!(reached, newest, "no usable incremental snapshot leads to the newest records of the backup");
+        }
+        newest <= reached
     }
 
     /// Folds the rest of one file, or nothing of it.
@@ -129,6 +149,17 @@ impl CatchUp<'_> {
 
 pub(super) fn each_batch(increment: &SnapshotReader, mut take: impl FnMut(Batch) -> io::Result<()>) -> io::Result<()> {
     increment.records().try_for_each(|record| take(codec::decode(Kind::Batch, &record.map_err(io::Error::other)?)?))
+}
+
+/// In the order in which they are tried.
+fn increments(entries: &[Entry]) -> Vec<&Entry> {
+    let mut found: Vec<&Entry> = entries.iter().filter(|entry| entry.kind == EntryKind::Increment).collect();
+    found.sort_by_key(|entry| entry.after_revision);
+    found
+}
+
+fn continues(increment: &Entry, revision: u64) -> bool {
+    (increment.after_revision..increment.revision).contains(&revision)
 }
 
 async fn files_of(store: &Store, sealing: &Sealing, epoch: u32) -> Result<BackupSet, String> {

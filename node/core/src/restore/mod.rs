@@ -18,7 +18,7 @@ mod values;
 
 pub use audit_history::AuditHistory;
 pub use branch::export_branch;
-pub use catch_up::newest_in_backup;
+pub use catch_up::BackupListing;
 pub use fold::Folded;
 pub use loss::{ChangeList, Loss, LostChange};
 pub use plan::{Point, Wish};

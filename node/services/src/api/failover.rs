@@ -4,7 +4,7 @@ use super::seal::SealService;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::failover::Promoter;
 use node_core::network::Network;
-use node_core::restore::newest_in_backup;
+use node_core::restore::BackupListing;
 use node_core::status::{Code, Refused};
 use node_domain::identity::LoginCommand;
 use node_domain::operation::Operation;
@@ -48,7 +48,7 @@ impl FailoverService {
             self.record_refusal(caller, flaw.clone()).await;
             return Err(flaw.into());
         }
-        let answer = self.start(message, origin).await;
+        let answer = self.start(&caller, message, origin).await;
         let rejection = match &answer {
             Err(refused) if refused.code() == Code::PermissionDenied => Rejection::NotLoggedIn(refused.to_string()),
             Err(refused) if refused.code() == Code::FailedPrecondition => Rejection::invalid(refused.to_string()),
@@ -59,11 +59,16 @@ impl FailoverService {
         answer
     }
 
-    async fn start(&self, message: v1::PromoteStandbysRequest, origin: Network) -> Reply<v1::PromoteStandbysResponse> {
+    async fn start(
+        &self,
+        caller: &Caller,
+        message: v1::PromoteStandbysRequest,
+        origin: Network,
+    ) -> Reply<v1::PromoteStandbysResponse> {
         let v1::PromoteStandbysRequest { current, accept_loss, without } = message;
         self.seal.prove(current.into_iter().map(Zeroizing::new).collect(), origin).await?;
         let (place, epoch) = (self.door.archive.place(), self.door.view().state.recovery().started_epoch());
-        let (plan, backup) = tokio::join!(self.promoter.plan(&without), newest_in_backup(&place, &self.door.sealing, epoch));
+        let (plan, backup) = tokio::join!(self.promoter.plan(&without), BackupListing::read(&place, &self.door.sealing, epoch));
         let plan = plan.map_err(Refused::failed_precondition)?;
         let mut receipt = String::new();
         if accept_loss {
@@ -73,7 +78,17 @@ impl FailoverService {
             let expires_at_ms = self.seal.desk.clock().now().as_ms() + RECEIPT_LIFETIME_MS;
             receipt = Receipt { voters, after_epoch: plan.order.after_epoch, expires_at_ms }.sign(&self.door.sealing.signer());
         }
-        let (backup_revision, backup_us) = backup.filter(|_| epoch <= plan.order.after_epoch).unwrap_or_default();
+        let is_of_parent = epoch <= plan.order.after_epoch;
+        let received = plan.standbys.iter().map(|report| report.revision).max().unwrap_or(0);
+        let (backup_revision, backup_us) = backup.usable_from(received).filter(|_| is_of_parent).unwrap_or_default();
+        if is_of_parent && backup.newest() > backup_revision {
+            caller.warn(format!(
+                "the backup location has records up to {}, but no incremental snapshot continues record {}, so a promotion loses the \
+                 rest; `holdfastd restore` can keep them, but revokes all tokens",
+                backup.newest(),
+                received.max(backup_revision)
+            ));
+        }
         let position = |report: &SurveyResponse| v1::StandbyPosition {
             node_id: report.node_id,
             revision: report.revision,

@@ -134,6 +134,9 @@ fn preview(out: &mut dyn Write, plan: &v1::PromoteStandbysResponse) -> io::Resul
     let (revision, stamp_ms) = newest(plan);
     writeln!(out, "nodes {:?} would become the voters, starting from node {}", plan.voters, plan.node_id)?;
     writeln!(out, "writes, revocations and logins after record {revision} ({}) may be lost", time::local(stamp_ms))?;
+    if let Some(received) = plan.standbys.iter().map(|one| one.revision).max().filter(|received| *received < revision) {
+        writeln!(out, "so may those after record {received}, if the backup's files turn out to be unreadable")?;
+    }
     writeln!(out, "nothing was changed: add --i-accept-loss to promote")
 }
 
