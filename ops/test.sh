@@ -56,16 +56,22 @@ phase_rotation() { logged cluster-tests/drills/rotation.sh short; }
 phase_chaos() { cluster-tests/drills/chaos-smoke.sh 10s; }
 phase_sdk() { logged ops/checks/python-sdk.sh -rfEs; }
 phase_delivery() { logged python3 -B -m unittest discover -s ops/cli/e2e; }
-# Its tests mostly wait, and the other lanes have finished by then.
+# Its tests mostly wait, and the other lanes have finished by then. The largest files start first, as they tend to take longest.
 phase_recovery() {
-    basename -a cluster-tests/recovery/test_*.py | logged xargs -n 1 -P 3 python3 -B -m unittest discover -s cluster-tests/recovery -p
+    find cluster-tests/recovery -name 'test_*.py' -printf '%s %f\n' | sort -rn | cut -d ' ' -f 2 |
+        logged xargs -n 1 -P 3 python3 -B -m unittest discover -s cluster-tests/recovery -p
 }
 phase_evidence() { logged python3 -B -m unittest discover -s cluster-tests/evidence; }
 phase_journeys() { logged cluster-tests/journeys/run.sh; }
 phase_web() { logged ops/checks/web.sh; }
 phase_scan() { "$HOLDFAST_BIN/holdfast" scan .; }
 phase_sync() { logged cluster-tests/drills/stores.sh short; }
-phase_drills() { cluster-tests/drills/import-vault.sh; logged cluster-tests/drills/break-glass.sh; }
+phase_drills() {
+    cluster-tests/drills/import-vault.sh
+    logged cluster-tests/drills/break-glass.sh
+    python3 -B cluster-tests/drills/region_loss.py
+    cluster-tests/drills/chaos-smoke.sh 20s regions
+}
 phase_stores() { logged cluster-tests/drills/stores.sh; }
 phase_policies() { cluster-tests/drills/vault-policies.sh 10000 1; }
 phase_browser() { logged ops/checks/web.sh --only .; }
