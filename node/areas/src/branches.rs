@@ -3,6 +3,7 @@
 use crate::feature::{Feature, FeatureContext};
 use node_core::archive::{BRANCH_HEAD, BranchReader};
 use node_core::fencing::signed_succession;
+use node_core::repair::records::missing_before;
 use node_core::restore::{ChangeList, Loss};
 use node_core::status::Refused;
 use node_domain::command::Upkeep;
@@ -63,7 +64,19 @@ impl BranchesService {
         let command = Command::Audit { operation: caller.operation, subject: BRANCHES.to_owned() };
         let done = self.services.submit(&caller, &message, Ok(command)).await?;
         let succession = signed_succession(self.services.conduit.published(), &self.services.sealing).into();
-        let branches = done.view.state.recovery().failbacks().iter().map(|failback| show(failback)).collect();
+        let mut branches: Vec<v1::Branch> =
+            done.view.state.recovery().failbacks().iter().map(|failback| show(failback)).collect();
+        // The standbys may have been promoted before they had fetched the journal. The old nodes then have the only copies.
+        if let Some(missing) = missing_before(self.services.journal.first_seq(), &done.view.state) {
+            for branch in &mut branches {
+                branch.export_after = branch.export_after.min(missing.start - 1);
+            }
+            caller.warn(format!(
+                "this node lacks audit records before record {}, which a failback uploads too: keep the old data directories until \
+                 `holdfast cluster standby branches` no longer shows this warning",
+                missing.end
+            ));
+        }
         Ok(v1::ListBranchesResponse { branches, succession })
     }
 

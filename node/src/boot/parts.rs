@@ -136,7 +136,12 @@ pub(super) fn promoter(
     channels: &PeerChannels,
 ) -> Arc<Promoter> {
     let files = (ambient.disk.clone(), config.node.data.clone());
-    Arc::new(Promoter::new((replica.clone(), channels.clone()), opened.published.clone(), opened.wal.clone(), files))
+    Arc::new(Promoter::new(
+        (replica.clone(), channels.clone()),
+        opened.published.clone(),
+        (opened.wal.clone(), opened.journal.clone()),
+        files,
+    ))
 }
 
 /// Fails if this node is superseded, and otherwise watches for that from now on.

@@ -14,6 +14,7 @@ pub use service::failover_service;
 
 use crate::engine::Published;
 use crate::repair::peers::{RepairPeers, is_of_a_node};
+use crate::repair::records::missing_before;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use plan::Survey;
@@ -26,6 +27,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::Disk;
+use storage::journal::Journal;
 use storage::wal::Wal;
 use storage_backup::Succession;
 use tokio::sync::watch;
@@ -57,6 +59,7 @@ pub struct Promoter {
     published: Arc<Published>,
     channels: PeerChannels,
     wal: Wal,
+    journal: Journal,
     disk: Arc<dyn Disk>,
     data: PathBuf,
     order: watch::Sender<Option<PromotionOrder>>,
@@ -70,11 +73,11 @@ impl Promoter {
     pub fn new(
         (replica, channels): (Replica, PeerChannels),
         published: Arc<Published>,
-        wal: Wal,
+        (wal, journal): (Wal, Journal),
         (disk, data): (Arc<dyn Disk>, PathBuf),
     ) -> Promoter {
         let (order, announced) = (watch::Sender::new(None), watch::Sender::new(None));
-        Promoter { replica, published, channels, wal, disk, data, order, error: Mutex::default(), announced }
+        Promoter { replica, published, channels, wal, journal, disk, data, order, error: Mutex::default(), announced }
     }
 
     /// Asks all members, and decides what a promotion has to do. It changes nothing.
@@ -260,6 +263,7 @@ impl Promoter {
             promoted: recovery.failback_into(state.epoch()).map(|failback| failback.failover.voters.clone()).unwrap_or_default(),
             fork_revision: recovery.fork().filter(|_| is_started).map_or(state.revision().0, |fork| fork.revision.0),
             leader_id: self.replica.status().leader.filter(|_| has_leader).unwrap_or(0),
+            missing_before: missing_before(self.journal.first_seq(), state).map_or(0, |missing| missing.end),
             order: self.order.borrow().clone(),
             error: self.error.lock().clone(),
         })

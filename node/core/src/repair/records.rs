@@ -272,6 +272,12 @@ pub fn is_beginning(first: u64, timelines: &[Timeline]) -> bool {
     first == 1 || timelines.iter().any(|timeline| timeline.anew && timeline.after.0 + 1 == first)
 }
 
+/// The records that a journal which starts at `first` has yet to fetch.
+pub fn missing_before(first: u64, state: &State) -> Option<std::ops::Range<u64>> {
+    let needed = state.areas().archive.newest().0 + 1;
+    (first > needed && !is_beginning(first, state.recovery().timelines())).then_some(needed..first)
+}
+
 /// Whether a node may leave, with the records that it keeps: others keep them, too. `spans` is of each member that answers. What is newer
 /// than the newest of the others comes to them by the log.
 ///

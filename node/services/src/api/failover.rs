@@ -78,6 +78,12 @@ impl FailoverService {
             let expires_at_ms = self.seal.desk.clock().now().as_ms() + RECEIPT_LIFETIME_MS;
             receipt = Receipt { voters, after_epoch: plan.order.after_epoch, expires_at_ms }.sign(&self.door.sealing.signer());
         }
+        if let Some(first) = plan.standbys.iter().map(|report| report.missing_before).min().filter(|first| *first > 0) {
+            caller.warn(format!(
+                "no standby has all audit records before record {first}: checkpoints and some audit answers will be unavailable until \
+                 the audit backup or a failback provides them"
+            ));
+        }
         let is_of_parent = epoch <= plan.order.after_epoch;
         let received = plan.standbys.iter().map(|report| report.revision).max().unwrap_or(0);
         let (backup_revision, backup_us) = backup.usable_from(received).filter(|_| is_of_parent).unwrap_or_default();

@@ -56,14 +56,14 @@ impl<'a> BranchReader<'a> {
     }
 }
 
-/// Writes the files of a branch into a directory. Blocking.
+/// Writes the files of a branch into a directory, as far back as the journal reaches. Blocking.
 pub(crate) fn write_branch(
     journal: &Journal,
     branch: &Branch,
     (identity_key, sealing): (&Key, &Sealing),
     out: &Path,
 ) -> io::Result<()> {
-    let (key, mut first) = (copy_key(identity_key, &sealing.cluster()), branch.after.0 + 1);
+    let (key, mut first) = (copy_key(identity_key, &sealing.cluster()), journal.first_seq().max(branch.after.0 + 1));
     while first <= branch.head.revision.0 {
         let block = read_block(journal, first, first..branch.head.revision.0 + 1, FILE_BYTES).map_err(io::Error::other)?;
         let file = CopyFile { first, last: block.next_seq() - 1, epoch: branch.epoch, node: Some(branch.node), bytes: 0 };

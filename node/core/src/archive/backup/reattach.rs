@@ -36,7 +36,7 @@ impl Archive {
         let known = self.backup.readable.lock().clone().filter(|listing| listing.at.elapsed() < LISTING_AGE_MAX);
         let listing = match known {
             Some(listing) => listing,
-            None => Listing { at: Instant::now(), files: self.readable_files(None).await? },
+            None => Listing { at: Instant::now(), files: self.all_files().await? },
         };
         *self.backup.readable.lock() = Some(listing.clone());
         let (mut parts, mut start, mut before) = (Vec::new(), first, link);
@@ -52,6 +52,17 @@ impl Archive {
         }
         let leaves: Vec<_> = parts.into_iter().rev().flatten().collect();
         Ok((!leaves.is_empty()).then_some(Block { first_seq: start, leaves, chain_before: before, chain_after: link }))
+    }
+
+    /// With those of branches, which begin before the fork if the promoted standbys lacked older records.
+    async fn all_files(&self) -> Result<Vec<(Store, CopyFile)>, String> {
+        let nodes: Vec<u64> =
+            self.engine.view().state.recovery().failbacks().iter().flat_map(|failback| &failback.nodes).copied().collect();
+        let mut files = self.readable_files(None).await?;
+        for node in nodes {
+            files.extend(self.readable_files(Some(node)).await?);
+        }
+        Ok(files)
     }
 
     /// The records before `next` from any one file, if they lead to `link`. Files of other epochs do not.

@@ -10,11 +10,12 @@ use std::collections::BTreeMap;
 /// Objects in one list.
 const LISTED_MAX: usize = 10_000;
 /// Prefixes of operations that are bookkeeping, or concern tokens and wrappings, which a restore revokes anyway.
-const UNLISTED: [&str; 22] = [
+const UNLISTED: [&str; 24] = [
     "address.",
     "alert.",
     "audit-stream.delivered",
     "audit-stream.failed",
+    "branch.",
     "checkpoint.",
     "cluster.",
     "cubbyhole.",
@@ -29,6 +30,7 @@ const UNLISTED: [&str; 22] = [
     "seal.seal",
     "seal.unseal",
     "snapshot.",
+    "standby.",
     "timeline.",
     "token.",
     "versions.",

@@ -78,7 +78,11 @@ pub(super) async fn of_query(services: &ServiceContext, asked: &v1::QueryRequest
         let complete = (1..TIMELINES_MAX).contains(&timelines.len()) && timelines.iter().all(has_branch);
         let gaps = if complete { Vec::new() } else { vec![gap("missing", (0, 0), 0, text.to_owned())] };
         let to_ms = if asked.to_ms == 0 { services.view().state.stamp().as_ms() } else { asked.to_ms };
-        return Ok(v1::Coverage { complete, from_ms: asked.from_ms, to_ms, gaps, notes: Vec::new() });
+        let notes = complete
+            .then(|| "only the branches of old primaries were searched, not the journal".to_owned())
+            .into_iter()
+            .collect();
+        return Ok(v1::Coverage { complete, from_ms: asked.from_ms, to_ms, gaps, notes });
     }
     let from_ms = asked.from_ms.max(time_of(services, asked.from_seq).await?.earliest_ms);
     let last = if asked.to_seq == 0 { head } else { asked.to_seq.min(head) };
