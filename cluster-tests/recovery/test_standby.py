@@ -148,6 +148,19 @@ class OneStandby(StandbyCase):
         self.wait_for_roles([2], [1])
         self.assertEqual(self.sh(f"{SWITCH} 2 >&2 && holdfast get $APP/db -o raw"), "kept")
 
+    def test_a_standby_that_received_a_snapshot_is_in_sync_only_with_the_whole_audit_log(self):
+        self.restart(1, HOLDFAST_REPLICATION_ENTRIES_KEPT="0")
+        self.wait_for_roles([1], [2])
+        self.cluster.kill(2)
+        self.put("db", "missed")
+        self.sh("holdfast cluster snapshot")
+        self.cluster.launch(2)
+        self.cluster.wait(2)
+        self.wait_for_roles([1], [2])
+        status = self.json(f"holdfast cluster status --addr {self.regions.addresses([2])}")
+        self.assertGreater(status["snapshot_index"], 0)
+        self.assertEqual(status["journal_first_seq"], 1)
+
     def test_each_region_unseals_with_a_key_that_the_other_cannot_use(self):
         azure = self.enterContext(Server(KeyVaultKeys("seal"))).service
         gcp = self.enterContext(Server(CloudKms("seal"))).service

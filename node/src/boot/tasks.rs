@@ -120,6 +120,7 @@ pub(super) fn watch_standbys(
     stop: &CancellationToken,
 ) {
     until(stop, tasks, standbys.clone().monitor(transport));
+    until(stop, tasks, standbys.clone().check_journals(engine.clone()));
     until(stop, tasks, standbys.clone().finish_switches(engine.clone()));
 }
 

@@ -47,7 +47,7 @@ function TransferButton({ node_id }: Member) {
 function Replication({ lag, lag_ms, silent_ms, standby, in_sync }: Member) {
   if (silent_ms) return <Badge tone="bad">{`silent for ${duration(silent_ms)}`}</Badge>;
   if (!standby) return lag === undefined ? <span class="muted">known to the leader</span> : <>{number(lag)} behind</>;
-  if (lag_ms === undefined) return <Badge tone="bad">not replicating yet</Badge>;
+  if (lag_ms === undefined) return <Badge tone="bad">incomplete</Badge>;
   return in_sync ? <>in sync, {number(lag_ms)} ms behind</> : <Badge tone="bad">{`${duration(lag_ms)} behind`}</Badge>;
 }
 

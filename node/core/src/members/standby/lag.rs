@@ -64,15 +64,17 @@ impl Standbys {
     }
 
     fn measure(&self) -> Vec<StandbyProgress> {
-        let (standbys, followers) = (self.ids(), self.replica.status().followers);
+        let (standbys, status) = (self.ids(), self.replica.status());
         let (times, now) = (self.commit_times.lock(), Instant::now());
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-        let progress = |follower: &FollowerStatus| StandbyProgress {
-            node_id: follower.id,
-            lag_ms: follower.matched.map(|matched| millis(times.lag(matched, now))),
-            silent_ms: follower.acknowledged.map(millis).filter(|silent_ms| *silent_ms >= OUT_OF_SYNC_MS),
+        let progress = |follower: &FollowerStatus| {
+            let silent_ms = follower.acknowledged.map(millis).filter(|silent_ms| *silent_ms >= OUT_OF_SYNC_MS);
+            // Missing audit records are older than the log shows. A silent standby cannot be checked, and is out of sync anyway.
+            let matched =
+                follower.matched.filter(|_| silent_ms.is_some() || self.has_complete_journal(follower.id, status.purged));
+            StandbyProgress { node_id: follower.id, lag_ms: matched.map(|matched| millis(times.lag(matched, now))), silent_ms }
         };
-        followers.iter().filter(|follower| standbys.contains(&follower.id)).map(progress).collect()
+        status.followers.iter().filter(|follower| standbys.contains(&follower.id)).map(progress).collect()
     }
 
     async fn ask_leader(&self) -> Option<Vec<StandbyProgress>> {

@@ -4,6 +4,7 @@
 //! far behind they are, and `switch` moves the votes.
 
 mod commit_times;
+mod journals;
 mod lag;
 mod switch;
 
@@ -15,7 +16,7 @@ use crate::engine::Published;
 use parking_lot::Mutex;
 use raft::transport::grpc::PeerChannels;
 use raft::{MemberState, Replica};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The standbys of the cluster, as this node knows them.
@@ -25,6 +26,8 @@ pub struct Standbys {
     channels: PeerChannels,
     /// Kept while this node leads.
     commit_times: Mutex<commit_times::CommitTimes>,
+    /// Standbys whose journal was complete at the last check, with the log entry that they had acknowledged before it.
+    complete_journals: Mutex<BTreeMap<u64, u64>>,
     /// The leader's last answer, while another node leads.
     reported: Mutex<Vec<StandbyProgress>>,
     /// One permit: a switch, or the cleanup after one.
@@ -38,6 +41,7 @@ impl Standbys {
             published: published.clone(),
             channels: channels.clone(),
             commit_times: Mutex::default(),
+            complete_journals: Mutex::default(),
             reported: Mutex::default(),
             switching: tokio::sync::Semaphore::new(1),
         })

@@ -163,7 +163,7 @@ fn row(standby: &v1::Member) -> [String; 5] {
         Some(silent_ms) => format!("silent for {} s", silent_ms / 1000),
         None if standby.in_sync => "in sync".to_owned(),
         None if standby.lag_ms.is_some() => "behind".to_owned(),
-        None => "not replicating yet".to_owned(),
+        None => "incomplete".to_owned(),
     };
     [standby.node_id.to_string(), state, lag(standby), standby.zone.clone(), standby.client_address.clone()]
 }
