@@ -46,6 +46,7 @@ def rehearse(regions: testkit.Regions, is_stepped: bool) -> None:
             output += done.stdout
         return output
 
+    wait_until_in_sync(cluster)
     run(drill)
     cluster.run("put", "app/replicated", "-", "-e", "production", stdin="kept")
     cluster.wait(*regions.standbys)
@@ -66,10 +67,19 @@ def rehearse(regions: testkit.Regions, is_stepped: bool) -> None:
         cluster.launch(new)
     cluster.wait(*REPLACEMENTS)
     expect("app/unreplicated" in run(review), "the last write of the old side is not listed")
+    wait_until_in_sync(cluster)
     run(switch_back)
     expect(cluster.run("get", "app/replicated", "-e", "production", "-o", "raw") == "kept", "a replicated secret has changed")
     expect(cluster.leader() in REPLACEMENTS, "the first region does not lead")
     print("\nPassed: the first region leads again, with the secrets and the token of before the loss.")
+
+
+def wait_until_in_sync(cluster: testkit.Cluster) -> None:
+    def is_in_sync() -> bool:
+        status = subprocess.run(["holdfast", "cluster", "standby", "status"], env=cluster.variables, capture_output=True)
+        return status.returncode == 0
+
+    testkit.until("the standbys are in sync", is_in_sync)
 
 
 def expect(is_so: bool, failure: str) -> None:
