@@ -26,6 +26,9 @@ pub(crate) struct ExportBranch {
 
 impl ExportBranch {
     pub(crate) fn run(self) -> Result<(), Failure> {
+        if self.forks.iter().any(|one| self.forks.iter().any(|other| one.0 == other.0 && one.1 != other.1)) {
+            return Err(usage("--after gives one epoch two records. Name each epoch once"));
+        }
         let succession = std::fs::read(&self.succession);
         let succession = succession.map_err(|error| usage(format!("--succession {}: {error}", self.succession.display())))?;
         let ((config, texts), ambient) = (offline(&self.config, self.unseal_stdin)?, Ambient::real());

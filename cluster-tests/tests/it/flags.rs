@@ -22,8 +22,9 @@ fn every_flag_of_the_server_is_refused_when_repeated_unless_it_is_a_list() {
         let (_, help) = holdfastd(&[command, "-h"]);
         for line in help.lines().filter(|line| line.trim_start().starts_with('-') && !line.starts_with("       ")) {
             let mut words = line.split_whitespace().skip_while(|word| !word.starts_with("--"));
-            let Some(flag) =
-                words.next().filter(|flag| !["--help", "--id", "--name", "--node", "--set", "--survivor"].contains(flag))
+            let Some(flag) = words
+                .next()
+                .filter(|flag| !["--after", "--help", "--id", "--name", "--node", "--set", "--survivor"].contains(flag))
             else {
                 continue;
             };
