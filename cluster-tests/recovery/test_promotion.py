@@ -72,7 +72,9 @@ class Promotion(Case):
         cluster, regions = self.start(3, 1, "backup.continuous_every_ms=0", "journal.copy_every_ms=3600000")
         cluster.put("app/key", "shared")
         cluster.run("policy", "put", "app", "--allow=production:app/*:read")
-        early, late = (cluster.json("token", "create", name, "--policy=app", "--out", self.home / name) for name in ("early", "late"))
+        early, late = (
+            cluster.json("token", "create", name, "--policy=app", "--out", self.home / name) for name in ("early", "late")
+        )
         checkpoint, keys, proof = self.home / "checkpoint", self.home / "keys", self.home / "proof"
         cluster.run("audit", "checkpoint")
         cluster.run("audit", "keys", "--out", keys)
@@ -123,7 +125,9 @@ class Promotion(Case):
         cluster.launch(5)
         self.assertTrue(branch["complete"] and gap_end())
         self.assertEqual([one["subject"] for one in branch["revocations"]], [f"{late['accessor']} of late"])
-        self.assertEqual((len(branch["writes"]), branch["writes"][0]["subject"], branch["writes"][0]["version"]), (201, "app/key", 2))
+        self.assertEqual(
+            (len(branch["writes"]), branch["writes"][0]["subject"], branch["writes"][0]["version"]), (201, "app/key", 2)
+        )
         found = cluster.json("audit", "query", "--unrestored", "--operation=secret.read")
         self.assertEqual(([one["seq"] for one in found["records"]], found["coverage"]["complete"]), ([read], True))
 
