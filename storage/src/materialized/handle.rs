@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use parking_lot::{MappedRwLockReadGuard, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use sled::{Db, IVec};
+use sled::Db;
+pub(super) use sled::{IVec, Result as DbResult};
 
 use super::usage::{Access, Usage};
 use super::{MaterializedError, PageCache, files, guard, is_stuck, wait_until_let_go};
@@ -213,6 +214,14 @@ impl Handle {
     fn charge(&self, db: &Db, key: &[u8], length: Option<usize>, access: Access) -> sled::Result<()> {
         let lookups = if Keyspace::is_row(key) { self.usage().accessed(length, access) } else { 0 };
         (0..lookups).try_for_each(|_| db.get(key).map(drop))
+    }
+}
+
+/// sled frees evicted pages and old write buffers during later operations, which an idle node does not have.
+pub(super) fn collect_garbage() {
+    // Each flush frees up to eight batches of them.
+    for _ in 0..16 {
+        sled::crossbeam_pin().flush();
     }
 }
 

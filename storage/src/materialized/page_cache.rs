@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::handle::Handle;
+use super::handle::{Handle, collect_garbage};
 
 /// Memory of an open database without pages: its write buffer of 512 KiB and the queues of its cache.
 const OVERHEAD_BYTES: u64 = 768 << 10;
@@ -58,11 +58,7 @@ impl PageCache {
     pub fn tick(&self) {
         self.handles().iter().for_each(|handle| handle.usage().tick());
         self.evict();
-        // sled frees evicted pages and old write buffers during later operations, which an idle node does not have. A call frees up to
-        // eight batches of them.
-        for _ in 0..16 {
-            sled::crossbeam_pin().flush();
-        }
+        collect_garbage();
     }
 
     /// What it holds now.

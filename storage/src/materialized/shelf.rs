@@ -1,8 +1,7 @@
 //! What rows lie in: sled, or, for the nodes of a simulation, memory.
 
-use super::handle::Handle;
+use super::handle::{DbResult, Handle, IVec};
 use parking_lot::Mutex;
-use sled::IVec;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -19,7 +18,7 @@ pub(super) enum Shelf {
 }
 
 impl Shelf {
-    pub(super) fn get(&self, place: &[u8]) -> sled::Result<Option<IVec>> {
+    pub(super) fn get(&self, place: &[u8]) -> DbResult<Option<IVec>> {
         match self {
             Shelf::Sled(db) => db.get(place),
             Shelf::Memory(rows) => Ok(rows.lock().get(place).cloned()),
@@ -27,7 +26,7 @@ impl Shelf {
     }
 
     /// Writes or removes one of `rows` rows that are written in the order of their places.
-    pub(super) fn set(&self, place: &[u8], blob: Option<IVec>, rows: usize) -> sled::Result<()> {
+    pub(super) fn set(&self, place: &[u8], blob: Option<IVec>, rows: usize) -> DbResult<()> {
         match self {
             Shelf::Sled(db) => db.set(place, blob, rows),
             Shelf::Memory(_) => self.apply(vec![(place.into(), blob)]),
@@ -35,7 +34,7 @@ impl Shelf {
     }
 
     /// Lays rows down and takes others away, all or nothing.
-    pub(super) fn apply(&self, rows: Vec<(IVec, Option<IVec>)>) -> sled::Result<()> {
+    pub(super) fn apply(&self, rows: Vec<(IVec, Option<IVec>)>) -> DbResult<()> {
         match self {
             Shelf::Sled(db) => db.apply(&rows),
             Shelf::Memory(lying) => {
@@ -52,7 +51,7 @@ impl Shelf {
     }
 
     /// Everything whose place begins with `prefix`, while others may lay down more.
-    pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = sled::Result<Lying>> + use<'_> {
+    pub(super) fn scan(&self, prefix: &[u8]) -> impl Iterator<Item = DbResult<Lying>> + use<'_> {
         let prefix = IVec::from(prefix);
         let mut from = Bound::Included(prefix.clone());
         let mut read = Vec::new().into_iter();
@@ -69,7 +68,7 @@ impl Shelf {
         })
     }
 
-    fn next_rows(&self, prefix: &[u8], from: Bound<IVec>) -> sled::Result<Vec<Lying>> {
+    fn next_rows(&self, prefix: &[u8], from: Bound<IVec>) -> DbResult<Vec<Lying>> {
         match self {
             Shelf::Sled(db) => db.scan(prefix, from),
             Shelf::Memory(rows) => {
@@ -80,7 +79,7 @@ impl Shelf {
     }
 
     /// Hands everything to the operating system.
-    pub(super) fn flush(&self) -> sled::Result<()> {
+    pub(super) fn flush(&self) -> DbResult<()> {
         match self {
             Shelf::Sled(db) => db.flush(),
             Shelf::Memory(_) => Ok(()),
