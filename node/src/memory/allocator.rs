@@ -24,19 +24,19 @@ pub struct Allocator;
 // SAFETY: the layout alone decides where a block comes from, so it is returned to the same place. Mappings are aligned to pages and zeroed.
 // The default `realloc` allocates, copies and frees, so it zeroes the old block too.
 unsafe impl GlobalAlloc for Allocator {
-    #[inline]
+    #[inline(always)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the caller's guarantees are passed on.
         if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc(layout) } }
     }
 
-    #[inline]
+    #[inline(always)]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: the caller's guarantees are passed on.
         if is_mapped(layout) { map(layout.size()) } else { unsafe { MiMalloc.alloc_zeroed(layout) } }
     }
 
-    #[inline]
+    #[inline(always)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller owns the block, which this allocator returned for this layout.
         unsafe {
@@ -53,7 +53,7 @@ unsafe impl GlobalAlloc for Allocator {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn is_mapped(layout: Layout) -> bool {
     layout.size() >= MAPPED_BYTES && layout.align() <= PAGE_BYTES
 }
