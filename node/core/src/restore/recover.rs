@@ -49,7 +49,9 @@ pub struct Holding {
     pub epoch: u32,
     /// Term of the last entry of its log.
     pub last_term: u64,
-    /// Index of that entry: of survivors in one epoch the one with the highest term, then index, is the furthest.
+    /// The leader that wrote it: one term can have two. Earlier releases do not report it.
+    pub last_leader: Option<u64>,
+    /// Index of that entry: of survivors in one epoch the one with the highest term, then leader, then index, is the furthest.
     pub last_index: u64,
     /// Last entry that it knew to be committed; it may have been more.
     pub committed_index: u64,
@@ -372,7 +374,8 @@ async fn check_nobody_runs(config: &Config, ambient: &Ambient, survivor: &Surviv
 
 /// Refuses where data would be lost without need: the survivors are a majority and can go on, or another one has more of the log.
 fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
-    let reach = |one: &Holding| (one.epoch, one.last_term, one.last_index);
+    let has_leaders = survivors.iter().all(|other| other.last_leader.is_some());
+    let reach = |one: &Holding| (one.epoch, one.last_term, one.last_leader.filter(|_| has_leaders), one.last_index);
     let together = survivors.iter().filter(|other| other.epoch == held.epoch).chain([held]);
     let voters = &together.clone().max_by_key(|one| reach(one)).unwrap_or(held).voters;
     let left: BTreeSet<u64> = together.map(|one| one.node).filter(|id| voters.contains(id)).collect();
@@ -380,7 +383,7 @@ fn check_furthest(held: &Holding, survivors: &[Holding]) -> Result<(), String> {
         return Err(format!("nodes {left:?} are a majority of the voters {voters:?}: start them, nothing is lost"));
     }
     if let Some(further) = survivors.iter().filter(|other| reach(other) > reach(held)).max_by_key(|other| reach(other)) {
-        let (epoch, term, index) = reach(further);
+        let (epoch, term, _, index) = reach(further);
         return Err(format!(
             "node {} is further ahead (epoch {epoch}, term {term}, entry {index}) than this node (epoch {}, term {}, entry {}): \
              recover there",
@@ -410,6 +413,7 @@ pub(super) fn holding(config: &Config, ambient: &Ambient, survivor: &Survivor) -
         node: survivor.local.owner.node,
         epoch: state.epoch(),
         last_term: position.term,
+        last_leader: Some(position.leader),
         last_index: position.index,
         committed_index: survivor.committed,
         revision: state.revision().0,
@@ -447,6 +451,7 @@ mod tests {
             node,
             epoch: 1,
             last_term,
+            last_leader: Some(1),
             last_index,
             committed_index: 0,
             revision: 0,
@@ -471,6 +476,13 @@ mod tests {
 
         let refused = check_furthest(&snapshot_only, &[restored]).unwrap_err();
         assert_eq!(refused, "nodes {1, 2} are a majority of the voters [1, 2, 3]: start them, nothing is lost");
+    }
+
+    #[test]
+    fn the_later_leader_of_a_term_is_further_if_all_survivors_report_theirs() {
+        let later = Holding { last_leader: Some(2), ..held(4, 2, 10) };
+        assert_eq!(check_furthest(&later, &[held(5, 2, 90)]), Ok(()));
+        assert!(check_furthest(&later, &[Holding { last_leader: None, ..held(5, 2, 90) }]).is_err());
     }
 
     #[test]

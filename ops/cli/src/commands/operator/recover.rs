@@ -46,6 +46,8 @@ struct Holding {
     node: u64,
     epoch: u32,
     last_term: u64,
+    /// Earlier releases do not report it.
+    last_leader: Option<u64>,
     last_index: u64,
     revision: u64,
     stamp_us: u64,
@@ -55,8 +57,8 @@ struct Holding {
 }
 
 impl Holding {
-    fn reach(&self) -> (u32, u64, u64) {
-        (self.epoch, self.last_term, self.last_index)
+    fn reach(&self, has_leaders: bool) -> (u32, u64, Option<u64>, u64) {
+        (self.epoch, self.last_term, self.last_leader.filter(|_| has_leaders), self.last_index)
     }
 }
 
@@ -83,7 +85,8 @@ impl Recover {
         for file in &self.survivors {
             survivors.push(read(file)?);
         }
-        survivors.sort_by_key(|survivor| std::cmp::Reverse(survivor.reach()));
+        let has_leaders = survivors.iter().all(|survivor| survivor.last_leader.is_some());
+        survivors.sort_by_key(|survivor| std::cmp::Reverse(survivor.reach(has_leaders)));
         let furthest = survivors[0].node;
         let rows: Vec<_> = survivors
             .iter()
@@ -156,6 +159,7 @@ mod tests {
             node: *node,
             epoch: 1,
             last_term: 2,
+            last_leader: None,
             last_index: 9,
             revision: 7,
             stamp_us: 1,
