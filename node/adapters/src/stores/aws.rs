@@ -8,6 +8,7 @@ mod credentials;
 pub(super) mod kms;
 mod partition;
 mod session;
+mod shared_file;
 mod sigv4;
 mod write;
 

@@ -1,9 +1,8 @@
 //! The node's AWS settings: environment variables, and the profiles in the shared files.
 
-use std::collections::BTreeMap;
-
 use zeroize::Zeroizing;
 
+use super::shared_file::{self, Values};
 use crate::stores::context::{Node, read_token_file};
 use crate::stores::{StoreError, StoreSettings};
 
@@ -32,23 +31,22 @@ pub(super) enum Purpose {
 pub(super) struct Config {
     pub(super) node: Node,
     pub(super) purpose: Purpose,
-    /// By section (`profile NAME`, `services NAME`) and key. A nested key is `parent.key`.
-    values: BTreeMap<(String, String), Zeroizing<String>>,
+    values: Values,
 }
 
 impl Config {
     /// The environment variables alone.
     pub(super) fn new(node: Node, purpose: Purpose) -> Config {
-        Config { node, purpose, values: BTreeMap::new() }
+        Config { node, purpose, values: Values::new() }
     }
 
     /// The same with what the shared files contain now.
     pub(super) async fn with_files(&self) -> Result<Config, StoreError> {
         let mut config = Config::new(self.node.clone(), self.purpose);
         if self.purpose == Purpose::Seal {
-            config.parse(&self.read("AWS_CONFIG_FILE", "~/.aws/config").await?, false);
+            shared_file::parse(&mut config.values, &self.read("AWS_CONFIG_FILE", "~/.aws/config").await?, false);
         }
-        config.parse(&self.read("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials").await?, true);
+        shared_file::parse(&mut config.values, &self.read("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials").await?, true);
         Ok(config)
     }
 
@@ -121,39 +119,11 @@ impl Config {
             text => Ok(text.unwrap_or_default()),
         }
     }
-
-    /// <https://docs.aws.amazon.com/sdkref/latest/guide/file-format.html>
-    fn parse(&mut self, text: &str, is_credentials: bool) {
-        // `[profile default]` replaces `[default]`.
-        let has_named_default = text.lines().any(|line| section_name(line).as_deref() == Some("profile default"));
-        let (mut section, mut parent) = (String::new(), String::new());
-        for line in text.lines().filter(|line| !line.trim_start().starts_with(['#', ';'])) {
-            let comment = line.match_indices(['#', ';']).find(|(at, _)| line[..*at].ends_with([' ', '\t']));
-            let line = comment.map_or(line, |(at, _)| &line[..at]);
-            if let Some(name) = section_name(line) {
-                section =
-                    if is_credentials || (name == "default" && !has_named_default) { format!("profile {name}") } else { name };
-                parent.clear();
-            } else if let Some((key, value)) = line.split_once('=') {
-                let (key, value) = (key.trim().to_ascii_lowercase(), value.trim());
-                if !line.starts_with([' ', '\t']) {
-                    parent = if value.is_empty() { format!("{key}.") } else { String::new() };
-                }
-                if !value.is_empty() {
-                    self.values.insert((section.clone(), format!("{parent}{key}")), Zeroizing::new(value.to_owned()));
-                }
-            }
-        }
-    }
-}
-
-fn section_name(line: &str) -> Option<String> {
-    let (name, _) = line.trim().strip_prefix('[')?.split_once(']')?;
-    Some(name.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
     use std::sync::Arc;
 
     use super::*;
@@ -164,7 +134,7 @@ mod tests {
         for (text, region) in [("[default]\nregion=b", "b"), ("[profile default]\nregion=a\n[default]\nregion=b", "a")] {
             let context = StoreContext::new(crate::http_client::builder(), Arc::new(|| 0));
             let mut config = Config::new(context.node, Purpose::Seal);
-            config.parse(text, false);
+            shared_file::parse(&mut config.values, text, false);
             assert_eq!(config.in_profile("default", "region"), Some(region));
         }
     }
