@@ -1,10 +1,12 @@
 //! The targets, one file for what belongs together.
 
 mod api;
+mod aws_files;
 mod certificates;
 mod connection_strings;
 mod external;
 mod files;
+mod forwarded_for;
 mod journal;
 mod key_texts;
 mod log;
@@ -18,6 +20,7 @@ mod rest;
 mod rules;
 mod scan;
 mod seals;
+mod snapshot_archive;
 mod snapshots;
 mod state;
 mod tools;
@@ -52,6 +55,7 @@ pub(crate) const ALL: &[Target] = &[
     Target { prepare: log::prepare, ..target("journal-files", journal::files, journal::segments, PLAIN) },
     target("snapshot-file", snapshots::file, snapshots::files, PIECES),
     target("snapshot-records", snapshots::records, snapshots::record_lists, PIECES),
+    target("snapshot-archive", snapshot_archive::run, snapshot_archive::seeds, PLAIN),
     target("backup-entry", snapshots::entry, snapshots::entries, PLAIN),
     target("succession", snapshots::succession, snapshots::successions, PLAIN),
     target("seal-file", seals::file, seals::files, PLAIN),
@@ -78,6 +82,8 @@ pub(crate) const ALL: &[Target] = &[
     target("key-texts", key_texts::run, key_texts::seeds, PLAIN),
     target("redis-replies", external::redis, external::redis_seeds, PLAIN),
     target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
+    target("aws-files", aws_files::run, aws_files::seeds, PLAIN),
+    target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
     target("rest", rest::run, rest::seeds, BOUNDED),
     target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, PLAIN),
     target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, PLAIN),

@@ -39,7 +39,7 @@ impl ReverseProxy {
     }
 
     /// Each proxy appends the address of its peer. So the header is read from the right, and only while a trusted proxy wrote the entry.
-    fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+    pub fn client_address(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut entries =
             headers.get_all(FORWARDED_FOR).iter().rev().flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
         let mut client = peer.to_canonical();
