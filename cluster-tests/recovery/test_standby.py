@@ -151,13 +151,11 @@ class OneStandby(StandbyCase):
     def test_a_standby_that_received_a_snapshot_is_in_sync_only_with_the_whole_audit_log(self):
         self.restart(1, HOLDFAST_REPLICATION_ENTRIES_KEPT="0")
         self.wait_for_roles([1], [2])
-        self.cluster.kill(2)
         self.put("db", "missed")
-        self.sh("holdfast cluster snapshot")
-        self.cluster.launch(2)
-        self.cluster.wait(2)
-        self.wait_for_roles([1], [2])
-        status = self.json(f"holdfast cluster status --addr {self.regions.addresses([2])}")
+        self.sh(f"holdfast cluster snapshot --addr {self.regions.addresses([1])}")
+        self.regions.add_standbys(range(3, 4))
+        self.wait_for_roles([1], [2, 3])
+        status = self.json(f"holdfast cluster status --addr {self.regions.addresses([3])}")
         self.assertGreater(status["snapshot_index"], 0)
         self.assertEqual(status["journal_first_seq"], 1)
 
