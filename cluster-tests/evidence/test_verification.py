@@ -5,7 +5,7 @@ import json
 import runpy
 import shutil
 import struct
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 from support import REPOSITORY, VERIFIERS, Case, Cluster, shared_cluster
 
@@ -153,6 +153,9 @@ class Rollback(Case):
         self.put("key", "x")
         self.sh("holdfast audit keys --out keys && holdfast audit checkpoint --out shared")
         self.copy_disks(self.cluster.kit, self.home / "image")
+        moment = datetime.now(timezone.utc)
+        period = f"--since {moment.isoformat()} --until {(moment + timedelta(milliseconds=1)).isoformat()}"
+        self.sh(f"holdfast audit report --framework gdpr {period} --out true-report")
         last = self.json("holdfast get $APP/key > /dev/null && holdfast audit checkpoint --out kept")["last"]
         self.copy_disks(self.home / "image", self.cluster.kit)
         while self.records("--limit 1")[0]["seq"] < last:
@@ -161,7 +164,11 @@ class Rollback(Case):
             holdfast audit report --framework gdpr --out report
             holdfast audit export --out all.hfj
             holdfast audit prove {last} --out record
-            holdfast audit prove --from shared --checkpoint report/checkpoint.txt --out link""")
+            holdfast audit prove --from shared --checkpoint report/checkpoint.txt --out link
+            holdfast audit export {period} --out period.hfj""")
+        # The rolled-back log has no records in the period, whatever happened in it.
+        done = self.fails(8, "failed verification", f"{VERIFY} --report true-report --bundle period.hfj")
+        self.assertIn("could be of different histories", done.stdout)
         for verifier, code in zip(VERIFIERS, (8, 1), strict=True):
             verify = f"{verifier} --keys keys"
             for link in ("--proof link", "--bundle all.hfj"):

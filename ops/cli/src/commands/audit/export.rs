@@ -156,7 +156,7 @@ impl Export {
 }
 
 /// The first record at or after a time.
-async fn first_since(node: &Client, from_ms: u64) -> Result<Option<u64>, Failure> {
+pub(super) async fn first_since(node: &Client, from_ms: u64) -> Result<Option<u64>, Failure> {
     let request = v1::QueryRequest { from_ms, limit: 1, oldest_first: true, ..Default::default() };
     let doing = || "find the records of the period".to_owned();
     let mut records = node.audit().query(request).await.doing(doing)?;

@@ -22,7 +22,7 @@ use clap::{Args, ValueEnum};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use super::{checkpoint, evidence};
+use super::{checkpoint, evidence, export};
 use crate::{
     exit::{Doing, Exit, Failure},
     output::time,
@@ -103,6 +103,10 @@ impl Report {
         let mut stated = stated::fetch(session, &summary, end_ms).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
+        if let Some(until) = self.until {
+            // The export of the period ends with this record, so its proof shows that both are of one history.
+            wanted.extend(export::first_since(&client, until).await?.filter(|seq| *seq <= checkpoint.last_seq));
+        }
         let records = add_evidence(&client, &mut folder, &wanted, &checkpoint.text).await?;
         let keys = checkpoint::keys(session, &client).await?;
         stated["requested"] = json!({ "since": time::utc(from_ms), "until": time::utc(to_ms) });

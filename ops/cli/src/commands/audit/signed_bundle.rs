@@ -152,4 +152,11 @@ impl SignedBundle {
                    --until, and keep the two proofs beside the bundle";
         if encloses { Ok(()) } else { Err(why.to_owned()) }
     }
+
+    /// Whether its records from a time on, or from the record `oldest`, are those of a prefix whose root is in the history.
+    pub(super) fn leads_to(&self, end: Prefix, from_ms: u64, oldest: u64) -> bool {
+        self.signed().any(|(tree, first, last)| {
+            tree == end.0 && (first.seq <= oldest || first.time_ms < from_ms) && (first.seq..=last.seq).contains(&end.1)
+        })
+    }
 }

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::commands::audit::{
     evidence::{self, Proven, moment_ms},
+    history::prefix,
     signed_bundle::SignedBundle,
 };
 
@@ -49,6 +50,7 @@ impl<'a> Recount<'a> {
             return Err("it has no proof of its oldest record".to_owned());
         }
         bundle.require_period(&self.period_ms, self.oldest..=head.last())?;
+        self.require_same_history(bundle)?;
         let named = self
             .groups
             .into_iter()
@@ -69,6 +71,19 @@ impl<'a> Recount<'a> {
             "its {compared} were recomputed from all {total} records of the period; tests of the state are as the server stated them"
         );
         Ok(Proven { claim, document: json!({ "kind": "recount", "records": total }) })
+    }
+
+    /// The export's own proofs could be of a rolled-back log. It must also lead to a record that the report proves after the period.
+    fn require_same_history(&self, bundle: &SignedBundle) -> Result<(), String> {
+        let VerifiedReport { head, records, .. } = self.report;
+        let after = records.iter().find(|(_, record)| moment_ms(&record["time"]) >= Some(self.period_ms.end));
+        let end = after.map_or(head.last(), |(seq, _)| *seq);
+        if bundle.leads_to((prefix(head).0, end), self.period_ms.start, self.oldest) {
+            return Ok(());
+        }
+        Err(format!(
+            "the export does not lead to its record {end}, so the two could be of different histories: give a full export"
+        ))
     }
 }
 
