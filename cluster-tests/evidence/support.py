@@ -3,6 +3,7 @@
 HOLDFAST_BIN=target/debug python3 -m unittest discover -s cluster-tests/evidence
 """
 
+import hashlib
 import sys
 from pathlib import Path
 from typing import Any
@@ -27,3 +28,10 @@ class Case(harness.Case):
         self.sh(f"holdfast user create {name} {' '.join(flags)} --password-file -", PASSWORD)
         self.sh(f"holdfast login {name} --password-file - --out {name}.token", PASSWORD)
         return self.read(f"{name}.token").strip()
+
+    def record_again(self) -> None:
+        """Records a changed report, as anyone with the `audit` capability can."""
+        self.sh("cd report; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof")
+        digest = hashlib.sha256(self.read("report/SHA256SUMS").encode()).hexdigest()
+        record = self.http("POST", "/api/v1/audit/reports", {"digest": digest})["record"]
+        self.sh(f"holdfast audit prove {record} --out report/report.tlog-proof")

@@ -1,5 +1,6 @@
 """Every answer from the audit log states what it covers, and says "nobody" only when it is complete."""
 
+import json
 import os
 from datetime import datetime, timedelta, timezone
 
@@ -83,6 +84,7 @@ class Restores(CoverageCase):
         copies = "audit/*/*.records"
         until("the read is backed up", lambda: any(int(file.name.split("-")[1]) >= read for file in lost.backups.glob(copies)))
         lost.kill(1)
+        outage = datetime.now(timezone.utc).isoformat()
         restored = RestoredCluster(lost, lost.kit / "node1", 1, "--name", "early")
         self.addCleanup(restored.kill, *restored.ids)
         self.variables.update(restored.variables)
@@ -101,6 +103,18 @@ class Restores(CoverageCase):
             self.assertIn("--unrestored", self.attempt(f"holdfast {command}").stderr, command)
         self.check_replays(before, after)
         self.check_unused()
+        self.cluster = restored
+        self.check_report(f"--until {outage}")
+
+    def check_report(self, period):
+        """The period has lost records, and ends before the record of the restore."""
+        self.sh(f"holdfast audit report --framework gdpr {period} --out report && holdfast audit export {period} --out export")
+        report, verify = json.loads(self.read("report/report.json")), "holdfast audit verify --report report --bundle export"
+        self.assertEqual(report["questions"]["key_exports"]["verdict"], "not-covered")
+        self.sh(verify)
+        self.write("report/report.json", json.dumps({**report, "coverage": {"complete": True}, "layout_digest": "another"}))
+        self.record_again()
+        self.fails(8, "it claims to be complete, but the cluster was restored", verify)
 
     def check_replays(self, before, after):
         self.write("rules", '{"rules": [{"environment": "staging", "path": "*", "capabilities": ["read"]}]}')

@@ -1,6 +1,5 @@
 """`audit verify` gives one verdict over reports, reader lists, exports and checkpoints, and each forgery changes it."""
 
-import hashlib
 import json
 import runpy
 import shutil
@@ -36,13 +35,6 @@ class Recounts(Case):
     def report(self, flags=""):
         self.sh(f"holdfast audit report --framework soc2 {self.period} --out report {flags}")
         return json.loads(self.read("report/report.json"))
-
-    def record_again(self):
-        """Records a changed report, as anyone with the `audit` capability can."""
-        self.sh("cd report; cut -c 67- SHA256SUMS | xargs sha256sum > ../sums && mv ../sums SHA256SUMS && rm report.tlog-proof")
-        digest = hashlib.sha256(self.read("report/SHA256SUMS").encode()).hexdigest()
-        record = self.http("POST", "/api/v1/audit/reports", {"digest": digest})["record"]
-        self.sh(f"holdfast audit prove {record} --out report/report.tlog-proof")
 
     def rewrite_export(self, header, leaves):
         """Writes these records with consecutive numbers and a correct hash chain."""

@@ -20,7 +20,7 @@ const DISCLOSURES: [u16; 2] = [12, 710];
 /// The number of `secret.move`.
 const MOVE: u16 = 22;
 /// The numbers of `cluster.restored` and `cluster.recovered`.
-const RESTORES: [u16; 2] = [238, 239];
+pub(super) const RESTORES: [u16; 2] = [238, 239];
 
 #[derive(Deserialize)]
 struct Saved {

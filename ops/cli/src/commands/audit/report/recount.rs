@@ -13,6 +13,7 @@ use super::{
 use crate::commands::audit::{
     evidence::{self, Proven, moment_ms},
     history::prefix,
+    reader_list::RESTORES,
     signed_bundle::SignedBundle,
 };
 
@@ -24,6 +25,10 @@ pub(crate) struct Recount<'a> {
     period_ms: Range<u64>,
     oldest: u64,
     groups: BTreeMap<(u16, Outcome), Group>,
+    /// A record after the period has been seen.
+    is_past: bool,
+    /// A restore that may have discarded records of the period: one within it, or the first record after it.
+    restore: Option<u64>,
 }
 
 impl<'a> Recount<'a> {
@@ -35,11 +40,20 @@ impl<'a> Recount<'a> {
             let until = moment_ms(&period["until"]).filter(|_| period["until"] != content["generated_at"]);
             moment_ms(&period["since"]).unwrap_or(0)..until.unwrap_or(u64::MAX)
         };
-        Recount { report, period_ms, oldest: period["oldest_record"].as_u64().unwrap_or(1), groups: BTreeMap::new() }
+        let oldest = period["oldest_record"].as_u64().unwrap_or(1);
+        Recount { report, period_ms, oldest, groups: BTreeMap::new(), is_past: false, restore: None }
     }
 
     pub(crate) fn add(&mut self, leaf: &Leaf<'_>) {
-        if leaf.seq <= self.report.head.last() && self.period_ms.contains(&(leaf.stamp_us / 1000)) {
+        let time_ms = leaf.stamp_us / 1000;
+        if self.is_past || leaf.seq > self.report.head.last() || time_ms < self.period_ms.start {
+            return;
+        }
+        if RESTORES.contains(&leaf.operation) {
+            self.restore = Some(leaf.seq);
+        }
+        self.is_past = time_ms >= self.period_ms.end;
+        if !self.is_past {
             self.groups.entry((leaf.operation, leaf.outcome)).or_default().add(leaf);
         }
     }
@@ -51,6 +65,9 @@ impl<'a> Recount<'a> {
         }
         bundle.require_period(&self.period_ms, self.oldest..=head.last())?;
         self.require_same_history(bundle)?;
+        if let Some(seq) = self.restore.filter(|_| content["coverage"]["complete"] == true) {
+            return Err(format!("it claims to be complete, but the cluster was restored (record {seq})"));
+        }
         let named = self
             .groups
             .into_iter()
