@@ -60,6 +60,10 @@ BUILT_IN_CONTROLS = {
     "ee7158ac46cd3fdf511edd553cc4c4ec9019037f30fb1aa1329340363a499603",  # hipaa, format 2
     "a2fdfe4331fcb3f870d09b86a2bbb325541b1bf05d31ae9ffaadac9ed894dea5",  # pci, format 2
     "640768b9a3ca5a31ebf716d3b098063657071b0a1aae973a0197050270f2480e",  # gdpr, format 2
+    "323ea3a8a21941b176edbbc049463f99ec28d9c21fc65d10db656fd9de2831bd",  # soc2, format 2
+    "d04b17ef5b2b7fd8a8de6367079a447bf2febdec3488687ecc3fd5a4f8c9b38f",  # hipaa, format 2
+    "797fcacc04b6ed05057f911da0333588004042c61bb653676997fb10454975de",  # pci, format 2
+    "a6bf4cbd1c4175647a95494faeca0d12e834f6eda2fb8309d9870ae7e5589581",  # gdpr, format 2
 }
 
 
