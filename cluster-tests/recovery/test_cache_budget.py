@@ -35,3 +35,12 @@ class CacheBudget(Case):
                 self.assertEqual(cluster.get("app/key", "-e", name), f"value of {name}")
             self.assertEqual(metric(port, "holdfast_value_cache_misses_total"), len(ENVIRONMENTS))
             self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)
+
+            # As on a full disk, where a closed database cannot be reopened.
+            cluster.run("cluster", "snapshot")
+            cluster.stop()
+            cluster.node_variables[1] = {"HOLDFAST_FAULT": "stores: no database reopens"}
+            cluster.start()
+            until("the scrub has tried all values", lambda: metric(port, "holdfast_scrub_passes_total"))
+            self.assertIn("using database", cluster.attempt("secret", "copy", "-e", "team-0", "app/key", "app/copy").stderr)
+            self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)

@@ -71,7 +71,7 @@ impl Stores {
 
     /// The sealed bytes of one version, from the environment's database.
     pub fn payload(&self, environment: &EnvironmentName, key: ValueKey) -> Result<Option<Payload>, MaterializedError> {
-        let database = self.database(&Home::Environment(environment.clone()))?;
+        let database = self.readable(environment)?;
         let Some(mut row) = self.answered(&database, database.get(&row::payload(key)))? else { return Ok(None) };
         if fault::is_damaged_row(&row::payload(key))
             && let Some(last) = row.last_mut()
@@ -109,7 +109,7 @@ impl Stores {
         environment: &EnvironmentName,
         mut take: impl FnMut(ValueKey, Payload) -> io::Result<()>,
     ) -> io::Result<()> {
-        let database = self.database(&Home::Environment(environment.clone())).map_err(io::Error::other)?;
+        let database = self.readable(environment).map_err(io::Error::other)?;
         for row in database.iter_table(row::PAYLOADS) {
             match self.answered(&database, row) {
                 Ok((key, value)) if !fault::is_damaged_row(&key) => {
@@ -162,6 +162,15 @@ impl Stores {
         mark.write_all(why.as_bytes())?;
         mark.sync_all()?;
         File::open(&self.directory)?.sync_all()
+    }
+
+    /// The database of an environment, for a read. A test can make this fail as reopening it on a full disk does.
+    fn readable(&self, environment: &EnvironmentName) -> Result<Arc<Database>, MaterializedError> {
+        if fault::is_set("stores: no database reopens") {
+            let (path, source) = (self.directory.join(environment.as_str()), io::ErrorKind::StorageFull.into());
+            return Err(MaterializedError::Io { doing: "using database", path, source });
+        }
+        self.database(&Home::Environment(environment.clone()))
     }
 
     /// The database, opened or made. One that cannot be opened is moved aside and started anew: everything in it is rebuilt from

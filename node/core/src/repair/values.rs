@@ -43,8 +43,8 @@ impl ValueRepair {
         fetched
     }
 
-    /// As [`fetch`](ValueRepair::fetch), for who tells of many at once.
-    pub(crate) async fn fetch_quietly(
+    /// As [`fetch`](ValueRepair::fetch), but it reports no damage.
+    pub async fn fetch_quietly(
         &self,
         environment: &EnvironmentName,
         key: ValueKey,

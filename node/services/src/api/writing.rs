@@ -18,6 +18,7 @@ use node_domain::state::EnvironmentAbout;
 use node_domain::{Command, Rejection};
 use prost::Message;
 use proto::v1;
+use storage::materialized::MaterializedError;
 use storage_crypto::secret_bytes::SecretBytes;
 
 /// A request up to this size is encrypted before its permission is checked. That is cheaper than the extra record by which a node makes
@@ -283,6 +284,10 @@ impl ServiceContext {
         let values = self.values.clone();
         let (home, key) = (environment.clone(), (secret, version.number));
         let payload = raft::offload(move || values.find(&home, key)).await;
+        let io_error = match &payload {
+            Ok(Err(error @ MaterializedError::Io { .. })) => Some(error.to_string()),
+            _ => None,
+        };
         let found = payload.ok().and_then(Result::ok).flatten();
         let about = &view.state.environment(environment)?.about;
         let opened = found.as_ref().map(|payload| self.sealing.open(about, clearance, payload));
@@ -293,9 +298,14 @@ impl ServiceContext {
                 return Err(Rejection::not_found("value of", format!("{environment} v{}", version.number)));
             }
             _ => {
-                let why = format!("secret {} v{} of {environment} cannot be decrypted", secret.0, version.number);
-                let fetched = self.mending.fetch(environment, (secret, version.number), &version.seal, why).await;
-                let payload = fetched.map_err(|lost| Rejection::NodeFault(lost.to_string()))?;
+                // A full disk is not reported as damage, but another member can still provide the value.
+                let fetched = if let Some(error) = io_error {
+                    self.mending.fetch_quietly(environment, key, &version.seal).await.map_err(|_| error)
+                } else {
+                    let why = format!("secret {} v{} of {environment} cannot be decrypted", secret.0, version.number);
+                    self.mending.fetch(environment, key, &version.seal, why).await.map_err(|lost| lost.to_string())
+                };
+                let payload = fetched.map_err(Rejection::NodeFault)?;
                 let opened = self.sealing.open(about, clearance, &payload).map_err(sealing)?;
                 (payload, opened)
             }

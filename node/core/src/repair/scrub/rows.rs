@@ -8,6 +8,7 @@ use node_domain::repair::RepairPart;
 use node_domain::sealed::{Payload, SealRef};
 use node_domain::secret::VersionState;
 use std::time::Duration;
+use storage::materialized::MaterializedError;
 
 /// Secrets looked at on one view: an old view keeps old state in memory.
 const SECRETS_AT_ONCE: usize = 128;
@@ -128,6 +129,11 @@ impl Scrub {
             Ok(Row::Waiting) => return Ok(Ok(())),
             Ok(Row::Missing) => return Ok(Err("its database row is missing".to_owned())),
             Ok(Row::There(payload)) => payload,
+            // A closed database does not reopen on a full disk. Its rows are not lost, and a later pass checks them.
+            Err(error @ MaterializedError::Io { .. }) => {
+                tracing::debug!(%error, "the integrity check could not read a value");
+                return Ok(Ok(()));
+            }
             Err(error) => return Ok(Err(error.to_string())),
         };
         self.keep_pace((payload.ciphertext.len() + payload.wrapped_key.len()) as u64)?;
