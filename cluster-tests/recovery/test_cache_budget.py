@@ -1,6 +1,9 @@
 """A node closes databases to stay within its cache budget, and loses no value by it."""
 
+import http.client
+import ssl
 import urllib.request
+from contextlib import closing
 
 from support import Case, Cluster, testkit, until
 
@@ -12,6 +15,15 @@ ENVIRONMENTS = [f"team-{number}" for number in range(7)]
 def metric(port, prefix):
     with HTTP.open(f"http://127.0.0.1:{port}/metrics") as answer:
         return sum(float(line.split()[-1]) for line in answer.read().decode().splitlines() if line.startswith(prefix))
+
+
+def status_of_read(cluster, environment):
+    """Without the retries of a client."""
+    context = ssl.create_default_context(cafile=cluster.ca_file)
+    with closing(http.client.HTTPSConnection(cluster.address(1), context=context)) as connection:
+        headers = {"authorization": f"Bearer {cluster.root_token}"}
+        connection.request("GET", f"/api/v1/environments/{environment}/secrets/app/key", headers=headers)
+        return connection.getresponse().status
 
 
 class CacheBudget(Case):
@@ -42,5 +54,6 @@ class CacheBudget(Case):
             cluster.node_variables[1] = {"HOLDFAST_FAULT": "stores: no database reopens"}
             cluster.start()
             until("the scrub has tried all values", lambda: metric(port, "holdfast_scrub_passes_total"))
+            self.assertEqual(status_of_read(cluster, "team-0"), 503)
             self.assertIn("using database", cluster.attempt("secret", "copy", "-e", "team-0", "app/key", "app/copy").stderr)
             self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)

@@ -178,6 +178,11 @@ impl ServiceContext {
             Err(error @ (MaterializedError::Damaged { .. } | MaterializedError::Unusable { .. })) => {
                 Err(Unopened::Damaged(format!("secret {} v{} of {environment}: {error}", key.0.0, key.1)))
             }
+            // A closed database does not reopen on a full disk. Clients retry this code on another node.
+            Err(error @ MaterializedError::Io { .. }) => {
+                tracing::error!(%error, "cannot read a value");
+                Err(Refused::unavailable(format!("cannot read a value on this node: {error}")).into())
+            }
             Err(error) => Err(Refused::fault("read a value", &error).into()),
         }
     }
