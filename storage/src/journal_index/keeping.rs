@@ -308,6 +308,11 @@ impl JournalIndex {
     /// # Errors
     /// When the journal does not read.
     pub fn check(&self, number: u64) -> Result<bool, JournalError> {
+        // A closed database does not reopen on a full disk. Its rows are not lost, and a later check reads them.
+        let database = self.shelf.lock().database.clone();
+        if database.is_some_and(|database| matches!(database.get(&head_key(number)), Err(MaterializedError::Io { .. }))) {
+            return Ok(true);
+        }
         let Some(Source::Stored(stored)) = self.source(number) else { return Ok(true) };
         let span = stored.head.span.clone();
         let mut gathered = Gathered::new(number, number * self.chapter_records, span.start);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use proto_record::leaf::{Leaf, Outcome};
 use storage::journal_index::{Deed, IndexOptions, JournalIndex, Search, Subject, Times, Wanted};
 use storage::materialized::{Database, DatabaseOptions, RowOp};
-use storage::{Block, Journal, JournalOptions, MemoryDisk};
+use storage::{Block, Journal, JournalOptions, MemoryDisk, PageCache};
 use storage_crypto::{SeededEntropy, entropy::random};
 
 use crate::support::{OWNER, key};
@@ -456,4 +456,22 @@ fn the_index_does_not_pause_while_it_is_behind_the_journal() {
     }
     world.work();
     assert_eq!(world.index.reach().indexed, 200);
+}
+
+#[test]
+fn a_closed_index_that_cannot_be_reopened_now_is_not_damaged() {
+    let (mut world, cache) = (World::new(1), Arc::new(PageCache::new(0)));
+    let path = world.directory.path().join("index");
+    let options =
+        IndexOptions { directory: path.clone(), key: key(), owner: OWNER, chapter_records: CHAPTER, cache: cache.clone() };
+    world.index = Arc::new(JournalIndex::new(world.journal.clone(), options));
+    world.append(2 * CHAPTER);
+    world.work();
+    cache.tick();
+    assert_eq!(cache.stats().open_databases, 0);
+    // Like a full disk, this is an I/O error that is neither a missing file nor a disk failure.
+    std::fs::rename(&path, path.with_extension("aside")).unwrap();
+    std::fs::write(&path, []).unwrap();
+    assert!(world.index.check(world.index.stored()[0]).unwrap());
+    assert_eq!(world.index.reach().damages, 0);
 }
