@@ -221,3 +221,6 @@ class LostChanges(Case):
         self.assertRaisesRegex(RuntimeError, "destroyed", cluster.get, "destroyed")
         cluster.run("snapshot", "restore", "--include-destroyed")
         self.assertEqual([cluster.get(path) for path in paths], ["saved"] * 3)
+
+        cluster.put("recent", "only in the continuous backup")
+        self.assertIn("snapshots", " ".join(cluster.json("secret", "destroy", "recent", "--all")["copies"]))

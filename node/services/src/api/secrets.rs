@@ -91,8 +91,8 @@ impl SecretsService {
             home(&done, &message.environment)?.secrets.get(message.path.as_str()).is_some_and(|secret| secret.live().is_none());
         let warning = warnings::of_change(&done.view.state, &message.environment, &message.path).filter(|_| is_gone);
         let (place, versions) = ((message.environment.as_str(), message.path.as_str()), versions(&done));
-        let is_destroy = operation == Operation::SecretDestroy;
-        let copies = if is_destroy { copies::of_destroyed(&caller, &done, place, &versions) } else { Vec::new() };
+        let (is_destroy, has_backup) = (operation == Operation::SecretDestroy, self.0.archive.has_place());
+        let copies = if is_destroy { copies::of_destroyed(&caller, &done, place, &versions, has_backup) } else { Vec::new() };
         Ok(v1::VersionsResponse { versions, index: done.index, warning, copies })
     }
 

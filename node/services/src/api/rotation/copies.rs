@@ -23,7 +23,13 @@ pub(super) struct Reads {
 }
 
 /// The copies of versions that have just been destroyed.
-pub(crate) fn of_destroyed(caller: &Caller, done: &Done, (environment, path): (&str, &str), versions: &[u64]) -> Vec<String> {
+pub(crate) fn of_destroyed(
+    caller: &Caller,
+    done: &Done,
+    (environment, path): (&str, &str),
+    versions: &[u64],
+    has_backup: bool,
+) -> Vec<String> {
     let state = &done.view.state;
     let home = EnvironmentName::parse(environment).ok().and_then(|name| state.environment(&name).ok());
     let Some((home, secret)) = home.and_then(|home| Some((home, home.secrets.get(path)?))) else { return Vec::new() };
@@ -32,6 +38,9 @@ pub(crate) fn of_destroyed(caller: &Caller, done: &Done, (environment, path): (&
     let written = versions.iter().filter_map(|number| secret.version(*number)).map(|version| version.created).min();
     if state.recovery().saved().zip(written).is_some_and(|(saved, written)| saved.at > written) {
         lines.push(format!("snapshots that were saved since {path} was written still contain it"));
+    } else if has_backup && written.is_some() {
+        // The continuous backup leaves no record, and the next incremental snapshot copies the write from the log.
+        lines.push(format!("incremental snapshots in the backup location may contain {path} until they are pruned"));
     }
     lines
 }
