@@ -92,6 +92,9 @@ class TwoRegions(StandbyCase):
         self.fails(6, "is a voter", f"{STANDBY} add 1")
         self.fails(6, "node 1 is not a standby", f"{SWITCH} 1,4,5")
         self.fails(6, "from 3 to 1", f"{SWITCH} 4")
+        self.sh("holdfast cluster drain 5")
+        self.fails(6, "holdfast cluster resume 5", f"{SWITCH} 4,5,6")
+        self.sh("holdfast cluster resume 5")
 
         token = self.token("development:$APP/*:read,create,update")
         self.fails(4, "cluster", f"{SWITCH} 4,5,6", HOLDFAST_TOKEN=token)

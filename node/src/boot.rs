@@ -178,7 +178,7 @@ impl Node {
         let (holdings, silence) = (parts::holdings(&local, &opened), Arc::<Silence>::default());
         let greetings = Greetings::new((&config, &ambient.disk, &published), &clock, &replica, &channels);
         let standbys = Standbys::new(&replica, &published, &channels);
-        let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels);
+        let promoter = parts::promoter(&config, &ambient, &opened, &replica, &channels, &gate);
         let routes =
             parts::peer_routes((&greetings, &standbys), &desk, (&holdings, seal_desk.keeper()), &opened, &backups, &promoter);
         parts::serve_others(&mut others, peer_listener, trust, routes, stop_peers.clone());

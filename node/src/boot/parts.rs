@@ -134,10 +134,11 @@ pub(super) fn promoter(
     opened: &Opened,
     replica: &Replica,
     channels: &PeerChannels,
+    gate: &Gate,
 ) -> Arc<Promoter> {
     let files = (ambient.disk.clone(), config.node.data.clone());
     Arc::new(Promoter::new(
-        (replica.clone(), channels.clone()),
+        (replica.clone(), channels.clone(), gate.clone()),
         opened.published.clone(),
         (opened.wal.clone(), opened.journal.clone()),
         files,

@@ -13,6 +13,7 @@ pub use plan::Plan;
 pub use service::failover_service;
 
 use crate::engine::Published;
+use crate::gate::Gate;
 use crate::repair::peers::{RepairPeers, is_of_a_node};
 use crate::repair::records::missing_before;
 use futures::future::join_all;
@@ -58,6 +59,7 @@ pub struct Promoter {
     replica: Replica,
     published: Arc<Published>,
     channels: PeerChannels,
+    gate: Gate,
     wal: Wal,
     journal: Journal,
     disk: Arc<dyn Disk>,
@@ -71,13 +73,13 @@ pub struct Promoter {
 
 impl Promoter {
     pub fn new(
-        (replica, channels): (Replica, PeerChannels),
+        (replica, channels, gate): (Replica, PeerChannels, Gate),
         published: Arc<Published>,
         (wal, journal): (Wal, Journal),
         (disk, data): (Arc<dyn Disk>, PathBuf),
     ) -> Promoter {
         let (order, announced) = (watch::Sender::new(None), watch::Sender::new(None));
-        Promoter { replica, published, channels, wal, journal, disk, data, order, error: Mutex::default(), announced }
+        Promoter { replica, published, channels, gate, wal, journal, disk, data, order, error: Mutex::default(), announced }
     }
 
     /// Asks all members, and decides what a promotion has to do. It changes nothing.
@@ -264,6 +266,7 @@ impl Promoter {
             fork_revision: recovery.fork().filter(|_| is_started).map_or(state.revision().0, |fork| fork.revision.0),
             leader_id: self.replica.status().leader.filter(|_| has_leader).unwrap_or(0),
             missing_before: missing_before(self.journal.first_seq(), state).map_or(0, |missing| missing.end),
+            is_drained: self.gate.is_closed(),
             order: self.order.borrow().clone(),
             error: self.error.lock().clone(),
         })

@@ -2,6 +2,7 @@
 
 use crate::health::Health;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
+use node_core::failover::Promoter;
 use node_core::leadership;
 use node_core::members::silence::Silence;
 use node_core::members::{self, placement, standby};
@@ -29,6 +30,7 @@ pub(crate) struct ClusterService {
     pub(crate) replica: Replica,
     pub(crate) health: Arc<Health>,
     pub(crate) silence: Arc<Silence>,
+    pub(crate) promoter: Arc<Promoter>,
 }
 
 served! {
@@ -125,6 +127,9 @@ impl ClusterService {
         let (caller, message) = self.door.receive_change(call, Operation::ClusterSwitch);
         // It concerns all members, so the permission for one node is not enough.
         self.door.submit(&caller, &message, Ok(Command::Cluster { operation: caller.operation, node: 0 })).await?;
+        if self.leads() {
+            self.check_not_drained(&message.node_ids).await?;
+        }
         let voters = message.node_ids.iter().copied().collect();
         self.health.standbys().clone().switch(self.door.engine.clone(), voters, message.even_so).await?;
         self.changed(Ok(()))
@@ -288,6 +293,14 @@ impl ClusterService {
         let command = Command::Cluster { operation: caller.operation, node: message.node_id };
         self.door.submit(caller, message, Ok(command)).await?;
         Ok(message.node_id)
+    }
+
+    /// A drained standby is in sync, but as a voter it would refuse clients and keep passing the leadership on.
+    async fn check_not_drained(&self, nodes: &[u64]) -> Result<(), Refused> {
+        let standbys: Vec<u64> = self.health.standbys().ids().into_iter().filter(|id| nodes.contains(id)).collect();
+        let reports = self.promoter.reports(&standbys).await;
+        let Some(id) = reports.iter().find(|report| report.is_drained).map(|report| report.node_id) else { return Ok(()) };
+        Err(Refused::failed_precondition(format!("node {id} is drained: run `holdfast cluster resume {id}` first")))
     }
 
     /// Those left vote on without it.
