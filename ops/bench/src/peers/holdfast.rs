@@ -78,8 +78,9 @@ impl Holdfast {
         Ok(())
     }
 
+    /// Asks as root, because the Vault API row replaces the caller's policy.
     pub(super) async fn leader(&self) -> Result<usize, Fault> {
-        self.nodes.leader_position().await
+        Nodes::of_cluster(&self.root, 1).await?.leader_position().await
     }
 
     /// Has every node write its snapshot now. Otherwise it would do so once it is idle, while another system is measured.
