@@ -32,7 +32,7 @@ use storage::journal::Journal;
 use storage::wal::Wal;
 use storage_backup::Succession;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::Status;
 use tonic::transport::Channel;
 
@@ -85,10 +85,11 @@ impl Promoter {
     /// Asks all members, and decides what a promotion has to do. It changes nothing.
     pub async fn plan(&self, without: &[u64]) -> Result<Plan, String> {
         let members: Vec<u64> = self.replica.members().into_keys().filter(|id| !raft::is_read_node(*id)).collect();
+        let silent_at = Instant::now() + LEADER_SILENCE;
         let mut survey = self.survey(&members).await;
         if survey.distant_leader().is_some() {
-            // The leader may have failed a moment ago.
-            sleep(LEADER_SILENCE).await;
+            // The leader may have failed a moment before the survey, which has then waited for its answer.
+            sleep_until(silent_at).await;
             let answered: Vec<u64> = survey.reports.iter().map(|report| report.node_id).collect();
             survey.reports = self.reports(&answered).await;
         }
