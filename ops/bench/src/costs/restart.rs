@@ -13,8 +13,10 @@ use crate::{
 
 const SECRETS: u64 = 1_000_000;
 const VALUE_BYTES: usize = 64;
-/// A node has settled once its snapshots have not changed for this long. It is longer than the pause before an idle snapshot.
+/// A node has settled once it has been nearly idle for this long. It is longer than the pause before an idle snapshot.
 const SETTLED: Duration = Duration::from_secs(10);
+/// The share of a core that counts as nearly idle. The scrub takes less.
+const SETTLED_CPU_SHARE: f64 = 0.3;
 
 const LARGE_SECRETS: u64 = 10;
 const LARGE_VALUE_BYTES: usize = 64 << 10;
@@ -80,12 +82,14 @@ async fn restart_seconds(node: &mut Node, secrets: u64, processes: &mut Processe
     seconds_of(&[node.pid])
 }
 
+/// A snapshot first waits for the databases, so its file alone does not show that one is under way.
 async fn settle(node: &Node) -> Result<(), Fault> {
     let directory = node.home.join("data/snapshots");
     loop {
-        let before = directory_bytes(&directory)?;
+        let (bytes, seconds) = (directory_bytes(&directory)?, seconds_of(&[node.pid])?);
         tokio::time::sleep(SETTLED).await;
-        if directory_bytes(&directory)? == before {
+        let cpu_share = (seconds_of(&[node.pid])? - seconds) / SETTLED.as_secs_f64();
+        if directory_bytes(&directory)? == bytes && cpu_share < SETTLED_CPU_SHARE {
             return Ok(());
         }
     }
