@@ -96,7 +96,8 @@ impl Scratch {
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
         }
-        command.stdin(Stdio::null());
+        // A process that is killed cannot remove its downloads.
+        command.env("TMPDIR", self.directory.path()).stdin(Stdio::null());
         command
     }
 
