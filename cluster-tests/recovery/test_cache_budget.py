@@ -53,7 +53,9 @@ class CacheBudget(Case):
             cluster.stop()
             cluster.node_variables[1] = {"HOLDFAST_FAULT": "stores: no database reopens"}
             cluster.start()
-            until("the scrub has tried all values", lambda: metric(port, "holdfast_scrub_passes_total"))
+            until("the scrub reports what it skipped", lambda: "could not read a value" in cluster.indicator("verified")["says"])
+            self.assertEqual(cluster.indicator("verified")["status"], "warn")
+            self.assertEqual(metric(port, "holdfast_scrub_passes_total"), 0)
             self.assertEqual(status_of_read(cluster, "team-0"), 503)
             self.assertIn("using database", cluster.attempt("secret", "copy", "-e", "team-0", "app/key", "app/copy").stderr)
             self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)

@@ -22,7 +22,7 @@ mod shelf;
 
 pub use counting::Times;
 pub use deed::{Deed, Subject, Wanted};
-pub use keeping::IndexKeeper;
+pub use keeping::{IndexError, IndexKeeper};
 pub use search::Search;
 
 use crate::journal::{Journal, JournalError, JournalHead};

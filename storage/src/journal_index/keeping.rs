@@ -74,11 +74,13 @@ pub(super) struct Building {
     written: Option<u64>,
 }
 
-/// Why a piece of work was not done.
+/// Why a chapter was not built or checked.
 #[derive(Debug, thiserror::Error)]
-enum Hindrance {
+pub enum IndexError {
+    /// The database of the index failed.
     #[error(transparent)]
     Database(#[from] MaterializedError),
+    /// The journal could not be read.
     #[error(transparent)]
     Journal(#[from] JournalError),
 }
@@ -127,8 +129,8 @@ impl JournalIndex {
         });
         let mut building = self.building.lock();
         let done = if building.resting > building.looks { Ok(false) } else { self.build(&mut building) };
-        let more = done.unwrap_or_else(|hindrance| {
-            self.rest(&mut building, &hindrance);
+        let more = done.unwrap_or_else(|error| {
+            self.rest(&mut building, &error);
             false
         });
         let more = more || is_behind;
@@ -147,7 +149,7 @@ impl JournalIndex {
     }
 
     /// Writes a chapter that waits, or goes on with one that is missing; whether there was one.
-    fn build(&self, building: &mut Building) -> Result<bool, Hindrance> {
+    fn build(&self, building: &mut Building) -> Result<bool, IndexError> {
         let database = self.database()?;
         let (resets, _) = self.journal.standing();
         let waiting = self.shelf.lock().next_waiting(resets);
@@ -162,7 +164,7 @@ impl JournalIndex {
         let built = self
             .adopt(&database, number, resets)
             .and_then(|is_there| if is_there { Ok(()) } else { self.gather_some(building, &database, number, resets) });
-        if let Err(Hindrance::Journal(error)) = built {
+        if let Err(IndexError::Journal(error)) = built {
             tracing::warn!(%error, chapter = number, "part of the journal cannot be read and is not indexed yet");
             building.unread.insert(number, building.looks + REST);
             return Ok(true);
@@ -181,7 +183,7 @@ impl JournalIndex {
     }
 
     /// Takes a chapter that is in the database already, if it was built from what the journal holds.
-    fn adopt(&self, database: &Arc<Database>, number: u64, resets: u64) -> Result<bool, Hindrance> {
+    fn adopt(&self, database: &Arc<Database>, number: u64, resets: u64) -> Result<bool, IndexError> {
         let span = self.span(number, &self.journal.head());
         let after = {
             let shelf = self.shelf.lock();
@@ -204,7 +206,7 @@ impl JournalIndex {
     }
 
     /// Gathers more of a chapter, and writes it when it is whole.
-    fn gather_some(&self, building: &mut Building, database: &Arc<Database>, number: u64, resets: u64) -> Result<(), Hindrance> {
+    fn gather_some(&self, building: &mut Building, database: &Arc<Database>, number: u64, resets: u64) -> Result<(), IndexError> {
         let span = self.span(number, &self.journal.head());
         let begun = building.gathered.take().filter(|(of, begun)| {
             (*of, begun.number, begun.span.start) == (resets, number, span.start) && begun.span.end <= span.end
@@ -229,7 +231,7 @@ impl JournalIndex {
         database: &Arc<Database>,
         gathered: &Gathered,
         resets: u64,
-    ) -> Result<(), Hindrance> {
+    ) -> Result<(), IndexError> {
         let laid = self.laid(gathered)?;
         let mut rows = laid.rows;
         rows.extend(self.outdated(database, &laid.head, &rows));
@@ -258,7 +260,7 @@ impl JournalIndex {
         keys.into_iter().filter(|key| !kept.contains(key)).map(|key| RowOp { key, value: None }).collect()
     }
 
-    fn make_durable(&self, building: &mut Building, database: &Database) -> Result<(), Hindrance> {
+    fn make_durable(&self, building: &mut Building, database: &Database) -> Result<(), IndexError> {
         if building.written.is_some_and(|written| building.looks >= written + DURABLE) {
             building.written = None;
             database.make_durable()?;
@@ -291,11 +293,10 @@ impl JournalIndex {
     }
 
     /// What fails now may work later. A database that is lost is begun anew.
-    fn rest(&self, building: &mut Building, hindrance: &Hindrance) {
-        tracing::warn!(%hindrance, "the journal index cannot be updated: queries read newer records from the journal itself");
+    fn rest(&self, building: &mut Building, error: &IndexError) {
+        tracing::warn!(%error, "the journal index cannot be updated: queries read newer records from the journal itself");
         building.resting = building.looks + REST;
-        if let Hindrance::Database(MaterializedError::Unusable { path, .. } | MaterializedError::Damaged { path, .. }) = hindrance
-        {
+        if let IndexError::Database(MaterializedError::Unusable { path, .. } | MaterializedError::Damaged { path, .. }) = error {
             self.shelf.lock().lose();
             if let Err(error) = remove(path) {
                 tracing::warn!(%error, "a damaged journal index could not be removed");
@@ -306,12 +307,12 @@ impl JournalIndex {
     /// Builds a chapter again and holds it against what is stored; whether that is what it should be. What is not is built anew.
     ///
     /// # Errors
-    /// When the journal does not read.
-    pub fn check(&self, number: u64) -> Result<bool, JournalError> {
+    /// When the journal cannot be read, or the database cannot be reopened.
+    pub fn check(&self, number: u64) -> Result<bool, IndexError> {
         // A closed database does not reopen on a full disk. Its rows are not lost, and a later check reads them.
         let database = self.shelf.lock().database.clone();
-        if database.is_some_and(|database| matches!(database.get(&head_key(number)), Err(MaterializedError::Io { .. }))) {
-            return Ok(true);
+        if let Some(Err(error @ MaterializedError::Io { .. })) = database.map(|database| database.get(&head_key(number))) {
+            return Err(error.into());
         }
         let Some(Source::Stored(stored)) = self.source(number) else { return Ok(true) };
         let span = stored.head.span.clone();

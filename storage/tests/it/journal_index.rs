@@ -459,7 +459,7 @@ fn the_index_does_not_pause_while_it_is_behind_the_journal() {
 }
 
 #[test]
-fn a_closed_index_that_cannot_be_reopened_now_is_not_damaged() {
+fn a_closed_index_that_cannot_be_reopened_now_is_neither_damaged_nor_checked() {
     let (mut world, cache) = (World::new(1), Arc::new(PageCache::new(0)));
     let path = world.directory.path().join("index");
     let options =
@@ -472,6 +472,6 @@ fn a_closed_index_that_cannot_be_reopened_now_is_not_damaged() {
     // Like a full disk, this is an I/O error that is neither a missing file nor a disk failure.
     std::fs::rename(&path, path.with_extension("aside")).unwrap();
     std::fs::write(&path, []).unwrap();
-    assert!(world.index.check(world.index.stored()[0]).unwrap());
+    assert!(matches!(world.index.check(world.index.stored()[0]), Err(storage::journal_index::IndexError::Database(_))));
     assert_eq!(world.index.reach().damages, 0);
 }

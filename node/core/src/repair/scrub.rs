@@ -13,6 +13,8 @@ use crate::config::ScrubConfig;
 use crate::engine::snapshots::Snapshots;
 use node_domain::repair::RepairPart;
 use raft::Replica;
+use std::cell::Cell;
+use std::fmt::Display;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How often it is looked whether the node has come so far that there is something to read.
 const LOOK: Duration = Duration::from_secs(1);
-/// How long to rest after a pass that left something damaged.
+/// How long to rest after a pass that left something damaged or unread.
 const AFTER_FAILURE: Duration = Duration::from_secs(30);
 /// How often something is tried to be mended in one pass, and how long to wait in between.
 const TRIES: u32 = 5;
@@ -43,6 +45,8 @@ pub struct Progress {
     pub journal_seq: u64,
     /// Things found damaged.
     pub damages: u64,
+    /// The first thing that the last pass could not read. Such a pass is not counted.
+    pub skipped: Option<&'static str>,
 }
 
 /// What is read.
@@ -62,6 +66,8 @@ struct Scrub {
     pause: Duration,
     stop: CancellationToken,
     runtime: Handle,
+    /// The first thing that the current pass could not read.
+    skipped: Cell<Option<&'static str>>,
 }
 
 /// The node stops: nothing more is to be read.
@@ -88,6 +94,7 @@ pub fn start(
         pause: Duration::from_millis(config.pause_ms),
         stop: stop.clone(),
         runtime: Handle::current(),
+        skipped: Cell::new(None),
     };
     let (stop, held) = (stop.clone(), Held(pace));
     tasks.spawn(async move {
@@ -136,9 +143,14 @@ impl Scrub {
             self.rest(LOOK)?;
         }
         let is_whole = self.pass()?;
-        self.holdings.mending.repairs.scrubbed(|progress| progress.passes += 1);
-        metrics::counter!("holdfast_scrub_passes_total").increment(1);
-        self.rest(if is_whole { self.pause } else { self.pause.min(AFTER_FAILURE) })
+        let skipped = self.skipped.take();
+        let completed = u64::from(skipped.is_none());
+        self.holdings.mending.repairs.scrubbed(|progress| {
+            progress.passes += completed;
+            progress.skipped = skipped;
+        });
+        metrics::counter!("holdfast_scrub_passes_total").increment(completed);
+        self.rest(if is_whole && skipped.is_none() { self.pause } else { self.pause.min(AFTER_FAILURE) })
     }
 
     /// Reads everything once; whether all of it is whole now.
@@ -188,6 +200,14 @@ impl Scrub {
             tried = mend()?;
         }
         Ok(tried)
+    }
+
+    /// Notes data that is not known to be damaged, but cannot be read now. Only the first of a pass is logged.
+    fn skip(&self, what: &'static str, error: &dyn Display) {
+        if self.skipped.get().is_none() {
+            tracing::warn!(%error, "the integrity check could not read {what}");
+            self.skipped.set(Some(what));
+        }
     }
 
     fn found(&self, part: RepairPart, what: impl Into<String>) {

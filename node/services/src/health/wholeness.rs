@@ -32,7 +32,7 @@ impl Wholeness {
     }
 
     fn verified(&self) -> Indicator {
-        let Progress { is_on, passes, journal_seq, damages } = self.scrubbed;
+        let Progress { is_on, passes, journal_seq, damages, skipped } = self.scrubbed;
         if !is_on {
             return pass("verified", "the background integrity check is off: setting scrub.bytes_per_second is 0".to_owned());
         }
@@ -40,7 +40,11 @@ impl Wholeness {
             "the journal is verified up to record {journal_seq}; since the start, all data was checked {passes} times and \
              damage was found {damages} times"
         );
-        pass("verified", words).with(journal_seq as f64, "records proven")
+        let indicator = match skipped {
+            Some(what) => warn("verified", format!("the last integrity check could not read {what}; {words}")),
+            None => pass("verified", words),
+        };
+        indicator.with(journal_seq as f64, "records proven")
     }
 
     fn damage(&self) -> Indicator {
@@ -85,7 +89,7 @@ mod tests {
     fn health_says_how_far_the_journal_was_proven() {
         let repairs = Repairs::new();
         assert!(Wholeness::of(&repairs).verified().says.contains("scrub.bytes_per_second is 0"));
-        repairs.scrubbed(|progress| *progress = Progress { is_on: true, passes: 2, journal_seq: 120, damages: 1 });
+        repairs.scrubbed(|progress| *progress = Progress { is_on: true, passes: 2, journal_seq: 120, damages: 1, skipped: None });
         assert_eq!(Wholeness::of(&repairs).verified().value, Some(120.0));
     }
 }

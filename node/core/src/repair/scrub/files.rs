@@ -45,7 +45,10 @@ impl Scrub {
         let is_lost = error.damaged().is_some()
             || matches!(error, JournalError::Segment(SegmentError::Io { source, .. }) if is_loss(source));
         if !is_held || !is_lost {
-            tracing::warn!(%error, "the integrity check could not read a journal segment");
+            // A segment that was archived meanwhile needs no check.
+            if is_held {
+                self.skip("a journal segment", error);
+            }
             return Ok(None);
         }
         records.is_damaged();
@@ -82,7 +85,7 @@ impl Scrub {
             _ => false,
         };
         if !is_lost {
-            tracing::warn!(%error, "the integrity check could not read a log segment");
+            self.skip("a log segment", error);
             return Ok(false);
         }
         self.found(RepairPart::Log, error.to_string());
@@ -105,7 +108,7 @@ impl Scrub {
     pub(super) fn check_snapshots(&self) -> Result<bool, Ended> {
         let snapshots = &self.holdings.snapshots;
         let mut damaged = Vec::new();
-        for path in snapshots.complete().unwrap_or_default() {
+        for path in snapshots.complete().inspect_err(|error| self.skip("the list of snapshots", error)).unwrap_or_default() {
             match self.read(|disk| snapshots.verify_by(disk, &path)) {
                 Ok(_) => {}
                 Err(error) => {
@@ -115,7 +118,7 @@ impl Scrub {
                         continue;
                     }
                     if !is_damage(&error) {
-                        tracing::warn!(%error, "the integrity check could not read a snapshot");
+                        self.skip("a snapshot", &error);
                         continue;
                     }
                     self.found(RepairPart::Snapshot, error.to_string());

@@ -2,6 +2,7 @@
 
 use super::{Ended, Scrub};
 use node_domain::repair::RepairPart;
+use storage::journal_index::IndexError;
 
 /// About what the records of one chapter have, in the journal.
 const CHAPTER_BYTES: u64 = 8 << 20;
@@ -22,8 +23,9 @@ impl Scrub {
                     let mended = self.try_to(|| Ok(built()))?;
                     is_whole &= self.settled(RepairPart::Database, mended);
                 }
+                Err(IndexError::Database(error)) => self.skip("the journal index", &error),
                 // The journal is mended first; then the index can be held against it.
-                Err(error) => {
+                Err(IndexError::Journal(error)) => {
                     self.unless_stopping()?;
                     tracing::debug!(%error, chapter = number, "the journal index could not be checked");
                 }

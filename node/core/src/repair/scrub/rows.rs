@@ -131,7 +131,7 @@ impl Scrub {
             Ok(Row::There(payload)) => payload,
             // A closed database does not reopen on a full disk. Its rows are not lost, and a later pass checks them.
             Err(error @ MaterializedError::Io { .. }) => {
-                tracing::debug!(%error, "the integrity check could not read a value");
+                self.skip("a value", &error);
                 return Ok(Ok(()));
             }
             Err(error) => return Ok(Err(error.to_string())),
