@@ -1,6 +1,7 @@
 """A node closes databases to stay within its cache budget, and loses no value by it."""
 
 import http.client
+import json
 import ssl
 import urllib.request
 from contextlib import closing
@@ -17,12 +18,12 @@ def metric(port, prefix):
         return sum(float(line.split()[-1]) for line in answer.read().decode().splitlines() if line.startswith(prefix))
 
 
-def status_of_read(cluster, environment):
+def status_of(cluster, method, path, body=None):
     """Without the retries of a client."""
     context = ssl.create_default_context(cafile=cluster.ca_file)
     with closing(http.client.HTTPSConnection(cluster.address(1), context=context)) as connection:
-        headers = {"authorization": f"Bearer {cluster.root_token}"}
-        connection.request("GET", f"/api/v1/environments/{environment}/secrets/app/key", headers=headers)
+        headers = {"authorization": f"Bearer {cluster.root_token}", "content-type": "application/json"}
+        connection.request(method, f"/api/v1/environments/{path}", body and json.dumps(body), headers)
         return connection.getresponse().status
 
 
@@ -56,6 +57,7 @@ class CacheBudget(Case):
             until("the scrub reports what it skipped", lambda: "could not read a value" in cluster.indicator("verified")["says"])
             self.assertEqual(cluster.indicator("verified")["status"], "warn")
             self.assertEqual(metric(port, "holdfast_scrub_passes_total"), 0)
-            self.assertEqual(status_of_read(cluster, "team-0"), 503)
+            self.assertEqual(status_of(cluster, "GET", "team-0/secrets/app/key"), 503)
+            self.assertEqual(status_of(cluster, "POST", "team-0/read", {"items": [{"path": "app/key"}]}), 503)
             self.assertIn("using database", cluster.attempt("secret", "copy", "-e", "team-0", "app/key", "app/copy").stderr)
             self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)

@@ -83,7 +83,11 @@ impl ServiceContext {
                 Ok(readable) => self.open(&done.view, &environment, readable).await,
                 Err(rejection) => Err(rejection.into()),
             };
-            results.push(result(opened));
+            match opened {
+                // Clients try another node only if the whole call fails.
+                Err(refused) if refused.code() == Code::Unavailable => return Err(refused),
+                opened => results.push(result(opened)),
+            }
         }
         Ok(v1::GetManyResponse { results, index: done.index })
     }
