@@ -109,7 +109,8 @@ impl DevCluster {
         let deadline = tokio::time::Instant::now() + READY;
         let (mut next_election, mut backoff) = (tokio::time::Instant::now(), ELECT_AGAIN);
         for node in &self.nodes {
-            while !node.is_ready() {
+            // A new cluster behaves like the oldest release until every node has announced its own.
+            while !node.is_ready() || (self.is_new && node.level() == 0) {
                 // The start does not wait for the long election timeout.
                 let first = self.nodes[0].replica();
                 if first.leader().is_none() && tokio::time::Instant::now() >= next_election {

@@ -1,4 +1,4 @@
-//! `holdfastd dev` on a machine that is too busy to run it for a while, or whose disk fills up.
+//! `holdfastd dev` right after its start, on a machine that is too busy to run it for a while, or whose disk fills up.
 
 use chaos_rig::Server;
 use cluster_tests::processes::{READY, binary};
@@ -19,6 +19,23 @@ fn base_port() -> u16 {
             return base;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
+    let directory = tempfile::tempdir().unwrap();
+    let (data, log) = (directory.path().join("dev"), directory.path().join("log"));
+    // The log gets only standard error.
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"exec "$@" >&2"#, "sh"]).arg(binary("holdfastd"));
+    command.args(["dev", "--port", &base_port().to_string(), "--data"]).arg(&data);
+    let _server = Server::start("dev", command, &log).unwrap();
+    until("the cluster is ready", async || std::fs::read_to_string(&log).unwrap().lines().any(|line| line == "ready")).await;
+    let mut command = Command::new(binary("holdfast"));
+    command.args(["audit", "query", "--operation", "level.raised", "-o", "json"]);
+    let output = command.env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN").output().unwrap();
+    let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(answer["records"].as_array().map(Vec::len), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
