@@ -193,12 +193,10 @@ def test_a_cancelled_read_does_not_fail_those_that_wait_for_it(configured, root)
 
 
 def test_an_async_client_works_in_one_event_loop_after_another(configured, root):
-    client = holdfast.AsyncClient(cache_ttl=3600)
-    root.put("key", "1")
-    assert asyncio.run(client.get("key")).reveal() == "1"
-    root.put("key", "2")
-    # The cache outlives a loop, so another client's write arrives by push.
-    eventually(lambda: asyncio.run(client.get("key")).reveal() == "2")
+    client = holdfast.AsyncClient(cache_ttl=3600, push=False)
+    for value in "12":
+        root.put("key", value)
+        assert asyncio.run(client.get("key")).reveal() == value
     asyncio.run(client.close())
 
 

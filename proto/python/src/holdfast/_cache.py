@@ -77,6 +77,9 @@ class Cache:
         self._watch_at = 0.0 if self._push else math.inf
 
     async def get(self, path: str) -> Secret:
+        # Scripts and test suites that call asyncio.run again expect to see what was written in between.
+        if self._transport.runtime.has_changed_loop():
+            self._expire()
         entry, now = self._entries.get(path), _now()
         if entry and now < entry.fresh_until:
             if now >= entry.refresh_at:
@@ -130,7 +133,7 @@ class Cache:
         self._expire()
 
     def _expire(self) -> None:
-        """Without a watch, entries are kept only for an outage."""
+        """Keeps the entries only for an outage."""
         for entry in self._entries.copy().values():
             entry.fresh_until = 0
 

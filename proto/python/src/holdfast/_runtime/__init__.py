@@ -63,6 +63,10 @@ class Runtime(Protocol):
 
     def event(self) -> Event: ...
 
+    def has_changed_loop(self) -> bool:
+        """Whether this thread ran another event loop when it last asked."""
+        ...
+
     def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         """Runs a background task until it returns or `cancel` is called."""
 

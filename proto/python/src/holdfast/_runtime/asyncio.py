@@ -27,6 +27,7 @@ class AsyncioRuntime:
         self._options = http.client_options(settings)
         self._inherited: list[object] = []
         self._is_cancelled = self._is_closed = False
+        self._caller = threading.local()
         self._reset()
 
     def _reset(self) -> None:
@@ -69,6 +70,11 @@ class AsyncioRuntime:
 
     def event(self) -> Event:
         return _Event()
+
+    def has_changed_loop(self) -> bool:
+        loop = asyncio.get_running_loop()
+        last, self._caller.loop = getattr(self._caller, "loop", loop), loop
+        return last is not loop
 
     def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         def start() -> None:

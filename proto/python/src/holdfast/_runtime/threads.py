@@ -66,6 +66,9 @@ class ThreadRuntime:
     def event(self) -> Event:
         return _Event()
 
+    def has_changed_loop(self) -> bool:
+        return False
+
     def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         def run() -> None:
             try:
