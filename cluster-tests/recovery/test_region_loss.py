@@ -47,8 +47,13 @@ class RegionLoss(Case):
         return read["version"]["version"]
 
     def recorded_reads(self, *flags):
-        records = self.holdfast.json("audit", "query", "--actor=app", "--operation=secret.read", *flags)["records"]
-        return {(record["seq"], record["version"]) for record in records}
+        """A standby that was behind at the promotion fetches its records afterwards. Until then, its answers name that gap."""
+
+        def answer():
+            found = self.holdfast.json("audit", "query", "--actor=app", "--operation=secret.read", *flags)
+            return all(gap["kind"] != "missing" for gap in found["coverage"]["gaps"]) and found
+
+        return {(record["seq"], record["version"]) for record in until("the node has all records", answer)["records"]}
 
     def database_users(self):
         return self.postgres.owner("SELECT rolname, rolpassword, rolcanlogin FROM pg_authid ORDER BY 1")
