@@ -2,7 +2,7 @@
 # has the cluster in kit/, what its clients have kept in kept/, and what the release has answered in expected/.
 
 # Each area has a file in areas/, with store_AREA and ask_AREA. The first is there in every release.
-areas=(basics logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding)
+areas=(basics logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations)
 for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV

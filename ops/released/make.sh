@@ -65,11 +65,12 @@ for area in "${areas[@]}"; do
     "ask_$area"
 done
 
-# So much is said of one secret that the first file of the journal is full, and leaves the nodes.
-# The retention of production would keep that file, so it is suspended meanwhile.
+# One secret changes until two files of the journal are full: a follower drops its first file, which may end later than that of the leader,
+# only once all of its records are archived.
+# The retention of production would keep those files, so it is suspended meanwhile.
 holdfast audit retention unset -e production
 printf x | holdfast secret put much/said - -e changing
-until [ -e kit/node1/data/journal/0000000100000003.seg ]; do
+until [ -e kit/node1/data/journal/0000000100000004.seg ]; do
     mapfile -t said < <(python3 -c 'import secrets
 for number in range(16): print(f"--custom=entry-{number}={secrets.token_hex(255)}")')
     holdfast secret metadata much/said -e changing "${said[@]}" > log

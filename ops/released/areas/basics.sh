@@ -58,13 +58,16 @@ lets_in() {
 }
 
 # The journal of then is indexed when it is first opened: what the index counts has to be what the records say. Records that have left the nodes
-# are not counted.
+# are not counted. A secret that was forwarded to a store or connection counts as read.
 counted() {
     holdfast audit seen root -o json > seen
-    local since
+    local since operation
     since=$(sed -n 's/.*"counted_from": "\(.*\)".*/\1/p' seen)
-    holdfast audit query --operation secret.read --outcome done --actor root --limit 10000 ${since:+--since "$since"} -o json > reads
+    for operation in read forward; do
+        holdfast audit query --operation "secret.$operation" --outcome done --actor root --limit 10000 ${since:+--since "$since"} -o json > "$operation.json"
+    done
     python3 -c 'import json
-counted, read = sum(secret["count"] for secret in json.load(open("seen"))["secrets"]), len(json.load(open("reads"))["records"])
+counted = sum(secret["count"] for secret in json.load(open("seen"))["secrets"])
+read = sum(len(json.load(open(name))["records"]) for name in ("read.json", "forward.json"))
 exit(0 if counted == read >= 49 else f"{counted} reads were counted, and there are {read} records")'
 }

@@ -5,7 +5,7 @@ store_offboarding() {
     holdfast env create owned
     holdfast secret put app/key --generate 32 -e owned
     holdfast policy put leaver --allow 'owned:*:read,list,update,governance' --allow '*:*:identities,policies'
-    printf 'the password of a leaver' > kept/leaver.password
+    printf 'a password that stays behind' > kept/leaver.password
     holdfast user create leaver --policy leaver --password-file kept/leaver.password
     holdfast user create successor --policy leaver --password-file kept/leaver.password
     holdfast entity put leaver
@@ -20,6 +20,6 @@ store_offboarding() {
 }
 
 ask_offboarding() {
-    passing='detail reads_counted_from' same leaver holdfast offboard leaver -o json
+    passing='detail reads_counted_from reads_coverage' same leaver holdfast offboard leaver -o json
     same transferred-schedules holdfast rotate schedules -e owned -o json
 }
