@@ -216,7 +216,14 @@ impl Owner for Shell {
             .lines()
             .map(|host| self.owner(&format!("{hex} SHOW CREATE USER {user}@'{host}'; SHOW GRANTS FOR {user}@'{host}'")));
         let is_hash = |word: &&str| word.starts_with("0x") || word.starts_with("'*");
-        let without_hash = |line: &str| line.split(' ').filter(|word| !is_hash(word)).collect::<Vec<_>>().join(" ");
+        let without_hash = |line: &str| match line.split_once(" '$A$") {
+            // MySQL prints a hash as text if its random salt happens to be printable. It may then contain spaces and quotes.
+            Some((before, rest)) => {
+                let end = [" DEFAULT ROLE ", " REQUIRE "].iter().filter_map(|clause| rest.find(clause)).min().unwrap();
+                format!("{before}{}", &rest[end..])
+            }
+            None => line.split(' ').filter(|word| !is_hash(word)).collect::<Vec<_>>().join(" "),
+        };
         let mut lines: Vec<String> = shown.collect::<Vec<_>>().iter().flat_map(|shown| shown.lines().map(without_hash)).collect();
         lines.sort();
         lines.join("\n").replace(&format!("`{user}`@"), "USER@").replace(&format!("\"{user}\"@"), "USER@")
