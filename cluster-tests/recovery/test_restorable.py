@@ -42,10 +42,14 @@ class Restorable(Case):
     def test_a_stale_copy_fails_a_drill(self):
         shutil.copytree(self.backups, self.offsite)
         self.save("newer", "--incremental")
-        for flag in ["--report-to-cluster", "--max-age=0s"]:
-            code, report = self.live.drill(self.offsite, flag)
-            self.assertEqual(code, 8)
-            self.assertIn("it is stale", str(report))
+        code, report = self.live.drill(self.offsite, "--report-to-cluster")
+        self.assertEqual(code, 8)
+        self.assertIn("it is stale", str(report))
+        flags = ["--from", self.offsite, "--seal", self.live.seal, "--report", self.home / "drill.json", "--max-age=0s"]
+        shown = self.live.attempt("drill", *flags, "-o", "table")
+        self.assertEqual(shown.returncode, 8)
+        self.assertIn("it is stale", shown.stdout)
+        self.assertRegex(shown.stdout, r"\d+ bytes at record \d+;", "the time of the drill is not the time of the data")
         self.assertEqual(self.live.drill(self.offsite, "--report-to-cluster", "--max-age=1h")[0], 0)
         self.assertEqual(self.live.indicator("drill")["status"], "pass")
         self.live.run("operator", "rotate")

@@ -11,7 +11,6 @@ use storage_backup::Restorable;
 use storage_crypto::{Signer, hex};
 
 use super::scratch::Restored;
-use crate::output::time;
 
 const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/drill report\n";
 
@@ -117,11 +116,10 @@ impl Report {
         if self.revision > 0 {
             writeln!(
                 out,
-                "{} secrets, {} values, {} bytes of {} at record {}; the first secret after {:.1} s",
+                "{} secrets, {} values, {} bytes at record {}; the first secret after {:.1} s",
                 self.secrets,
                 self.values,
                 self.bytes,
-                time::local(self.made_ms),
                 self.revision,
                 self.recovered_ms as f64 / 1000.0
             )?;
