@@ -39,6 +39,9 @@ class AsyncioRuntime:
         """Runs network I/O on the private loop."""
 
         async def run() -> T:
+            # If the caller has been cancelled, nothing else retrieves an exception, and asyncio would log it.
+            if task := asyncio.current_task():
+                task.add_done_callback(lambda done: done.cancelled() or done.exception())
             try:
                 return await work(io.client)
             except http.FAILURES as error:
