@@ -4,10 +4,12 @@ Python imports this package, shell scripts source kit.sh, and the browser tests 
 """
 
 from .cluster import Cluster, node_flags
+from .company import Company, Person
 from .openbao import OpenBao
 from .postgres import Postgres
 from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
 from .regions import Regions
+from .totp import totp_code
 from .witness import FakeWitness, LiteWitness
 
 __all__ = [
@@ -16,12 +18,15 @@ __all__ = [
     "TIED",
     "TOOLS",
     "Cluster",
+    "Company",
     "FakeWitness",
     "LiteWitness",
     "OpenBao",
+    "Person",
     "Postgres",
     "Regions",
     "free_ports",
     "node_flags",
+    "totp_code",
     "until",
 ]

@@ -7,6 +7,7 @@ wait HOME ID...               waits until these nodes of a new cluster answer
 postgres PORT                 prints "ready", and serves until SIGTERM
 openbao PORT [FLAG...]        the same, with the root token `root`
 openbao-path                  prints the path of that program
+company [--help]              starts a company, describes it, prints "ready", and serves until SIGTERM
 """
 
 import os
@@ -15,6 +16,7 @@ import sys
 from pathlib import Path
 
 from . import Cluster, OpenBao, Postgres, free_ports
+from .company.serve import serve
 
 match sys.argv[1:]:
     case ["ports", count]:
@@ -39,5 +41,9 @@ match sys.argv[1:]:
             signal.pause()
     case ["openbao-path"]:
         print(OpenBao.program() or sys.exit("OpenBao is not installed"))
+    case ["company", *arguments]:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, lambda _number, _frame: sys.exit())
+        serve(arguments)
     case _:
         sys.exit(__doc__)

@@ -22,6 +22,8 @@ if [ $# = 0 ]; then
     command -v redis-server > /dev/null || missing+=(redis-server)
     [ -x /usr/sbin/pgbouncer ] || missing+=(pgbouncer)
     [ -x /usr/sbin/slapd ] || missing+=(slapd)
+    [ -x /usr/sbin/haproxy ] || missing+=(haproxy)
+    command -v openssl > /dev/null || missing+=(openssl)
     command -v ssh > /dev/null || missing+=(openssh-client)
     [ -x /usr/sbin/sshd ] || missing+=(openssh-server)
     [ -x /usr/sbin/rsyslogd ] && compgen -G '/usr/lib/*/rsyslog/lmnsd_gtls.so' > /dev/null || missing+=(rsyslog rsyslog-gnutls)
@@ -36,7 +38,7 @@ if [ $# = 0 ]; then
         DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
     fi
     for tool in python-tools openbao; do "$self" $tool > /dev/null; done
-    "$self" node-readers > /dev/null || true
+    for tool in node-readers oidc-provider; do "$self" $tool > /dev/null || true; done
     exit
 fi
 

@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 from pathlib import Path
@@ -20,6 +21,8 @@ class Server:
     kind = ""
     needs: tuple[str, ...] = ()
     crash_signal = signal.SIGKILL
+    # Databases refuse to run as root. Other users may have no access to the checkout, or to a test's files.
+    drops_root = True
 
     def __init__(self, port: int = 0) -> None:
         self.port = port or free_ports(1)[0]
@@ -45,11 +48,12 @@ class Server:
         raise NotImplementedError
 
     def answers(self) -> bool:
-        raise NotImplementedError
+        """By default, whether it accepts a connection."""
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
     def as_nobody(self, command: list[str]) -> list[str]:
-        """Databases refuse to run as root."""
-        if os.getuid() != 0:
+        if os.getuid() != 0 or not self.drops_root:
             return command
         subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.home], check=True)
         return ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *command]
