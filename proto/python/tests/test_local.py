@@ -5,6 +5,7 @@ import stat
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from fedzk.config.secrets_manager import get_secrets_manager
 
 import holdfast
 from holdfast.local import LocalServer
@@ -60,3 +61,30 @@ def test_a_server_that_cannot_start_says_why(server):
     (server.directory / "kit/node1/holdfast.toml").write_text("[nonsense]")
     with pytest.raises(holdfast.BackendUnavailableError, match="nonsense"):
         read()
+
+
+def test_a_master_key_replaces_the_key_file_and_is_needed_from_then_on(server, monkeypatch, server_environments):
+    def refusal(key):
+        monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", key)
+        with pytest.raises(holdfast.SecretsManagementError) as error:
+            read()
+        assert error.value.reason == "configuration"
+        return str(error.value)
+
+    with holdfast.Client() as client:
+        client.put("key", "value")
+    old_key = (server.directory / "kit/node1/seal.key").read_bytes().strip()
+    monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
+    with (secrets := get_secrets_manager.__wrapped__()).client:
+        assert secrets.retrieve_secret("key") == "value"
+    assert "is not the key" in refusal("a typo")
+    server.stop()
+    files = [path.read_bytes() for path in server.directory.rglob("*") if path.is_file()]
+    assert not any(key in content for content in files for key in (old_key, b"the master key"))
+
+    os.utime(server.directory / "kit/node1/tls/client.pem", (0, 0))
+    assert "master encryption key not found" in refusal("")
+    assert "does not unseal" in refusal("a typo")
+    monkeypatch.setenv("FEDZK_ENCRYPTION_MASTER_KEY", "the master key")
+    assert read() == "value"
+    assert "the master key" not in str(server_environments)

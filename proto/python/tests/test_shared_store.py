@@ -126,3 +126,81 @@ def test_the_aws_adapter_hands_rotation_to_aws(aws, on_both_hosts):
     assert "RotateSecret" in str(aws.control("GET", "/requests"))
     aws.put("rotated", "second")
     assert adapter.retrieve_secret("rotated").value == "second"
+
+
+@pytest.fixture
+def fedzk_on_aws(aws, homes, on_both_hosts, monkeypatch):
+    """The manager of a host (0 or 1) with this HOLDFAST_ENV."""
+
+    def on(host):
+        monkeypatch.setenv("XDG_STATE_HOME", str(homes[host]))
+        return get_secrets_manager.__wrapped__()
+
+    def create(environment, host=0):
+        settings = {"FEDZK_SECRETS_PROVIDER": "aws_secrets_manager", "HOLDFAST_ENV": environment, **variables("aws", aws.facts)}
+        return next(on_both_hosts(lambda: on(host), **settings))
+
+    return create
+
+
+def test_a_write_in_one_environment_changes_no_other(aws, fedzk_on_aws):
+    unnamed, development, production = fedzk_on_aws(""), fedzk_on_aws("development"), fedzk_on_aws("production")
+    for manager, value in (production, "production's"), (development, "development's"), (unnamed, "plain"):
+        manager.store_secret("password", value)
+    assert [aws.value(f"{folder}password") for folder in ("holdfast-env/production/", "holdfast-env/development/", "")] == [
+        "production's",
+        "development's",
+        "plain",
+    ]
+    assert fedzk_on_aws("production", host=1).retrieve_secret("password") == "production's"
+    for attempt in development.retrieve_secret, lambda name: unnamed.store_secret(name, "value"):
+        with pytest.raises(holdfast.SecretsManagementError, match="reserved"):
+            attempt("holdfast-env/production/password")
+
+
+def test_values_of_release_0_3_stay_readable_and_move_to_their_environment(aws, fedzk_on_aws, caplog):
+    staging = fedzk_on_aws("staging")
+    # What that release did on this host.
+    staging.client.routes.put("fedzk", "/", to="fedzk", tags=["fedzk"], on_delete="remove")
+    for name in "own", "outdated":
+        staging.client.routes.wait(name, staging.client.put(name, "old", tags=["fedzk"]).version, store="fedzk")
+    aws.put("outdated", "newer")
+
+    staging = fedzk_on_aws("staging")
+    assert [staging.retrieve_secret(name) for name in ("own", "outdated")] == ["old", "newer"]
+    assert "outdated has no value in staging" in caplog.text
+    assert [aws.value(f"holdfast-env/staging/{name}") for name in ("own", "outdated")] == ["old", None]
+    staging.store_secret("outdated", "staging's")
+    assert staging.delete_secret("own")
+    with pytest.raises(holdfast.SecretNotFoundError):
+        staging.retrieve_secret("own")
+    assert [name for name in staging.list_secrets() if name.endswith(("own", "outdated"))] == ["outdated"]
+    assert (aws.value("own"), aws.value("outdated")) == ("old", "newer")
+
+
+def test_azure_adapters_keep_environments_apart_whose_names_it_would_spell_alike(on_both_hosts):
+    with external_stores.start("azure") as azure:
+        environments = iter(["prod", "prod-eu"])
+        prod, europe = on_both_hosts(lambda: beast.AzureAdapter(None, next(environments)), **variables("azure", azure.facts))
+        assert prod.store_secret(beast.Secret("eu/key", "one")) and europe.store_secret(beast.Secret("key", "two"))
+        assert (prod.list_secrets(), europe.list_secrets()) == (["eu/key"], ["key"])
+        secret = prod.retrieve_secret("eu/key")
+        assert (secret.value, secret.environment) == ("one", "prod")
+        with pytest.raises(beast.EnvironmentViolationError):
+            europe.update_secret("key", beast.Secret("key", "three", environment="prod"))
+
+
+def test_an_adapter_without_an_environment_does_not_overwrite_the_value_of_another(aws, on_both_hosts):
+    config = beast.AWSConfig(aws.facts["region"], endpoint_url=aws.facts["endpoint"])
+    one, other = on_both_hosts(lambda: beast.AWSAdapter(config), **variables("aws", aws.facts))
+    assert one.store_secret(beast.Secret("guarded", "production's", environment=beast.Environment.PRODUCTION))
+    for adapter in one, other:
+        with pytest.raises(beast.EnvironmentViolationError, match="HOLDFAST_ENV"):
+            adapter.update_secret("guarded", beast.Secret("guarded", "other", environment=beast.Environment.DEVELOPMENT))
+    assert aws.value("guarded") == "production's"
+
+
+def test_the_local_adapter_uses_the_local_server_beside_a_cluster(on_both_hosts, configured, root):
+    production, staging = (next(on_both_hosts(lambda name=name: beast.LocalAdapter(name))) for name in ("production", "staging"))
+    assert production.store_secret(beast.SecretTestFactory.create_test_secret(beast.Environment.PRODUCTION))
+    assert (len(production.list_secrets()), staging.list_secrets(), root.list()) == (1, [], [])

@@ -94,6 +94,9 @@ class RotationStatus:
     last_failure: str
     skipped: str = ""
     warnings: tuple[str, ...] = ()
+    # The path, folder or type of the schedule that applies, and the connection to its rotation target. Empty if there is none.
+    schedule: str = ""
+    connection: str = ""
 
 
 @dataclass(frozen=True)

@@ -20,8 +20,10 @@ from collections.abc import Generator
 from pathlib import Path
 
 from ._errors import BackendUnavailableError, SecretsManagementError, misconfigured
-from ._files import locked, state_directory
+from ._files import locked, state_directory, variable
+from ._master_key import MASTER_KEY, Verifier
 from ._programs import find_program
+from ._wire import Json
 
 __all__ = ["LocalServer"]
 
@@ -53,6 +55,7 @@ class LocalServer:
     """The server whose keys and data are in `directory`, by default `$XDG_STATE_HOME/holdfast/local`.
 
     It listens on loopback, and keeps running after the process that started it. Any number of processes can share it.
+    For the default directory, FEDZK_ENCRYPTION_MASTER_KEY replaces the key file as the server's seal.
     """
 
     def __init__(self, directory: str | os.PathLike[str] | None = None) -> None:
@@ -71,7 +74,8 @@ class LocalServer:
                 _run("kit", "--out", str(self._kit), "--renew")
             if self.pid is None:
                 self._launch()
-            self._wait_until_ready()
+            is_default = self.directory == (state_directory() / "local").absolute()
+            self._open(variable(MASTER_KEY) if is_default else None)
         return self
 
     def stop(self) -> None:
@@ -145,18 +149,56 @@ class LocalServer:
                 check=True,
             )
 
-    def _wait_until_ready(self) -> None:
+    def _open(self, master_key: str | None) -> None:
+        """Waits until the server is ready. It is unsealed with the master key, or gets that as its new seal."""
+        key_file, verifier = self._kit / "node1/seal.key", Verifier(self.directory / "master-key.check")
+        seal = json.loads(self._wait_for("/api/v1/seal"))
+        has_passphrase = seal["kind"] == "passphrase"
+        if has_passphrase and seal["phase"] == "sealed":
+            if not master_key:
+                raise misconfigured(f"master encryption key not found: set {MASTER_KEY} to unseal {self.directory}")
+            self._post("/seal/unseal", {"passphrase": master_key}, f"{MASTER_KEY} does not unseal {self.directory}")
+            verifier.save(master_key)
+        elif has_passphrase and master_key and not verifier.accepts(master_key):
+            raise misconfigured(f"{MASTER_KEY} is not the key that seals {self.directory}")
+        self._wait_for("/readyz")
+        if master_key and not has_passphrase:
+            failure = f"cannot seal {self.directory} with {MASTER_KEY}"
+            staged = self._post("/keys/rekey", {"current": [key_file.read_text()], "passphrase": master_key}, failure)
+            verifier.save(master_key)
+            self._post("/keys/rekey/confirm", {"id": staged["id"], "without_proof": True}, failure)
+            _log.warning("the secrets in %s are now sealed with %s, and cannot be read without it", self.directory, MASTER_KEY)
+        if master_key or has_passphrase:
+            key_file.unlink(missing_ok=True)
+
+    def _post(self, path: str, body: Json, failure: str) -> Json:
+        try:
+            status, content = self._request("POST", f"/api/v1{path}", body, _WAIT_SECONDS)
+        except (OSError, http.client.HTTPException) as error:
+            raise BackendUnavailableError(f"{failure}: {error}", reason="unavailable") from None
+        if status != 200:
+            raise misconfigured(f"{failure}: {json.loads(content).get('detail')}")
+        return json.loads(content)
+
+    def _request(self, method: str, path: str, body: Json | None, timeout: float) -> tuple[int, bytes]:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(self._kit / "ca.pem")
+        headers = {"content-type": "application/json"} if body else {}
+        if path.startswith("/api/v1/keys/"):
+            headers["authorization"] = f"Bearer {(self._kit / 'root-token').read_text().strip()}"
         port = int((self.directory / "port").read_text())
+        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout, context=context)) as connection:
+            connection.request(method, path, json.dumps(body) if body else None, headers)
+            with connection.getresponse() as response:
+                return response.status, response.read()
+
+    def _wait_for(self, path: str) -> bytes:
         deadline = time.monotonic() + _WAIT_SECONDS
         while self.pid is not None and time.monotonic() < deadline:
-            connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=5, context=context)
-            with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-                connection.request("GET", "/readyz")
-                with connection.getresponse() as response:
-                    if response.status == 200:
-                        return
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                status, content = self._request("GET", path, None, 5)
+                if status == 200:
+                    return content
             time.sleep(0.02)
         last_lines = "\n".join(self._log_file.read_text(errors="replace").splitlines()[-5:])
         message = f"the local server did not start; {self._log_file} ends with:\n{last_lines}"

@@ -3,6 +3,9 @@
 The store has the truth, and the local server's routes make all calls to it. A secret that this host has written carries a tag,
 which a push route selects; another host's change shows up there as drift. A pull route mirrors the store into a second
 environment, from which the other secrets are copied when they are read. So a host that only reads never writes to the store.
+
+Each named environment writes to its own folder of the store. A secret that the folder lacks is read from its plain name, where
+other tools, earlier releases and programs without an environment write. The folder and the whole store each have a mirror.
 """
 
 import contextlib
@@ -14,16 +17,16 @@ import time
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, Literal
+from typing import Any
 
 import holdfast
 
 from .._errors import misconfigured
 from .._files import locked, variable
 from .._secret import encode
+from ._store_names import ROOT, StoreNames, tombstone
+from ._store_names import Kind as Kind
 from ._versions import live_version
-
-Kind = Literal["vault", "aws", "azure", "gcp"]
 
 # The name of the store and of both routes, and the tag that selects what is pushed. Released, so it stays for both interfaces.
 NAME = "fedzk"
@@ -39,8 +42,7 @@ _OUTAGE_PAUSE_SECONDS = 30
 # How the server words the errors of a scan that has covered the rest of the store.
 _UNLISTED = "folders could not be listed"
 _PARTIAL = ("were skipped", _UNLISTED)
-# What each store replaces in a path, and with what.
-_ALPHABETS = {"aws": (r"[^A-Za-z0-9/_+=.@-]", "_"), "azure": ("[^a-z0-9]", "-"), "gcp": ("[^A-Za-z0-9-]", "_")}
+_DEFAULT_ENVIRONMENT = "development"
 
 
 @dataclass(frozen=True)
@@ -70,10 +72,17 @@ def aws_target(region: str | None = None, endpoint: str | None = None, kms_key: 
     return Target("aws", keys or None, settings, variable("AWS_ACCOUNT_ID") or role or "")
 
 
-class SharedStore:
-    """`client` has the secrets. All programs of a user share the local server, so each store gets an environment of its own."""
+def azure_target(url: str, credential: dict[str, Any], authority: str | None) -> Target:
+    return Target("azure", credential, {"endpoint": url.rstrip("/"), "auth_endpoint": authority})
 
-    def __init__(self, target: Target, environment: str) -> None:
+
+class SharedStore:
+    """`client` has the secrets. All programs of a user share the local server, so each store gets an environment of its own.
+
+    With the environment None, secrets are written to their plain names.
+    """
+
+    def __init__(self, target: Target, environment: str | None) -> None:
         # It needs POSIX, which the clients of a cluster do not.
         from ..local import LocalServer
 
@@ -85,18 +94,25 @@ class SharedStore:
             )
         self._settings = {name: value for name, value in target.settings.items() if value}
         place = {name: value for name, value in self._settings.items() if name not in ("ca_cert", "kms_key")}
-        digest = hashlib.sha256(json.dumps([target.account, place], sort_keys=True).encode()).hexdigest()[:8]
-        self._mirror_environment = f"{environment}-in-{digest}"
-        self._has_mirror = False
+        self.environment, self._names = environment, StoreNames(target.kind, environment)
+        folder, local = self._names.folder, environment or _DEFAULT_ENVIRONMENT
+        digest, own_digest = _digest(target.account, place), _digest(target.account, place, folder)
+        # By the folder that they mirror. Without an environment, there is only one.
+        self._mirror_environments = {folder: f"{local}-in-{own_digest}", "": f"{local}-in-{digest}"}
+        self._mirrors_with_store: set[str] = set()
+        self._reported_plain: set[str] = set()
         self._scan_due: dict[str, float] = {}
-        # By path: a version in the mirror, and the version here that has its value.
-        self._copied: dict[str, tuple[int, int]] = {}
+        # By path: a name in the store, its version in the mirror, and the version here that has its value.
+        self._copied: dict[str, tuple[str, int, int]] = {}
         self._scan_errors: dict[str, str] = {}
         self._retry_at = 0.0
+        usual = f"{local}-{target.kind}-{digest}"
         with contextlib.ExitStack() as on_error:
-            self.client = on_error.enter_context(self._connect(f"{environment}-{target.kind}-{digest}"))
+            name = usual if self._claim(usual) else f"{local}-{target.kind}-{own_digest}"
+            self.client = on_error.enter_context(self._connect(name))
             self._address = self._create_store(self.client).address
-            self.client.routes.put(NAME, "/", to=NAME, tags=[NAME], on_delete="remove")
+            if not self._pushes_to_plain_names():
+                self._put_push_route()
             on_error.pop_all()
 
     def refresh(self, path: str) -> None:
@@ -117,20 +133,10 @@ class SharedStore:
 
         A value that neither came from Holdfast nor was read by this host is not overwritten.
         """
+        self._check_name(path)
         with self._exclusive():
-            was_read = (known := self._info(path)) is not None and NAME not in known.tags
-            put()
-            if NAME not in (info := self.client.info(path)).tags:
-                self.client.set_metadata(path, tags=[*info.tags, NAME])
-            try:
-                self.client.routes.wait(path, info.newest_version, store=NAME)
-            except holdfast.SecretsManagementError as error:
-                if error.reason != "drift" or ((drift := self._drift(path)) == "exists" and not was_read) or drift == "disabled":
-                    raise
-                self.client.routes.resolve(path, keep="ours")
-            # The owner's mark, by which other hosts know that they may overwrite the value, can lag behind it.
-            if not known:
-                self._scan(self.client, force=True)
+            self._move_to_folder()
+            self._write(path, put)
 
     def delete(self, path: str) -> bool:
         """Deletes a secret here and in the store. Returns False if it does not exist."""
@@ -139,6 +145,7 @@ class SharedStore:
             if not (known := self._info(path)):
                 return False
             if NAME in known.tags:
+                self._hide_plain(path)
                 self._remove_mirror_routes()
                 self.client.delete(path, versions="all")
                 self._scan(self.client, force=True)
@@ -157,18 +164,97 @@ class SharedStore:
 
     def names(self) -> list[str]:
         """The secrets in the store. Those that this host has not used are spelled as the store spells them."""
-        own = {self.remote_name(info.path): info.path for info in self.client.list()}
-        with self._exclusive(), self._mirror(force=True) as (_, copies):
-            self._check_listed("")
-            return sorted(own.get(name, copy.path) for name, copy in copies.items())
+        known = {self._names.plain(info.path): info.path for info in self.client.list()}
+        found: dict[str, str] = {}
+        with self._exclusive():
+            self._move_to_folder()
+            for folder in self._mirror_environments:
+                with self._mirror(folder, force=True) as (_, copies):
+                    self._check_listed(folder, self._names.plain(folder))
+                # A tombstone that is found in the folder hides the plain name, which comes later.
+                paths = (copy.path for copy in copies.values() if self._names.plain(tombstone(copy.path)) not in found or folder)
+                found |= {self._names.plain(path): path for path in paths if folder or not self._names.is_reserved(path)}
+        return sorted(known.get(name, path) for name, path in found.items() if not self._names.is_reserved(name))
 
     def remote_name(self, path: str) -> str:
-        kind = self._target.kind
-        return re.sub(*_ALPHABETS[kind], path.lower() if kind == "azure" else path) if kind in _ALPHABETS else path
+        return self._names.own(path)
+
+    def is_in_folder(self, path: str) -> bool:
+        """Whether the environment has its own value, and does not read that of the plain name."""
+        with self._exclusive(), self._mirror(self._names.folder, force=True) as (_, copies):
+            return self._names.own(path) in copies
+
+    def is_reserved(self, path: str) -> bool:
+        return path == CREDENTIAL or self._names.is_reserved(path)
+
+    def _check_name(self, path: str) -> None:
+        if self.is_reserved(path):
+            purpose = "the store's credential" if path == CREDENTIAL else "the folders of environments"
+            raise misconfigured(f"the name {path} is reserved for {purpose}")
+
+    def _claim(self, local_environment: str) -> bool:
+        """Programs with and without HOLDFAST_ENV=development need two routes. The first keeps the history of both."""
+        file = self._server.directory / f"{local_environment}.folder"
+        with locked(self._server.directory / "folders.lock"):
+            if not file.exists():
+                file.with_suffix(".new").write_text(self._names.folder)
+                file.with_suffix(".new").replace(file)
+            return file.read_text() == self._names.folder
+
+    def _put_push_route(self) -> None:
+        self.client.routes.put(NAME, "/", to=NAME, tags=[NAME], on_delete="remove", remote_prefix=self._names.folder or "/")
+
+    def _pushes_to_plain_names(self) -> bool:
+        """Whether a named environment still has the route of release 0.3 or earlier."""
+        routes = self.client.routes.list() if self.environment else []
+        return any(route.name == NAME and route.remote_prefix != self._names.folder for route in routes)
+
+    def _move_to_folder(self) -> None:
+        """Copies what this host has written to the environment's folder. The plain names stay, because others may read them."""
+        if not self._pushes_to_plain_names():
+            return
+        self._scan(self.client, force=True)
+        for copy in self.client.routes.copies(state="drift"):
+            # This host's value is outdated. A schedule has to go on with the newer one; otherwise the plain name has it.
+            if copy.drift != "disabled" and any(one.path == copy.path for one in self.client.rotation.status(copy.path)):
+                self.client.routes.resolve(copy.path, keep="theirs")
+            else:
+                self.stop_pushing(copy.path)
+        self._put_push_route()
+        self._scan(self.client, force=True)
+
+    def _write(self, path: str, put: Callable[[], object]) -> None:
+        was_read = (known := self._info(path)) is not None and NAME not in known.tags
+        put()
+        if NAME not in (info := self.client.info(path)).tags:
+            self.client.set_metadata(path, tags=[*info.tags, NAME])
+        try:
+            self.client.routes.wait(path, info.newest_version, store=NAME)
+        except holdfast.SecretsManagementError as error:
+            if error.reason != "drift" or ((drift := self._drift(path)) == "exists" and not was_read) or drift == "disabled":
+                raise
+            self.client.routes.resolve(path, keep="ours")
+        # The owner's mark, by which other hosts know that they may overwrite the value, can lag behind it.
+        if not known:
+            self._scan(self.client, force=True)
+
+    def _hide_plain(self, path: str) -> None:
+        """Without a tombstone, deleting the environment's value would bring back an older one."""
+        if not self.environment:
+            return
+        with self._mirror("", force=True) as (_, copies):
+            if self._names.plain(path) not in copies:
+                return
+        self._write(tombstone(path), lambda: self.client.put(tombstone(path), "deleted"))
+        _log.warning(
+            "%s is deleted only in %s; its plain name stays in the store, for other environments", path, self.environment
+        )
 
     def _refresh(self, path: str, known: holdfast.SecretInfo | None, *, force: bool) -> None:
-        if path == CREDENTIAL:
-            raise misconfigured(f"the name {path} is reserved for the store's credential")
+        self._check_name(path)
+        if self._pushes_to_plain_names():
+            self._move_to_folder()
+            known = self._info(path)
         if known and NAME in known.tags:
             self._scan(self.client, force=force)
             if (drift := self._drift(path)) == "disabled":
@@ -176,19 +262,31 @@ class SharedStore:
             if drift:
                 self.client.routes.resolve(path, keep="theirs")
             return
-        with self._mirror(force=force) as (mirror, copies):
-            if (copy := copies.get(self.remote_name(path))) is None:
-                self._check_listed(self.remote_name(path))
-                if known:
-                    self.client.delete(path, versions="all")
-            elif copy.state != "synced":
-                raise _unavailable(f"cannot read {path} from the store: {copy.detail or copy.error}")
-            elif not known or self._copied.get(path) != (copy.version, known.newest_version):
-                theirs = mirror.get(copy.path)
-                if known and encode(self.client.get(path)) == encode(theirs):
-                    self._copied[path] = (theirs.version, known.newest_version)
-                else:
-                    self._copied[path] = (theirs.version, self.client.put(path, theirs, tags=None if known else []).version)
+        for folder in self._mirror_environments:
+            with self._mirror(folder, force=force) as (mirror, copies):
+                if copy := copies.get(name := self._names.plain(folder + path)):
+                    self._copy(path, known, mirror, copy)
+                    if folder != self._names.folder and path not in self._reported_plain:
+                        self._reported_plain.add(path)
+                        _log.warning("%s has no value in %s; using the one that all environments share", path, self.environment)
+                    return
+                self._check_listed(folder, name)
+                if self._names.own(tombstone(path)) in copies:
+                    break
+        if known:
+            self.client.delete(path, versions="all")
+
+    def _copy(self, path: str, known: holdfast.SecretInfo | None, mirror: holdfast.Client, copy: holdfast.StoreCopy) -> None:
+        if copy.state != "synced":
+            raise _unavailable(f"cannot read {path} from the store: {copy.detail or copy.error}")
+        if known and self._copied.get(path) == (copy.remote_name, copy.version, known.newest_version):
+            return
+        theirs = mirror.get(copy.path)
+        if known and encode(self.client.get(path)) == encode(theirs):
+            version = known.newest_version
+        else:
+            version = self.client.put(path, theirs, tags=None if known else []).version
+        self._copied[path] = (copy.remote_name, theirs.version, version)
 
     def _drift(self, path: str) -> str:
         return next((copy.drift for copy in self.client.routes.copies(path) if copy.path == path), "")
@@ -198,18 +296,20 @@ class SharedStore:
         return self.client.info(path) if live_version(self.client, path) else None
 
     @contextlib.contextmanager
-    def _mirror(self, *, force: bool) -> Generator[tuple[holdfast.Client, dict[str, holdfast.StoreCopy]]]:
-        """A client of the mirror, and the store's secrets by their names there."""
-        with self._connect(self._mirror_environment) as mirror:
-            if not self._has_mirror:
+    def _mirror(self, folder: str, *, force: bool) -> Generator[tuple[holdfast.Client, dict[str, holdfast.StoreCopy]]]:
+        """A client of a folder's mirror, and the folder's secrets by their names in the store."""
+        with self._connect(self._mirror_environments[folder]) as mirror:
+            if folder not in self._mirrors_with_store:
                 self._create_store(mirror)
-                self._has_mirror = True
+                self._mirrors_with_store.add(folder)
             if is_new := not mirror.routes.list():
                 # Reads ask for their own scans.
-                mirror.routes.put(NAME, "/", from_=NAME, every=timedelta(days=1), on_drift="overwrite")
+                mirror.routes.put(
+                    NAME, "/", from_=NAME, remote_prefix=folder or "/", every=timedelta(days=1), on_drift="overwrite"
+                )
             self._scan(mirror, force=force or is_new)
             copies = (copy for copy in mirror.routes.copies() if copy.drift not in ("deleted", "disabled"))
-            yield mirror, {self.remote_name(copy.remote_name): copy for copy in copies}
+            yield mirror, {self._names.plain(copy.remote_name): copy for copy in copies}
 
     def _remove_mirror_routes(self) -> None:
         """The server deletes no copy that a pull route covers. The next read creates the route again."""
@@ -219,9 +319,9 @@ class SharedStore:
                     if any(store.address == self._address and NAME in store.routes for store in mirror.stores.list()):
                         mirror.routes.delete(NAME)
 
-    def _check_listed(self, name: str) -> None:
+    def _check_listed(self, folder: str, name: str) -> None:
         """A secret that the last scan could not have found is not known to be absent."""
-        if _UNLISTED in (error := self._scan_errors.get(self._mirror_environment, "")):
+        if _UNLISTED in (error := self._scan_errors.get(self._mirror_environments[folder], "")):
             folders = re.findall(r'"([^"]*)\*"', error)
             if f"{_UNLISTED} ({len(folders)} in all)" not in error or name.startswith(tuple(folders)):
                 raise _unavailable(f"cannot scan the store: {error}")
@@ -240,7 +340,9 @@ class SharedStore:
             # A store that could not be listed must not look empty.
             if store.last_error and not any(words in store.last_error for words in _PARTIAL):
                 raise _unavailable(f"cannot scan the store: {store.last_error}")
-            if store.last_error not in ("", self._scan_errors.get(client.environment)):
+            # A credential that is limited to one environment cannot list the others.
+            is_expected = f"{_UNLISTED} (1 in all)" in store.last_error and f'"{ROOT}*"' in store.last_error
+            if store.last_error not in ("", self._scan_errors.get(client.environment)) and not is_expected:
                 _log.warning("some secrets of the store cannot be found: %s", store.last_error)
             self._scan_errors[client.environment] = store.last_error
             self._scan_due[client.environment] = started + (store.synced + store.failed - _FREE_CALLS) / _CALLS_PER_SECOND
@@ -265,6 +367,10 @@ class SharedStore:
     def _exclusive(self) -> contextlib.AbstractContextManager[None]:
         """A reader on this host must not settle the drift that a writer is about to settle the other way."""
         return locked(self._server.directory / f"store-{hashlib.sha256(self._address.encode()).hexdigest()[:16]}.lock")
+
+
+def _digest(*parts: object) -> str:
+    return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()[:8]
 
 
 def _unavailable(message: str) -> holdfast.BackendUnavailableError:

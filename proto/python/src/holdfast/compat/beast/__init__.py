@@ -9,7 +9,18 @@ from holdfast import (
     SecretsManagementError,
 )
 
-from .adapters import AWSAdapter, AWSConfig, BackendConfig, EnvironmentConfig, VaultAdapter, VaultConfig, VaultRotationConfig
+from .adapters import (
+    AWSAdapter,
+    AWSConfig,
+    AzureAdapter,
+    AzureConfig,
+    BackendConfig,
+    EnvironmentConfig,
+    LocalAdapter,
+    VaultAdapter,
+    VaultConfig,
+    VaultRotationConfig,
+)
 from .audit import AuditLogger, ComplianceReport, ReportCriteria, RetentionPolicy
 from .backend import HoldfastBackend, SecretBackend
 from .client import BeastSecretsClient
@@ -60,6 +71,8 @@ __all__ = [
     "AuditLogger",
     "AuditQuery",
     "AuthResult",
+    "AzureAdapter",
+    "AzureConfig",
     "BackendConfig",
     "BackendUnavailableError",
     "BeastSecretsClient",
@@ -72,6 +85,7 @@ __all__ = [
     "HealthIndicator",
     "HealthStatus",
     "HoldfastBackend",
+    "LocalAdapter",
     "PDCAPhaseResult",
     "Principal",
     "ReflectiveModule",

@@ -1,4 +1,4 @@
-"""Backends that keep secrets in Vault or AWS Secrets Manager, which they reach through the local server."""
+"""Backends that keep secrets on the local server, or in Vault, AWS or Azure, which they reach through it."""
 
 import importlib
 from collections.abc import Sequence
@@ -11,13 +11,17 @@ import holdfast
 from ..._errors import misconfigured
 from ..._files import read_text, variable
 from .._versions import live_version
-from ..shared_store import NAME, SharedStore, Target, aws_target
+from ..shared_store import NAME, SharedStore, Target, aws_target, azure_target
 from .backend import HoldfastBackend
+from .client import environment_name
+from .events import check_environment
 from .health import HealthIndicator
-from .models import AccessPolicy, ClientConfig, Environment, FilterCriteria, RotationPolicy, Secret, word
-from .storage import put, schedule
+from .models import AccessContext, AccessPolicy, ClientConfig, Environment, FilterCriteria, RotationPolicy, Secret, word
+from .storage import in_environment, put, schedule
 
 VaultRotationConfig = RotationPolicy
+# Starts the tag by which an adapter without an environment remembers a secret's.
+_ENVIRONMENT_TAG = f"{NAME}-in-"
 
 
 @dataclass(frozen=True)
@@ -43,7 +47,18 @@ class AWSConfig:
     endpoint_url: str | None = None
 
 
-BackendConfig = ClientConfig | VaultConfig | AWSConfig
+@dataclass(frozen=True)
+class AzureConfig:
+    """A key vault and a service principal. What is None comes from the variable of that name, such as AZURE_VAULT_URL."""
+
+    vault_url: str | None = None
+    tenant_id: str | None = None
+    client_id: str | None = None
+    client_secret: str | None = field(default=None, repr=False)
+    authority_host: str | None = None
+
+
+BackendConfig = ClientConfig | VaultConfig | AWSConfig | AzureConfig
 
 
 @dataclass(frozen=True)
@@ -60,15 +75,27 @@ class EnvironmentConfig:
         return f"{word(self.name)}/{secret_name}"
 
 
-class _StoreAdapter(HoldfastBackend):
-    """The store has the values. Their metadata stays on the host that wrote it."""
+class LocalAdapter(HoldfastBackend):
+    """The local server, even if a cluster is configured. `environment` defaults to HOLDFAST_ENV, or else `development`."""
 
-    def __init__(self, target: Target) -> None:
-        self._store = SharedStore(target, "development")
+    def __init__(self, environment: Environment | str | None = None) -> None:
+        # It needs POSIX, which the clients of a cluster do not.
+        from ...local import LocalServer
+
+        super().__init__(holdfast.Client(profile=LocalServer().start().profile, environment=_named(environment)))
+        self._owns_client = True
+
+
+class _StoreAdapter(HoldfastBackend):
+    """The store has the values. Their metadata stays on the host that wrote it. `environment` defaults to HOLDFAST_ENV."""
+
+    def __init__(self, target: Target, environment: Environment | str | None) -> None:
+        self._store = SharedStore(target, _named(environment))
         super().__init__(self._store.client)
         self._owns_client = True
 
     def store_secret(self, secret: Secret) -> bool:
+        self._check_environment(secret, secret.id)
         if self._exists(secret.id):
             return False
         self._write(secret)
@@ -77,11 +104,14 @@ class _StoreAdapter(HoldfastBackend):
     def retrieve_secret(self, secret_id: str) -> Secret:
         self._store.refresh(secret_id)
         secret = super().retrieve_secret(secret_id)
-        return replace(secret, environment=None, tags=[tag for tag in secret.tags or () if tag != NAME])
+        tags = [tag for tag in secret.tags or () if tag != NAME and not tag.startswith(_ENVIRONMENT_TAG)]
+        return in_environment(replace(secret, tags=tags), self._store.environment)
 
     def update_secret(self, secret_id: str, secret: Secret) -> bool:
+        self._check_environment(secret, secret_id)
         if not self._exists(secret_id):
             return False
+        self._check_overwrite(secret, secret_id)
         self._write(secret if secret.id == secret_id else replace(secret, name=secret_id, id=""))
         return True
 
@@ -105,14 +135,36 @@ class _StoreAdapter(HoldfastBackend):
         self._store.refresh(path)
         return live_version(self.client, path) is not None
 
+    def _check_environment(self, secret: Secret, path: str) -> None:
+        if self._store.environment:
+            context = AccessContext(environment=secret.chosen("environment"))
+            check_environment(self.client, context, path, "write", self._store.environment)
+
+    def _check_overwrite(self, secret: Secret, path: str) -> None:
+        """A plain name does not tell its environment. Only the host that wrote the value knows it."""
+        if self._store.environment or not (wanted := environment_name(secret.chosen("environment"))):
+            return
+        tags = self.client.info(path).tags
+        if NAME not in tags or any(tag.startswith(_ENVIRONMENT_TAG) and tag != _ENVIRONMENT_TAG + wanted for tag in tags):
+            message = (
+                f"{path} was not changed, because its value may belong to another environment than {wanted}. "
+                "Pass environment= to the adapter, or set HOLDFAST_ENV"
+            )
+            raise holdfast.EnvironmentViolationError(message, reason="violation")
+
     def _write(self, secret: Secret) -> None:
-        # A store has no environments. The tag keeps the secret on its route.
-        own = replace(secret, environment=None, tags=None if secret.tags is None else [*secret.tags, NAME])
+        old = self.client.info(secret.id).tags if live_version(self.client, secret.id) else []
+        marks = [tag for tag in old if tag.startswith(_ENVIRONMENT_TAG)]
+        if not self._store.environment and (environment := environment_name(secret.chosen("environment"))):
+            marks = [_ENVIRONMENT_TAG + environment]
+        # The tag NAME keeps the secret on its route.
+        tags = sorted({*(old if secret.tags is None else secret.tags), *marks, NAME})
+        own = replace(secret, environment=None, tags=tags)
         self._store.write(secret.id, lambda: put(self.client, own))
 
 
 class VaultAdapter(_StoreAdapter):
-    def __init__(self, vault_config: VaultConfig) -> None:
+    def __init__(self, vault_config: VaultConfig, environment: Environment | str | None = None) -> None:
         self.auth_method, self.mount_point = vault_config.auth_method, vault_config.mount_point
         credential = {
             "token": {"token": vault_config.token or variable("VAULT_TOKEN")},
@@ -129,7 +181,7 @@ class VaultAdapter(_StoreAdapter):
             "namespace": vault_config.namespace or variable("VAULT_NAMESPACE"),
             "ca_cert": ca_file and read_text(ca_file, "CA file"),
         }
-        super().__init__(Target("vault", credential, settings))
+        super().__init__(Target("vault", credential, settings), environment)
 
     def setup_rotation(self, secret_id: str, rotation_config: VaultRotationConfig) -> bool:
         """The KV engine cannot rotate, so this host's local server does. Returns False if the secret does not exist."""
@@ -141,10 +193,10 @@ class VaultAdapter(_StoreAdapter):
 
 
 class AWSAdapter(_StoreAdapter):
-    def __init__(self, aws_config: AWSConfig) -> None:
+    def __init__(self, aws_config: AWSConfig, environment: Environment | str | None = None) -> None:
         self.kms_key_id = aws_config.kms_key_id
         self._target = aws_target(aws_config.region, aws_config.endpoint_url, aws_config.kms_key_id)
-        super().__init__(self._target)
+        super().__init__(self._target, environment)
 
     def setup_automatic_rotation(self, secret_id: str, lambda_arn: str, every: timedelta = timedelta(days=30)) -> bool:
         """Has AWS rotate the secret with this function, in whole days. It needs boto3. Returns False if it does not exist."""
@@ -154,6 +206,8 @@ class AWSAdapter(_StoreAdapter):
             raise misconfigured("setting up rotation in AWS needs boto3; install holdfast-sdk[aws]") from None
         if not self._exists(secret_id):
             return False
+        if self._store.environment and not self._store.is_in_folder(secret_id):
+            self._store.write(secret_id)
         aws = boto3.client(
             "secretsmanager", region_name=self._target.settings["region"], endpoint_url=self._target.settings["endpoint"]
         )
@@ -168,3 +222,23 @@ class AWSAdapter(_StoreAdapter):
             aws.close()
         self._store.stop_pushing(secret_id)
         return True
+
+
+class AzureAdapter(_StoreAdapter):
+    def __init__(self, azure_config: AzureConfig | None = None, environment: Environment | str | None = None) -> None:
+        config = azure_config or AzureConfig()
+
+        def required(name: str) -> str:
+            if not (value := getattr(config, name) or variable(f"AZURE_{name.upper()}")):
+                raise misconfigured(f"AzureAdapter needs {name} in its AzureConfig, or the variable AZURE_{name.upper()}")
+            return value
+
+        url = required("vault_url")
+        credential = {name: required(name) for name in ("tenant_id", "client_id", "client_secret")}
+        super().__init__(azure_target(url, credential, config.authority_host or variable("AZURE_AUTHORITY_HOST")), environment)
+
+
+def _named(environment: Environment | str | None) -> str | None:
+    if environment == "":
+        raise misconfigured("environment is empty; pass a name, or None to use HOLDFAST_ENV")
+    return environment_name(environment) or variable("HOLDFAST_ENV")

@@ -14,7 +14,7 @@ from typing import Any, Literal
 import holdfast
 
 from .client import Facade
-from .events import record
+from .events import RESOURCE, is_whole_environment, record
 from .models import AuditEvent, AuditQuery, aware
 
 _log = logging.getLogger("holdfast")
@@ -62,7 +62,8 @@ class RecordedEvent(holdfast.AuditRecord):
 
     @property
     def resource(self) -> str:
-        return self.subject
+        claimed = self._details.get(RESOURCE, "")
+        return claimed if is_whole_environment(claimed, self.environment) else self.subject
 
     @property
     def result(self) -> str:
@@ -74,6 +75,10 @@ class RecordedEvent(holdfast.AuditRecord):
 
     @property
     def metadata(self) -> dict[str, Any]:
+        return {name: value for name, value in self._details.items() if name != RESOURCE}
+
+    @cached_property
+    def _details(self) -> dict[str, Any]:
         text = self._claims.get("details", "{}")
         with contextlib.suppress(ValueError, TypeError):
             return {**json.loads(text)}
@@ -82,7 +87,10 @@ class RecordedEvent(holdfast.AuditRecord):
 
 class AuditLogger(Facade):
     def log_event(self, event: AuditEvent) -> bool:
-        """Adds the event to the cluster's audit log. It needs `read` on the event's resource."""
+        """Adds the event to the cluster's audit log. It needs `read` on the event's resource.
+
+        For an event from `AccessContext.to_audit_event`, `read` on anything in the environment is enough.
+        """
         record(self.client, event)
         return True
 
@@ -91,21 +99,25 @@ class AuditLogger(Facade):
 
         `action` is an operation such as `secret.read`, or the action of a logged event.
         """
-        search = partial(self.client.audit.query, query.secret_id, since=query.start_time, until=query.end_time)
+        search = partial(self.client.audit.query, since=query.start_time, until=query.end_time)
         found: dict[int, RecordedEvent] = {}
-        if query.principal or query.action:
+        is_refiled = is_whole_environment(query.secret_id, self.client.environment)
+        if query.principal or query.action or is_refiled:
             # A cluster of release 0.2 knows no such events.
             with _unless_unknown_operation(is_expected=True):
-                events = (RecordedEvent(**vars(one)) for one in search(operation=_APPLICATION_EVENT, limit=None))
+                records = search(None if is_refiled else query.secret_id, operation=_APPLICATION_EVENT, limit=None)
+                events = (RecordedEvent(**vars(one)) for one in records)
                 found = {
                     one.seq: one
                     for one in events
-                    if query.principal in (None, one.principal) and query.action in (None, one.action)
+                    if query.principal in (None, one.principal)
+                    and query.action in (None, one.action)
+                    and (not is_refiled or one.resource == query.secret_id)
                 }
         with _unless_unknown_operation(
             is_expected=bool(query.action and ("." not in query.action or query.action.startswith("application:")))
         ):
-            records = search(actor=query.principal, operation=query.action, limit=query.limit)
+            records = search(query.secret_id, actor=query.principal, operation=query.action, limit=query.limit)
             found |= {one.seq: RecordedEvent(**vars(one)) for one in records}
         return [found[seq] for seq in sorted(found, reverse=True)[: query.limit]]
 

@@ -7,6 +7,7 @@ from urllib.parse import quote
 import holdfast
 
 from ..._wire import milliseconds, parse_time
+from .._permissions import is_allowed_in_system, own_principal
 from .._versions import live_version
 from .backend import HoldfastBackend, find
 from .client import Facade
@@ -126,15 +127,29 @@ class RotationManager(Facade):
 
 class AccessManager(Facade):
     def authorize_access(self, principal: str, resource: str, action: str, *, address: str | None = None) -> AuthResult:
-        """Whether a valid token of the principal has the capability `action`, such as `read`, on the path `resource`."""
+        """Whether a valid token of the principal has the capability `action`, such as `read`, on the path `resource`.
+
+        Any token may ask about its own principal. Asking about another one needs the capability `policies`.
+        """
         if not principal:
             # The API would judge the client's own token instead.
             raise ValueError("principal must not be empty")
-        question = {"principal": principal, "environment": self.client.environment, "path": resource, "capability": action}
+        question = {"environment": self.client.environment, "path": resource, "capability": action}
+        if principal != own_principal(self.client) or is_allowed_in_system(self.client, "policies"):
+            question["principal"] = principal
         try:
             judgements = self.client.request("POST", "/policy-tests", json={**question, "address": address})["judgements"]
         except holdfast.SecretNotFoundError as error:
             return AuthResult(False, error.args[0])
+        except holdfast.AccessDeniedError as error:
+            if error.status != 403 or "principal" not in question:
+                raise
+            # The server's advice, a rule with `policies`, would let the application write policies.
+            message = (
+                f"this token is of {own_principal(self.client)}, and may not check the permissions of {principal}. "
+                "Pass the token's own principal, or use a client with the caller's token"
+            )
+            raise holdfast.AccessDeniedError(message, reason=error.reason, status=403, request_id=error.request_id) from None
         results = [AuthResult(judgement["allowed"], judgement["why"]) for judgement in judgements]
         return max(results, key=bool, default=AuthResult(False, f"{principal} has no valid token"))
 
@@ -162,7 +177,7 @@ class AccessManager(Facade):
         return True
 
     def audit_access(self, access_event: AccessEvent) -> None:
-        """Adds the event to the cluster's audit log. It needs `read` on the event's resource."""
+        """Adds the event to the cluster's audit log, as `AuditLogger.log_event` does."""
         record(self.client, access_event)
 
 

@@ -58,6 +58,8 @@ class Environment(str, Enum):
 class RotationStrategy(str, Enum):
     IMMEDIATE = "immediate"
     GRACEFUL = "graceful"
+    # Two users of a database or webhook take turns.
+    BLUE_GREEN = "two-users"
 
 
 @dataclass(frozen=True)
@@ -181,16 +183,45 @@ class AuditEvent:
 AccessEvent = AuditEvent
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class RotationPolicy:
-    """The cluster has its own rules for retries and alerts, so scheduling with the last two members logs a warning."""
+    """`connection` names the database or webhook that gets each new value. By default, a secret keeps the one that it has.
+
+    The cluster has its own rules for retries and alerts, so `max_retries` and `notification_threshold` only log a warning.
+    """
 
     rotation_interval: timedelta
-    grace_period: timedelta | None = None
-    rotation_strategy: RotationStrategy = RotationStrategy.GRACEFUL
-    _: KW_ONLY
-    max_retries: int | None = None
-    notification_threshold: timedelta | None = None
+    grace_period: timedelta | None
+    max_retries: int | None
+    notification_threshold: timedelta | None
+    rotation_strategy: RotationStrategy
+    connection: str | None
+
+    def __init__(
+        self,
+        rotation_interval: timedelta,
+        grace_period: timedelta | None = None,
+        *others: int | timedelta | RotationStrategy | None,
+        max_retries: int | None = None,
+        notification_threshold: timedelta | None = None,
+        rotation_strategy: RotationStrategy | None = None,
+        connection: str | None = None,
+    ) -> None:
+        """`others` are `max_retries`, `notification_threshold` and `rotation_strategy` in this order, or only the strategy."""
+        members: dict[str, object] = {
+            "max_retries": max_retries,
+            "notification_threshold": notification_threshold,
+            "rotation_strategy": rotation_strategy,
+        }
+        names = ["rotation_strategy"] if others and isinstance(others[0], str) else [*members]
+        if len(others) > len(names):
+            raise TypeError(f"RotationPolicy got too many positional arguments after {names[-1]}")
+        for name, value in zip(names, others, strict=False):
+            if members[name] is not None:
+                raise TypeError(f"RotationPolicy got multiple values for {name}")
+            members[name] = value
+        members["rotation_strategy"] = members["rotation_strategy"] or RotationStrategy.GRACEFUL
+        vars(self).update(members, rotation_interval=rotation_interval, grace_period=grace_period, connection=connection)
 
     def next_rotation_time(self, last_rotation: datetime) -> datetime:
         return last_rotation + self.rotation_interval

@@ -3,24 +3,26 @@
 import json
 import logging
 from collections.abc import Mapping
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
 import holdfast
 
+from .._permissions import is_allowed
+from .._schedules import interval_of, schedules, set_schedule
 from .events import check_environment
 from .models import AccessContext, Environment, RotationPolicy, RotationStrategy, Secret, SecretType, aware, now
 
 _log = logging.getLogger("holdfast")
 # The key in the custom metadata for a name that differs from the ID.
 _NAME = "beast-name"
-_HOURS = {"hourly": 1, "daily": 24, "weekly": 7 * 24, "monthly": 30 * 24}
 
 
 def put(client: holdfast.Client, secret: Secret, *, if_absent: bool = False, if_version: int | None = None) -> int:
     check_environment(client, AccessContext(environment=secret.chosen("environment")), secret.id, "write")
     for policy in secret.access_policy.policies if secret.access_policy else ():
-        if not _is_allowed(client, secret.id, "read", policies=[policy]):
+        if not is_allowed(client, secret.id, "read", policies=[policy]):
             raise holdfast.SecretsManagementError(f"the policy {policy} does not allow reading {secret.id}", reason="invalid")
     expires_at = secret.chosen("expires_at")
     if expires_at and secret.is_expired():
@@ -57,9 +59,10 @@ def create(client: holdfast.Client, secret: Secret) -> bool:
 def read(client: holdfast.Client, path: str) -> Secret:
     secret = client.get(path)
     value = secret.reveal() if secret.fields is None else secret.reveal_fields()
-    environment = next((one for one in Environment if one == client.environment), client.environment)
-    derived: dict[str, Any] = {"environment": environment, "expires_at": secret.expires_at}
+    derived: dict[str, Any] = {"environment": _environment(client.environment), "expires_at": secret.expires_at}
     try:
+        if not is_allowed(client, path, "list"):
+            return Secret(path, value, **derived, _derived=derived)
         info = client.info(path)
         status = next((one for one in client.rotation.status(path) if one.path == path), None)
         derived["rotation_policy"] = status and _rotation_policy(client, path)
@@ -84,10 +87,17 @@ def read(client: holdfast.Client, path: str) -> Secret:
     )
 
 
+def in_environment(secret: Secret, name: str | None) -> Secret:
+    """A secret that was read, with another environment as the one that the backend reported."""
+    environment = name and _environment(name)
+    derived = {**(secret._derived or {}), "environment": environment}  # pyright: ignore[reportPrivateUsage]
+    return replace(secret, environment=environment, _derived=derived)
+
+
 def schedule(client: holdfast.Client, path: str, policy: RotationPolicy) -> None:
     strategy = RotationStrategy(policy.rotation_strategy).value
     grace = None if strategy == "immediate" and not policy.grace_period else policy.grace_period
-    client.rotation.schedule(path, every=policy.rotation_interval, strategy=strategy, grace=grace)
+    set_schedule(client, path, policy.rotation_interval, strategy=strategy, grace=grace, connection=policy.connection)
     if policy.max_retries is not None or policy.notification_threshold is not None:
         _log.warning("%s: max_retries and notification_threshold have no effect; the cluster decides on retries and alerts", path)
 
@@ -99,19 +109,16 @@ def custom(metadata: Mapping[str, Any] | None) -> dict[str, str] | None:
     return {key: value if isinstance(value, str) else json.dumps(value) for key, value in metadata.items()}
 
 
+def _environment(name: str) -> Environment | str:
+    return next((one for one in Environment if one == name), name)
+
+
 def _rotation_policy(client: holdfast.Client, path: str) -> RotationPolicy | None:
     """The secret's own schedule, if it is an interval. The permission is tested first, because denials raise alerts."""
-    if not _is_allowed(client, path, "governance"):
+    if not is_allowed(client, path, "governance"):
         return None
-    for one in client.request("GET", f"/environments/{client.environment}/schedules")["schedules"]:
-        interval = timedelta(hours=_HOURS.get(one.get("every"), 0), milliseconds=one.get("every_ms", 0))
-        if one["path"] == path and interval:
-            if one["strategy"] == "immediate":
-                return RotationPolicy(interval, None, RotationStrategy.IMMEDIATE)
-            return RotationPolicy(interval, timedelta(milliseconds=one["grace_ms_min"]))
+    for one in schedules(client):
+        if one["path"] == path and (interval := interval_of(one)):
+            grace = timedelta(milliseconds=one["grace_ms_min"]) or None
+            return RotationPolicy(interval, grace, RotationStrategy(one["strategy"]), connection=one["connection"] or None)
     return None
-
-
-def _is_allowed(client: holdfast.Client, path: str, capability: str, policies: list[str] | None = None) -> bool:
-    question = {"environment": client.environment, "path": path, "capability": capability, "policies": policies}
-    return any(judgement["allowed"] for judgement in client.request("POST", "/policy-tests", json=question)["judgements"])

@@ -4,12 +4,13 @@ import contextlib
 import json
 import logging
 import os
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from dataclasses import asdict, dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 
 import holdfast
+from holdfast.compat._permissions import is_allowed_in_system, own_principal
 
 _log = logging.getLogger("holdfast.fedzk")
 
@@ -35,6 +36,8 @@ class SecretAccessEvent:
     user: str | None
     success: bool
     error_message: str | None
+    # The address that the cluster saw. The local file does not have it.
+    ip_address: str | None = None
 
 
 class AuditLog:
@@ -42,15 +45,26 @@ class AuditLog:
         self._client = client
         self._file = Path("logs/secrets_audit.log").absolute()
         self._user: str | None = None
+        self._has_warned = False
 
     def get_audit_events(
         self, secret_name: str | None = None, operation: str | None = None, start_time: datetime | None = None
     ) -> list[SecretAccessEvent]:
-        """Accesses by all clients, from the cluster's audit log, oldest first. `operation` is read, write, delete or rotate."""
+        """Accesses by all clients, from the cluster's audit log, oldest first. `operation` is read, write, delete or rotate.
+
+        A token without the capability `audit` gets its own principal's accesses, from the local file.
+        """
         if operation is not None and operation not in _OPERATIONS.values():
             raise ValueError(f"operation must be read, write, delete or rotate, not {operation!r}")
-        records = self._client.audit.query(secret_name, since=start_time, limit=None)
-        events = [_event(record) for record in reversed(records) if record.operation in _OPERATIONS]
+        if is_allowed_in_system(self._client, "audit"):
+            records = self._client.audit.query(secret_name, since=start_time, limit=None)
+            events = [_event(record) for record in reversed(records) if record.operation in _OPERATIONS]
+        else:
+            events = [
+                event
+                for event in self._own_events()
+                if secret_name in (None, event.secret_name) and not (start_time and event.timestamp < start_time.astimezone())
+            ]
         return [event for event in events if operation in (None, event.operation)]
 
     @contextlib.contextmanager
@@ -63,13 +77,28 @@ class AuditLog:
             raise
         self._append(secret_name, operation, None)
 
+    def _own_events(self) -> Iterator[SecretAccessEvent]:
+        if not self._has_warned:
+            self._has_warned = True
+            _log.warning("this token lacks the capability `audit`, so only the accesses in %s are counted", self._file)
+        user = own_principal(self._client)
+        with contextlib.suppress(FileNotFoundError), open(self._file, "rb") as file:
+            for line in file:
+                # A crash can leave a partial line.
+                with contextlib.suppress(ValueError, TypeError, KeyError):
+                    members = json.loads(line)
+                    members["timestamp"] = datetime.fromisoformat(members["timestamp"]).astimezone(timezone.utc)
+                    if members["user"] == user:
+                        yield SecretAccessEvent(**members)
+
     def _append(self, secret_name: str, operation: str, error: holdfast.SecretsManagementError | None) -> None:
         if self._user is None and not isinstance(error, holdfast.BackendUnavailableError):
             with contextlib.suppress(holdfast.SecretsManagementError):
-                self._user = self._client.request("GET", "/tokens/self")["principal"]
+                self._user = own_principal(self._client)
         now = datetime.now(timezone.utc)
         event = SecretAccessEvent(secret_name, operation, now, self._user, error is None, str(error) if error else None)
-        line = json.dumps({**asdict(event), "timestamp": now.isoformat()}) + "\n"
+        members = {name: value for name, value in asdict(event).items() if name != "ip_address"}
+        line = json.dumps({**members, "timestamp": now.isoformat()}) + "\n"
         try:
             self._file.parent.mkdir(exist_ok=True)
             with open(self._file, "ab", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
@@ -82,4 +111,7 @@ class AuditLog:
 def _event(record: holdfast.AuditRecord) -> SecretAccessEvent:
     success = record.outcome == "done"
     operation = _OPERATIONS[record.operation]
-    return SecretAccessEvent(record.subject, operation, record.stamp, record.actor, success, None if success else record.reason)
+    # The source is `NODE/ADDRESS`, and may be followed by other words.
+    address = record.source.partition(" ")[0].partition("/")[2] or None
+    error = None if success else record.reason
+    return SecretAccessEvent(record.subject, operation, record.stamp, record.actor, success, error, address)

@@ -10,7 +10,7 @@ from datetime import datetime, timedelta, timezone
 from typing import TypedDict
 
 import holdfast
-from holdfast.compat.shared_store import CREDENTIAL, SharedStore
+from holdfast.compat.shared_store import SharedStore
 
 _log = logging.getLogger("holdfast.fedzk")
 MARKERS = ".backup-names/"
@@ -59,7 +59,7 @@ class BackupManager:
         restored = self._client.backups.restore(matches[-1], dry_run=dry_run)
         if self._shared and not dry_run:
             for path in restored.paths:
-                if not path.startswith(MARKERS) and path != CREDENTIAL:
+                if not path.startswith(MARKERS) and not self._shared.is_reserved(path):
                     self._shared.write(path)
         return RestoreResult(restored_secrets=sum(not path.startswith(MARKERS) for path in restored.paths), errors=[])
 

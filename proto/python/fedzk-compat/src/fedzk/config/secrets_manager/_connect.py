@@ -21,18 +21,19 @@ def connect() -> tuple[holdfast.Client, str, ExternalStore | SharedStore | None]
             handler = logging.StreamHandler()
             handler.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
             logger.addHandler(handler)
-    if variable("FEDZK_ENCRYPTION_MASTER_KEY"):
-        message = "FEDZK_ENCRYPTION_MASTER_KEY has no effect: Holdfast encrypts secrets with the server's own seal key"
-        warnings.warn(message, stacklevel=3)
     provider = variable("FEDZK_SECRETS_PROVIDER").lower()
     if provider not in ("", "local", "holdfast", *KINDS):
         raise misconfigured(f"FEDZK_SECRETS_PROVIDER must be one of local, holdfast, {', '.join(KINDS)}, not {provider!r}")
     client = holdfast.Client()
     if provider in KINDS and client.is_local:
         with client:
-            store = SharedStore(target_of(provider), client.environment)
+            is_named = client.environment != "development" or variable("HOLDFAST_ENV")
+            store = SharedStore(target_of(provider), client.environment if is_named else None)
         return store.client, provider, store
     try:
+        # The local server reads it by itself.
+        if variable("FEDZK_ENCRYPTION_MASTER_KEY") and not client.is_local:
+            warnings.warn("FEDZK_ENCRYPTION_MASTER_KEY has no effect on a cluster, which has its own seal", stacklevel=3)
         if provider in KINDS:
             return client, provider, find_routes(client, provider)
         found = "local" if client.is_local else "holdfast"

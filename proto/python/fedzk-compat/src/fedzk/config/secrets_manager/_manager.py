@@ -7,6 +7,7 @@ from enum import Enum
 from typing import Any
 
 import holdfast
+from holdfast.compat._schedules import is_rotating, set_schedule
 from holdfast.compat.shared_store import CREDENTIAL, SharedStore
 
 from ._audit import AuditLog
@@ -91,6 +92,7 @@ class FEDzkSecretsManager:
                 return {name: known.get(name, SecretMetadata("", {})) for name in self._shared.names()}
             except holdfast.BackendUnavailableError as error:
                 _log.warning("listing only the secrets that this host has used: %s", error)
+                return {name: metadata for name, metadata in known.items() if not self._shared.is_reserved(name)}
         return known
 
     def update_secret_metadata(self, name: str, metadata: SecretMetadata | Mapping[str, Any]) -> bool:
@@ -102,7 +104,10 @@ class FEDzkSecretsManager:
         return True
 
     def set_rotation_policy(self, name: str, policy: SecretRotationPolicy | str) -> bool:
-        """Has the cluster replace the value with a random one, on this schedule. ON_ACCESS rotates after each first read."""
+        """Has the cluster replace the value on this schedule: through its rotation target, or else with a random one.
+
+        ON_ACCESS rotates after the first read of each version, without a grace period.
+        """
         if isinstance(policy, str):
             if policy.upper() not in SecretRotationPolicy.__members__:
                 raise ValueError(f"unknown rotation policy {policy!r}; use {', '.join(SecretRotationPolicy.__members__)}")
@@ -112,14 +117,11 @@ class FEDzkSecretsManager:
         self.client.info(name)
         if self._shared and policy is not SecretRotationPolicy.NEVER:
             self._shared.write(name)
-        if policy is SecretRotationPolicy.ON_ACCESS:
-            self.client.rotation.schedule(name, after_read=0.001)
-        else:
-            self.client.rotation.schedule(name, every=policy.value)
+        set_schedule(self.client, name, policy.value)
         return True
 
     def get_audit_stats(self, name: str) -> dict[str, int]:
-        """Counts the reads, writes, deletions and rotations of a secret, by all clients."""
+        """Counts the reads, writes, deletions and rotations of a secret, as `audit_log.get_audit_events` finds them."""
         events = self.audit_log.get_audit_events(secret_name=name)
         successful = sum(event.success for event in events)
         return {"total_accesses": len(events), "successful_accesses": successful, "failed_accesses": len(events) - successful}
@@ -135,11 +137,10 @@ class FEDzkSecretsManager:
 
     def get_status(self) -> dict[str, Any]:
         """`rotation_active` is whether any secret has a policy other than NEVER."""
-        schedules = self.client.request("GET", f"/environments/{self.client.environment}/schedules")["schedules"]
         return {
             "provider": self.provider,
             "total_secrets": len(self.list_secrets()),
-            "rotation_active": any(schedule.get("every") != "never" for schedule in schedules),
+            "rotation_active": is_rotating(self.client),
         }
 
     def _refresh(self, name: str) -> None:

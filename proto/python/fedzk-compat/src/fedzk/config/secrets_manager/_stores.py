@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import holdfast
-from holdfast.compat.shared_store import Kind, Target, aws_target
+from holdfast.compat.shared_store import Kind, Target, aws_target, azure_target
 
 KINDS: dict[str, Kind] = {
     "hashicorp_vault": "vault",
@@ -89,10 +89,9 @@ def _vault() -> Target:
 
 
 def _azure() -> Target:
-    settings = {"endpoint": _required("AZURE_VAULT_URL").rstrip("/"), "auth_endpoint": variable("AZURE_AUTHORITY_HOST")}
-    return Target(
-        "azure", {name: _required(f"AZURE_{name.upper()}") for name in ("tenant_id", "client_id", "client_secret")}, settings
-    )
+    url = _required("AZURE_VAULT_URL")
+    credential = {name: _required(f"AZURE_{name.upper()}") for name in ("tenant_id", "client_id", "client_secret")}
+    return azure_target(url, credential, variable("AZURE_AUTHORITY_HOST"))
 
 
 def _gcp() -> Target:
