@@ -20,4 +20,5 @@ import "./roles/administrator.js";
 import "./roles/developer.js";
 import "./roles/approver.js";
 import "./roles/auditor.js";
+import "./suites/company.js";
 import "./suites/three-nodes.js";

@@ -9,5 +9,7 @@ export const nodeUrl = (path: string): string => ROOT + path;
 /** The setting `http.public_url`, or empty. */
 export const publicUrl = createStore("");
 
-/** A link for other people, who may not reach the address that this browser uses. */
-export const publicLink = (page = ""): string => `${publicUrl.get().replace(/\/$/, "") || ROOT}/ui/${page}`;
+/** The address for other people, who may not reach the one that this browser uses. */
+export const publicRoot = (): string => publicUrl.get().replace(/\/$/, "") || ROOT;
+
+export const publicLink = (page = ""): string => `${publicRoot()}/ui/${page}`;

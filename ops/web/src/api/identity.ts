@@ -11,7 +11,23 @@ interface Item {
   created_at?: string;
   updated_at?: string;
 }
+/** A user as their identity provider describes them. */
+interface LoginProfile {
+  principal: string;
+  provider: string;
+  name: string;
+  username: string;
+  email: string;
+  /** Absent if the provider does not say. */
+  email_verified?: boolean;
+  groups: string[];
+  factors: string[];
+  mfa: boolean;
+  updated_at?: string;
+}
 export interface Entity extends Item {
+  display_name: string;
+  profiles: LoginProfile[];
   disabled: boolean;
   aliases: { id: string; mount: string; name: string; principals: string[] }[];
   groups: string[];

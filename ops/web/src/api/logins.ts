@@ -22,6 +22,14 @@ export const mountPath = (mount: string) =>
     .map((part) => api`${part}`)
     .join("/")}`;
 
+/** The mounts that the cluster offers to clients without a token, by login method. */
+export async function listedMounts(): Promise<Record<"SSO" | "LDAP", string[]>> {
+  const { data } = await vault<{ data: { auth: Record<string, { type: string }> } }>("GET", "/v1/sys/internal/ui/mounts");
+  const ofType = (wanted: string) =>
+    Object.entries(data.auth).flatMap(([path, { type }]) => (type === wanted ? path.slice(0, -1) : []));
+  return { SSO: ofType("oidc"), LDAP: ofType("ldap") };
+}
+
 export async function withPassword(user: string, password: string, code: string): Promise<void> {
   const { token } = await call<{ token: string }>("POST", "/login/password", { body: { user, password, code }, isLogin: true });
   await logIn(token, { isOwned: true });
@@ -47,17 +55,24 @@ export async function withLink(link: string): Promise<void> {
   await logIn(given, { isOwned: false });
 }
 
+/** Where a login continues at the provider. It is empty if the cluster starts none, and does not say why. */
+export async function authUrl(mount: string, body: object): Promise<string> {
+  return (await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body)).data.auth_url;
+}
+
 /** Leaves for the identity provider, which sends the browser back to `/ui/`. */
 export async function startSso(mount: string, role: string): Promise<void> {
   const [nonce, redirect] = [crypto.randomUUID(), location.origin + location.pathname];
   const body = { role, redirect_uri: redirect, client_nonce: nonce };
-  const { data } = await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body).catch(
+  const url = await authUrl(mount, body).catch(
     explainRefusal(`Single sign-on could not start. Check the role, and that OIDC is set up at the mount path ${mount}.`),
   );
-  if (!/^https?:\/\//.test(data.auth_url))
-    throw new Error(`Single sign-on is not set up: add ${redirect} to the role's allowed_redirect_uris.`);
+  if (!/^https?:\/\//.test(url))
+    throw new Error(
+      `The server did not start the login: its role is not enabled, or does not allow the redirect URI ${redirect}. The server's log says which. An administrator fixes both by saving the provider again, under Access, SSO at this address.`,
+    );
   sessionStorage.setItem(PENDING_SSO, JSON.stringify({ mount, nonce, page: location.hash.replace(/^#\/login.*/, "#/") }));
-  location.assign(data.auth_url);
+  location.assign(url);
 }
 
 /** Completes a single sign-on that this tab started, and returns the page on which it started. */
@@ -67,7 +82,7 @@ export async function finishSso(response: URLSearchParams): Promise<string> {
   if (!pending) throw new Error("This single sign-on was not started in this tab. Start it again.");
   const { mount, nonce, page } = JSON.parse(pending) as { mount: string; nonce: string; page: string };
   const query = new URLSearchParams({ client_nonce: nonce });
-  for (const name of ["state", "code", "error"]) query.set(name, response.get(name) ?? "");
+  for (const name of ["state", "code", "error", "error_description"]) query.set(name, response.get(name) ?? "");
   const { auth } = await vault<{ auth: { client_token: string } }>("GET", `${mountPath(mount)}/oidc/callback?${query}`);
   await logIn(auth.client_token, { isOwned: true });
   return page;

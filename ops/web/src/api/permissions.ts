@@ -11,6 +11,8 @@ export interface Viewer {
   environments: Environment[];
   /** Whether some rule allows the capability: in an environment, or else in the system scope. */
   may(capability: string, environment?: string): boolean;
+  /** Whether some rule allows a capability of the system scope on every name that starts with `prefix`. */
+  mayUse(capability: string, prefix: string): boolean;
   /** Whether a listing of the environment is sure to be complete. The cluster leaves out the paths that the caller may not list. */
   listsAll(environment: string): boolean;
 }
@@ -42,11 +44,14 @@ export async function loadViewer(token: Token): Promise<Viewer> {
       : rules.filter((rule) => rule.capabilities.includes(capability) && ["*", environment].includes(rule.environment));
   const may = (capability: string, environment = "*") =>
     rules === "all" || about(capability, environment).some(({ deny }) => !deny);
+  const mayUse = (capability: string, prefix: string) =>
+    rules === "all" ||
+    about(capability, "*").some(({ deny, path }) => !deny && path.endsWith("*") && prefix.startsWith(path.slice(0, -1)));
   function listsAll(environment: string) {
     const listing = about("list", environment);
     return rules === "all" || (listing.some(({ path }) => path === "*") && !listing.some(({ deny }) => deny));
   }
-  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, listsAll };
+  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, mayUse, listsAll };
 }
 
 export const mayWrite = (may: Viewer["may"], environment: string): boolean =>

@@ -1,4 +1,5 @@
 // The fields of the REST API that the pages use. Times are RFC 3339, and absent where there is none.
+import type { Names } from "../components/Person";
 
 export interface Environment {
   name: string;
@@ -37,6 +38,7 @@ export interface History {
 export interface Token {
   accessor: string;
   principal: string;
+  display_name: string;
   policies: string[];
   roles: string[];
   /** From its entity and groups. Only in lookups. */
@@ -114,6 +116,8 @@ export interface AuditRecord {
   seq: number;
   stamp: string;
   actor: string;
+  /** How the actor is shown today. It is not part of the record. */
+  actor_name?: string;
   source: string;
   program?: string;
   operation: string;
@@ -226,6 +230,7 @@ export interface Promotion {
   state: string;
   reason: string;
   items: PromotionItem[];
+  display_names: Names;
 }
 export interface PromotionItem {
   from: string;
@@ -249,6 +254,9 @@ export interface BreakGlassProfile {
   approvals: number;
   ttl_ms_max: number;
   warnings: string[];
+  display_names: Names;
+  /** The mounts of the identity providers without which it does not work. */
+  providers_needed: string[];
 }
 export interface BreakGlassRequest {
   id: number;
@@ -281,4 +289,5 @@ export interface BreakGlassRequest {
   allowed_actions: string[];
   allow_permission_changes: boolean;
   allow_lasting_credentials: boolean;
+  display_names: Names;
 }

@@ -7,6 +7,7 @@ import { href, route } from "../lib/router";
 import { Banners } from "./Banners";
 import { DialogHost } from "./Dialog";
 import { Icon, type IconName } from "./Icon";
+import { Person } from "./Person";
 import { toast } from "./Toast";
 
 const NAVIGATION: [group: string, [label: string, page: string, icon: IconName][]][] = [
@@ -94,8 +95,8 @@ function Sidebar() {
         ))}
       </nav>
       <div class="account">
-        <a href="#/account" title="Your account" aria-label={`Account of ${token.principal}`}>
-          {token.principal}
+        <a href="#/account" title="Your account" aria-label={`Account of ${token.display_name || token.principal}`}>
+          <Person principal={token.principal} name={token.display_name} />
         </a>
         <button
           type="button"

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { scan, totp } from "../support/authenticator.js";
 import { eventually, random } from "../support/cluster.js";
+import { cluster } from "../support/harness.js";
 import { startProvider } from "../support/oidc.js";
 import { withPostgres } from "../support/postgres.js";
 import { assertNotLogged, createSecret, inspect, invite, newPassword, reveal, role, writePolicy } from "../support/team.js";
@@ -120,15 +121,18 @@ async function setsUpSso(admin, user) {
   await admin.sees("Every account at the provider would get these policies");
   await inspect(admin, "sso");
   await admin.submit("Save", { "Required claims": "groups=admins" });
+  await admin.sees(`holdfast login ${cluster.publicUrl}`);
+  await admin.submit("Close");
   async function signOn() {
     await user.go("secrets/staging/db/shop");
     await user.click("SSO");
     await user.click("Continue to your provider");
   }
   await signOn();
-  await user.sees("Single sign-on failed");
+  await user.sees(/Single sign-on failed: .*groups/);
   await admin.click("Edit oidc");
   await admin.submit("Save", { "Client secret": random(), "Required claims": "groups=admins\ngroups=developers" });
+  await admin.submit("Close");
   await signOn();
   assert.equal((await reveal(user))[1], "shop");
   assert.doesNotMatch(user.page.url(), /code=/);

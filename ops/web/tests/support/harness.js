@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { findProgram, launchBrowser, openTab } from "./browser.js";
 import { Cluster } from "./cluster.js";
-import { startBehindNginx } from "./nginx.js";
 
 /** This node logs out after `IDLE_SECONDS`. */
 export const IDLE_NODE = 3;
@@ -15,13 +14,13 @@ let starting;
 let size;
 
 /** Tests share a cluster until one needs another size, or a cluster of its own. */
-async function prepare(nodes, isAlone, isProxied) {
+async function prepare(nodes, isAlone, start) {
   browser ??= await launchBrowser();
   if (nodes !== size || isAlone) {
     await cluster?.stop();
     [size, starting] = [
       isAlone ? undefined : nodes,
-      isProxied ? startBehindNginx() : Cluster.start(nodes, { [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] }),
+      start ? start() : Cluster.start(nodes, { [IDLE_NODE]: [`ui.idle_timeout_seconds=${IDLE_SECONDS}`] }),
     ];
   }
   cluster = await starting;
@@ -36,15 +35,18 @@ async function sessionCookie(user) {
   return { name, value, url: cluster.url(), secure: true, httpOnly: true, sameSite: "Strict" };
 }
 
-/** A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names programs. */
-export function scenario(name, body, { needs = [], nodes = 1, isProxied = false, isAlone = isProxied } = {}) {
+/**
+ * A test that gets `open(user, options)`, which returns a tab: logged in, unless `user` is null. `needs` names programs,
+ * and `start` starts a cluster of its own.
+ */
+export function scenario(name, body, { needs = [], nodes = 1, start, isAlone = Boolean(start) } = {}) {
   test(name, async (context) => {
     const missing = [needs].flat().find((program) => !findProgram(program));
     if (missing) {
       assert(!process.env.CI, `${missing} is missing`);
       return context.skip(`NOT CHECKED: ${missing} is missing`);
     }
-    await prepare(nodes, isAlone, isProxied);
+    await prepare(nodes, isAlone, start);
     const tabs = [];
     async function open(user = "root", { node = 1, origin = cluster.publicUrl ?? cluster.url(node), ...options } = {}) {
       const tab = await openTab(browser, origin, options);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cluster, scenario } from "./harness.js";
+import { startBehindNginx } from "./nginx.js";
 
 /** Fills in the policy editor. A rule is `ENVIRONMENT:PATH:CAPABILITY,…`, after `!` if it denies. */
 export async function writePolicy(tab, name, ...rules) {
@@ -94,5 +95,5 @@ export function role(name, body, needs = []) {
     await body({ root, member, visitor: (options) => open(null, options), password: cluster.password });
     assert.deepEqual(denied, []);
   }
-  scenario(`quick: role: ${name}`, run, { needs: ["nginx", ...needs], isProxied: true });
+  scenario(`quick: role: ${name}`, run, { needs: ["nginx", ...needs], start: startBehindNginx });
 }

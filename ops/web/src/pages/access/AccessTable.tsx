@@ -3,6 +3,7 @@ import { collect } from "../../api/client";
 import type { AccessRule } from "../../api/types";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge } from "../../components/Text";
@@ -15,6 +16,7 @@ import { AccessRules } from "./RuleLines";
 interface AccessEntry {
   kind: string;
   name: string;
+  display_name: string;
   accessor: string;
   rules: AccessRule[];
   conditions: string[];
@@ -34,6 +36,7 @@ const SECOND_FACTORS: Record<string, string> = {
   active: "with a second factor",
   required: "second factor not yet enrolled",
   none: "no second factor",
+  unknown: "second factor unknown",
 };
 
 async function load(path: string) {
@@ -50,17 +53,21 @@ function save(entries: AccessEntry[], time: string, isComplete?: boolean): void 
     entry.rules.map(({ text }) => text).join("\n"),
     entry.conditions.join("\n"),
     time,
+    entry.display_name,
   ]);
   download(
     `access-${time.slice(0, 10)}${isComplete ? "" : "-incomplete"}.csv`,
-    csv([[...columns, "rules", "conditions", "as_of"], ...rows]),
+    csv([[...columns, "rules", "conditions", "as_of", "display_name"], ...rows]),
   );
 }
 
-function Identity({ name, kind, accessor, blocked, root, administrator, second_factor }: AccessEntry) {
+function Identity({ name, display_name, kind, accessor, blocked, root, administrator, second_factor }: AccessEntry) {
   return (
     <>
-      <strong>{name}</strong> {root ? <Badge tone="bad">root</Badge> : administrator && <Badge tone="warn">administrator</Badge>}
+      <strong>
+        <Person principal={name} name={display_name} />
+      </strong>{" "}
+      {root ? <Badge tone="bad">root</Badge> : administrator && <Badge tone="warn">administrator</Badge>}
       <small class="muted">
         {[`${kind} ${accessor.slice(0, 8)}`.trim(), SECOND_FACTORS[second_factor], blocked].filter(Boolean).join(", ")}
       </small>

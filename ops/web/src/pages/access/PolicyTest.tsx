@@ -5,6 +5,7 @@ import type { Judgement, Rule } from "../../api/types";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { Checkbox } from "../../components/Form";
 import { Card, Notice } from "../../components/Layout";
+import { Person, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Badge } from "../../components/Text";
 import { count } from "../../lib/format";
@@ -86,6 +87,7 @@ export function PolicyTest({ name, first, isEdited }: { name: string; first?: Ru
 interface Simulation {
   changes: { allowed: boolean; actor: string; operation: string; environment: string; subject: string; count: number }[];
   same: number;
+  display_names: Names;
   not_listed: number;
   coverage?: Coverage;
 }
@@ -98,7 +100,7 @@ export function PolicyImpact({ name, rules }: { name: string; rules: Rule[] }) {
   return (
     <Card title="Effect of your changes">
       <Loaded query={answer}>
-        {({ changes, same, not_listed, coverage }) => (
+        {({ changes, same, not_listed, coverage, display_names }) => (
           <>
             <CoverageNotice coverage={coverage} />
             <p class="muted">
@@ -110,7 +112,10 @@ export function PolicyImpact({ name, rules }: { name: string; rules: Rule[] }) {
                 <li key={index}>
                   <Badge>{change.allowed ? "allowed" : "denied"}</Badge>
                   <span>
-                    <strong>{change.actor}</strong> {change.operation}
+                    <strong>
+                      <Person principal={change.actor} names={display_names} />
+                    </strong>{" "}
+                    {change.operation}
                     <small class="muted">
                       {change.environment} {change.subject}, {count(change.count, "time")}
                     </small>

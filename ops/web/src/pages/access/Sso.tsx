@@ -1,20 +1,28 @@
-import { publicLink } from "../../api/address";
 import { exchange, refresh } from "../../api/client";
 import { VAULT_ENVIRONMENT } from "../../api/permissions";
+import { isBroken, loadProviders, mountEntry, type Provider } from "../../api/providers";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Badge, CopyButton, Tags } from "../../components/Text";
+import { Badge, Tags } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
-import { href } from "../../lib/router";
 import { GrantList } from "./Grants";
-import { claimLines, loadProviders, mountEntry, SsoDialog } from "./SsoDialog";
+import { claimLines, SsoDialog } from "./SsoDialog";
+import { SsoReadyDialog } from "./SsoReadyDialog";
 
 async function remove(mount: string): Promise<string> {
   await exchange("DELETE", mountEntry(mount));
   refresh();
   return `Removed single sign-on at ${mount}.`;
+}
+
+function State(provider: Provider) {
+  const { mount, isDenied, config, role } = provider;
+  const broken = useQuery(role ? mount : null, () => isBroken(provider));
+  if (isDenied) return <Badge>no access</Badge>;
+  if (!role) return <Badge tone="warn">{config ? "no default role" : "incomplete"}</Badge>;
+  return broken.data ? <Badge tone="warn">role not enabled: save it again</Badge> : null;
 }
 
 function Providers() {
@@ -39,37 +47,36 @@ function Providers() {
               </Empty>
             }
             columns={{
-              Provider: ({ mount, config, role }) => (
+              Provider: (provider) => (
                 <>
-                  <strong>{mount}</strong> {!role && <Badge tone="warn">{config ? "no default role" : "incomplete"}</Badge>}
-                  <small class="muted">{config?.oidc_discovery_url}</small>
+                  <strong>{provider.mount}</strong> <State {...provider} />
+                  <small class="muted">{provider.config?.oidc_discovery_url}</small>
                 </>
               ),
               "Required claims": ({ role }) => role && <Tags items={claimLines(role.bound_claims)} />,
+              "Second factor": ({ role }) => role && <Tags items={claimLines(role.mfa_claims)} />,
               Access: ({ role }) => role && <GrantList policies={role.token_policies ?? []} />,
-              Actions: (provider) => (
-                <>
-                  <CopyButton
-                    text={publicLink(href("login", { sso: provider.mount }))}
-                    label="Copy a link to the login with this provider"
-                  >
-                    Login link
-                  </CopyButton>
-                  <DialogButton label="Edit" about={provider.mount}>
-                    <SsoDialog saved={provider} />
-                  </DialogButton>
-                  <DialogButton label="Remove" about={provider.mount}>
-                    <FormDialog
-                      title={`Remove single sign-on at ${provider.mount}?`}
-                      submit="Remove"
-                      isDangerous
-                      onSubmit={() => remove(provider.mount)}
-                    >
-                      <p>Everyone who logged in through it is logged out.</p>
-                    </FormDialog>
-                  </DialogButton>
-                </>
-              ),
+              Actions: (provider) =>
+                !provider.isDenied && (
+                  <>
+                    <DialogButton label="How to log in" about={`at ${provider.mount}`}>
+                      <SsoReadyDialog mount={provider.mount} hasGroups={Boolean(provider.role?.groups_claim)} />
+                    </DialogButton>
+                    <DialogButton label="Edit" about={provider.mount}>
+                      <SsoDialog saved={provider} />
+                    </DialogButton>
+                    <DialogButton label="Remove" about={provider.mount}>
+                      <FormDialog
+                        title={`Remove single sign-on at ${provider.mount}?`}
+                        submit="Remove"
+                        isDangerous
+                        onSubmit={() => remove(provider.mount)}
+                      >
+                        <p>Everyone who logged in through it is logged out.</p>
+                      </FormDialog>
+                    </DialogButton>
+                  </>
+                ),
             }}
           />
         )}

@@ -1,56 +1,28 @@
-// Single sign-on is an OIDC mount of the Vault API, with a default role.
-import { useRef } from "preact/hooks";
-import { nodeUrl, publicLink } from "../../api/address";
-import { api, exchange, ignoreStatus, refresh } from "../../api/client";
+import { useRef, useState } from "preact/hooks";
+import { publicLink } from "../../api/address";
+import { ApiError, exchange, refresh } from "../../api/client";
 import { mountPath } from "../../api/logins";
+import { CLI_REDIRECT, loadProviders, mountEntry, redirectUris, rolePath, type Claims, type Provider } from "../../api/providers";
 import { checkSameFields } from "../../api/unchanged";
-import { FormDialog } from "../../components/Dialog";
+import { FormDialog, openDialog } from "../../components/Dialog";
 import { Checkbox, Field, type FormValues } from "../../components/Form";
 import { CopyButton } from "../../components/Text";
-
-export interface Provider {
-  mount: string;
-  config?: { oidc_discovery_url: string; oidc_discovery_ca_pem?: string; oidc_client_id: string; default_role: string };
-  role?: {
-    user_claim: string;
-    groups_claim?: string;
-    oidc_scopes?: string[];
-    bound_claims?: Record<string, unknown>;
-    allowed_redirect_uris?: string[];
-    token_policies?: string[];
-  };
-}
+import { sentence } from "../../lib/format";
+import { SsoReadyDialog } from "./SsoReadyDialog";
 
 const DEFAULT_ROLE = "people";
+/** Without these, a provider sends neither a name nor an email address. */
+const DEFAULT_SCOPES = ["profile", "email"];
 
-/** The data at a path of the Vault API, if there is any. */
-async function read<T>(url: string): Promise<T | undefined> {
-  return (await exchange<{ data: T }>("GET", url).catch(ignoreStatus(404)))?.data;
-}
-
-export async function loadProviders(): Promise<Provider[]> {
-  const mounts = Object.entries((await read<Record<string, { type: string }>>("/v1/sys/auth")) ?? {});
-  return Promise.all(
-    mounts
-      .filter(([, { type }]) => type === "oidc")
-      .map(async ([path]) => {
-        const config = await read<Provider["config"]>(`${mountPath(path)}/config`);
-        const role = config?.default_role
-          ? await read<Provider["role"]>(mountPath(path) + api`/role/${config.default_role}`)
-          : undefined;
-        return { mount: path.slice(0, -1), config, role };
-      }),
-  );
-}
-
-export const mountEntry = (mount: string): string => mountPath(mount).replace("/v1/", "/v1/sys/");
-
-export const claimLines = (claims?: Record<string, unknown>): string[] =>
+export const claimLines = (claims?: Claims): string[] =>
   Object.entries(claims ?? {}).flatMap(([name, values]) => [values].flat().map((value) => `${name}=${String(value)}`));
 
-function parseClaims(text: string): Record<string, string[]> {
+/** Text that was not edited keeps the `saved` claims, whose values need not be strings. */
+function parseClaims(text: string, saved?: Claims): Claims {
+  const lines = text.split(/\s*\n\s*/).filter(Boolean);
+  if (lines.join("\n") === claimLines(saved).join("\n")) return saved ?? {};
   const claims = new Map<string, string[]>();
-  for (const line of text.split(/\s*\n\s*/).filter(Boolean)) {
+  for (const line of lines) {
     const [, name, value] = /^([^=]+?)\s*=\s*(.+)$/.exec(line) ?? [];
     if (!name || !value) throw new Error(`"${line}" is not a claim. Write it like groups=developers.`);
     claims.set(name, [...(claims.get(name) ?? []), value]);
@@ -58,62 +30,90 @@ function parseClaims(text: string): Record<string, string[]> {
   return Object.fromEntries(claims);
 }
 
+const texts = (form: FormValues, ...names: string[]) => Object.fromEntries(names.map((name) => [name, form.text(name)]));
+
+function configOf(form: FormValues, saved: Provider["config"]) {
+  return {
+    // The node works the found_ settings out by itself.
+    ...Object.fromEntries(Object.entries(saved ?? {}).filter(([name]) => !name.startsWith("found_"))),
+    ...texts(form, "oidc_discovery_url", "oidc_discovery_ca_pem", "oidc_client_id", "oidc_client_secret"),
+    default_role: saved?.default_role || DEFAULT_ROLE,
+  };
+}
+
+function roleOf(form: FormValues, saved: Provider["role"]) {
+  if (!form.text("claims") && form.text("policies") && !form.has("anyone"))
+    throw new Error("Every account at the provider would get these policies. Require a claim, or confirm that this is intended.");
+  return {
+    ...(!saved && { token_ttl: "8h", token_max_ttl: "24h" }),
+    ...texts(form, "user_claim", "groups_claim"),
+    bound_claims: parseClaims(form.text("claims"), saved?.bound_claims),
+    mfa_claims: parseClaims(form.text("mfa_claims"), saved?.mfa_claims),
+    oidc_scopes: form.list("scopes"),
+    token_policies: form.list("policies"),
+    allowed_redirect_uris: [...new Set([...(saved?.allowed_redirect_uris ?? []), ...redirectUris()])],
+  };
+}
+
+/** One request of a save. Its error says which. */
+async function step(what: string, url: string, body: object): Promise<void> {
+  try {
+    await exchange("POST", url, { body });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    throw new ApiError(error.status, {
+      ...error.problem,
+      detail: sentence(`Could not ${what}: ${error.problem.errors?.join("; ") ?? error.message}`),
+      hint: "Earlier steps stay saved. Correct this, and save again.",
+    });
+  }
+}
+
+function RedirectUri({ uri, of }: { uri: string; of: string }) {
+  return (
+    <div class="value-row">
+      <code class="value">{uri}</code>
+      <CopyButton text={uri} label={`Copy the redirect URI of ${of}`} />
+    </div>
+  );
+}
+
 export function SsoDialog({ saved }: { saved?: Provider }) {
   const { config, role } = saved ?? {};
-  const claims = claimLines(role?.bound_claims).join("\n");
-  // Saving takes three requests. After a failure, the next attempt continues with the mount that this dialog has begun.
+  // A mount without a role is left from a save that failed before its last step.
+  const [isListed, setListed] = useState(!saved || saved.isListed || !role);
+  // After a failure, the next attempt continues with the mount that this dialog has begun.
   const begun = useRef("");
+  async function begin(mount: string) {
+    if (!saved) return step(`create the mount ${mount}`, mountEntry(mount), { type: "oidc" });
+    const current = (await loadProviders()).find((other) => other.mount === mount);
+    checkSameFields("provider", mount, current, saved);
+  }
   async function submit(form: FormValues) {
-    const mount = saved?.mount ?? form.text("mount");
-    const bound_claims = form.text("claims") === claims ? (role?.bound_claims ?? {}) : parseClaims(form.text("claims"));
-    if (!form.text("claims") && form.text("policies") && !form.has("anyone"))
-      throw new Error(
-        "Every account at the provider would get these policies. Require a claim, or confirm that this is intended.",
-      );
-    const default_role = config?.default_role || DEFAULT_ROLE;
-    const texts = (...names: string[]) => Object.fromEntries(names.map((name) => [name, form.text(name)]));
+    const mount = saved?.mount ?? form.text("mount").replaceAll(/^\/+|\/+$/g, "");
+    const [newConfig, newRole] = [configOf(form, config), roleOf(form, role)];
     try {
-      if (begun.current !== mount) {
-        if (saved)
-          checkSameFields(
-            "provider",
-            mount,
-            (await loadProviders()).find((other) => other.mount === mount),
-            saved,
-          );
-        else await exchange("POST", mountEntry(mount), { body: { type: "oidc" } });
-        begun.current = mount;
-      }
-      await exchange("POST", `${mountPath(mount)}/config`, {
-        body: {
-          // The node works the found_ settings out by itself.
-          ...Object.fromEntries(Object.entries(config ?? {}).filter(([name]) => !name.startsWith("found_"))),
-          ...texts("oidc_discovery_url", "oidc_discovery_ca_pem", "oidc_client_id", "oidc_client_secret"),
-          default_role,
-        },
-      });
-      await exchange("POST", mountPath(mount) + api`/role/${default_role}`, {
-        body: {
-          ...(!role && { token_ttl: "8h", token_max_ttl: "24h" }),
-          ...texts("user_claim", "groups_claim"),
-          bound_claims,
-          oidc_scopes: form.list("scopes"),
-          token_policies: form.list("policies"),
-          allowed_redirect_uris: [...new Set([...(role?.allowed_redirect_uris ?? []), publicLink(), nodeUrl("/ui/")])],
-        },
-      });
+      if (begun.current !== mount) await begin(mount);
+      begun.current = mount;
+      await step("save the provider's settings", `${mountPath(mount)}/config`, newConfig);
+      await step(`save the role ${newConfig.default_role}`, rolePath(mount, newConfig.default_role), newRole);
+      // Last, so that the login page never offers a provider that is half set up.
+      if (isListed !== Boolean(saved?.isListed))
+        await step("change the login page", `${mountEntry(mount)}/tune`, { listing_visibility: isListed ? "unauth" : "hidden" });
     } finally {
       refresh();
     }
+    openDialog(<SsoReadyDialog mount={mount} hasGroups={form.text("groups_claim") !== ""} />);
     return `Single sign-on is set up at ${mount}.`;
   }
   return (
     <FormDialog title={saved ? `Edit single sign-on at ${saved.mount}` : "Set up single sign-on"} submit="Save" onSubmit={submit}>
-      <p>At your OpenID Connect provider, register a confidential client with this redirect URI:</p>
-      <div class="value-row">
-        <code class="value">{publicLink()}</code>
-        <CopyButton text={publicLink()} label="Copy the redirect URI" />
-      </div>
+      <p>
+        At your OpenID Connect provider, register a confidential client with these redirect URIs, for the web UI and the command
+        line:
+      </p>
+      <RedirectUri uri={publicLink()} of="the web UI" />
+      <RedirectUri uri={CLI_REDIRECT} of="the command line" />
       <div class="fields">
         <Field
           label="Issuer URL"
@@ -128,26 +128,58 @@ export function SsoDialog({ saved }: { saved?: Provider }) {
         <Field label="Client id" name="oidc_client_id" initial={config?.oidc_client_id} required />
         <Field label="Client secret" name="oidc_client_secret" type="password" autoComplete="new-password" required />
       </div>
+      <div class="fields">
+        <Field
+          label="Scopes"
+          name="scopes"
+          initial={(role ? role.oidc_scopes : DEFAULT_SCOPES)?.join(", ")}
+          hint="Some providers send groups only with the scope groups."
+        />
+        <Field
+          label="Groups claim"
+          name="groups_claim"
+          initial={role?.groups_claim}
+          placeholder="groups"
+          hint="Needed to map the provider's groups to policies."
+        />
+      </div>
+      <div class="fields">
+        <Field
+          label="Required claims"
+          name="claims"
+          initial={claimLines(role?.bound_claims).join("\n")}
+          rows={2}
+          placeholder="groups=developers"
+          hint="One on each line. Repeat a claim to accept any of several values."
+        />
+        <Field
+          label="Claims that prove a second factor"
+          name="mfa_claims"
+          initial={claimLines(role?.mfa_claims).join("\n")}
+          rows={2}
+          placeholder="amr=mfa"
+          hint="One on each line; any match is enough. Without one, no login has a second factor."
+        />
+      </div>
       <Field
-        label="Required claims"
-        name="claims"
-        initial={claims}
-        rows={2}
-        placeholder="groups=developers"
-        hint="One on each line. Repeat a claim to accept any of several values."
+        label="Policies"
+        name="policies"
+        initial={role?.token_policies?.join(", ")}
+        hint="For everyone who logs in. Leave it empty to give access only by group."
       />
       <Checkbox name="anyone">Without required claims, give the policies to every account at the provider</Checkbox>
-      <div class="fields">
-        <Field label="Policies" name="policies" initial={role?.token_policies?.join(", ")} hint="For everyone who logs in." />
-        <Field label="Groups claim" name="groups_claim" initial={role?.groups_claim} hint="Needed to map groups under Groups." />
-      </div>
+      <Checkbox checked={isListed} onChange={setListed}>
+        Offer it on the login page and to the command line
+      </Checkbox>
       <details>
-        <summary>User claim, scopes and CA</summary>
+        <summary>User claim and CA</summary>
         <div class="stack">
-          <div class="fields">
-            <Field label="User claim" name="user_claim" initial={role?.user_claim ?? "sub"} />
-            <Field label="More scopes" name="scopes" initial={role?.oidc_scopes?.join(", ")} placeholder="email, groups" />
-          </div>
+          <Field
+            label="User claim"
+            name="user_claim"
+            initial={role?.user_claim ?? "sub"}
+            hint="It identifies the account, so it must never change. Pages show the name or email address instead."
+          />
           <Field
             label="CA certificates"
             name="oidc_discovery_ca_pem"

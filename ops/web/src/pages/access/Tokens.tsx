@@ -5,6 +5,7 @@ import type { Token } from "../../api/types";
 import { CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
 import { Checkbox, Field, Filter, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
@@ -19,12 +20,13 @@ async function create(form: FormValues) {
   return "Created the token.";
 }
 
-function RevokeButton({ accessor, principal }: Token) {
+function RevokeButton({ accessor, principal, display_name }: Token) {
+  const name = display_name || principal;
   const revoke = async () =>
     `Revoked the token. ${endedLeases((await change<{ leases_ended?: number }>("DELETE", api`/tokens/${accessor}`)).leases_ended)}`;
   return (
-    <DialogButton label="Revoke" about={`token of ${principal}`}>
-      <FormDialog title={`Revoke this token of ${principal}?`} submit="Revoke" isDangerous onSubmit={revoke}>
+    <DialogButton label="Revoke" about={`token of ${name}`}>
+      <FormDialog title={`Revoke this token of ${name}?`} submit="Revoke" isDangerous onSubmit={revoke}>
         <p>Tokens that were created with it are revoked too.</p>
       </FormDialog>
     </DialogButton>
@@ -60,13 +62,17 @@ export function Tokens() {
           <Table
             label="List of tokens"
             rows={tokens
-              .filter(({ principal, accessor }) => `${principal} ${accessor}`.includes(search.trim()))
-              .sort((a, b) => a.principal.localeCompare(b.principal))}
+              .filter(({ principal, display_name, accessor }) =>
+                `${principal} ${display_name} ${accessor}`.includes(search.trim()),
+              )
+              .sort((a, b) => (a.display_name || a.principal).localeCompare(b.display_name || b.principal))}
             empty={<Empty icon="key" title="No token matches" />}
             columns={{
-              Principal: ({ principal, accessor }) => (
+              Principal: ({ principal, display_name, accessor }) => (
                 <>
-                  <strong>{principal}</strong>
+                  <strong>
+                    <Person principal={principal} name={display_name} />
+                  </strong>
                   <small class="muted">
                     <code>{accessor}</code>
                   </small>

@@ -86,6 +86,7 @@ export function Account() {
       <Card title="This login">
         <Facts
           items={{
+            Name: token.display_name,
             Principal: token.principal,
             Access: (
               <GrantList roles={token.roles} policies={[...new Set([...token.policies, ...(token.identity_policies ?? [])])]} />

@@ -2,6 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import { api, getAsSelf } from "../../api/client";
 import type { BreakGlassRequest } from "../../api/types";
 import { Card, Facts, Notice, Page } from "../../components/Layout";
+import { nameOf, Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Badge, Countdown, Tags, Time } from "../../components/Text";
 import { count, duration, shell } from "../../lib/format";
@@ -22,10 +23,14 @@ function Progress({
   review_overdue,
   closed_by,
   close_reason,
+  display_names,
 }: BreakGlassRequest) {
   if (!STEPS.includes(state))
     return (
-      <Notice tone="plain" title={`This request was not granted: ${state}${closed_by && ` by ${closed_by}`}`}>
+      <Notice
+        tone="plain"
+        title={`This request was not granted: ${state}${closed_by && ` by ${nameOf(closed_by, display_names)}`}`}
+      >
         <p>{close_reason}</p>
       </Notice>
     );
@@ -68,7 +73,7 @@ function Progress({
   );
 }
 
-function Approvers({ approvers, approvals, approvals_needed }: BreakGlassRequest) {
+function Approvers({ approvers, approvals, approvals_needed, display_names }: BreakGlassRequest) {
   return (
     <Card title={`${approvals.filter(({ valid }) => valid).length} of ${count(approvals_needed, "approval")}`}>
       <ul class="rows">
@@ -78,7 +83,9 @@ function Approvers({ approvers, approvals, approvals_needed }: BreakGlassRequest
             <li key={name}>
               <Badge>{!approval ? "no answer" : approval.valid ? "approved" : "invalid"}</Badge>
               <span>
-                <strong>{name}</strong>
+                <strong>
+                  <Person principal={name} names={display_names} />
+                </strong>
                 <small class="muted">{approval?.comment}</small>
               </span>
             </li>
@@ -98,7 +105,7 @@ function Request(request: BreakGlassRequest) {
     <Card title="Request">
       <Facts
         items={{
-          Requester: request.requester,
+          Requester: <Person principal={request.requester} names={request.display_names} />,
           Profile: request.profile,
           Policies: <Tags items={request.policies} />,
           Duration: request.ttl_ms > 0 && duration(request.ttl_ms),
@@ -110,7 +117,7 @@ function Request(request: BreakGlassRequest) {
               <small class="muted">{request.close_reason}</small>
             </>
           ),
-          [`Review by ${request.reviewed_by}`]: request.review_notes,
+          [`Review by ${nameOf(request.reviewed_by, request.display_names)}`]: request.review_notes,
         }}
       />
     </Card>

@@ -5,6 +5,7 @@ import type { BreakGlassRequest } from "../../api/types";
 import { warn } from "../../api/warnings";
 import { ActionButton, closeDialog, CredentialDialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
+import { Person } from "../../components/Person";
 import { Command, CopyButton, Tags } from "../../components/Text";
 import { duration } from "../../lib/format";
 import { asError } from "../../lib/hooks";
@@ -17,6 +18,7 @@ function ApproveDialog({
   id,
   kind,
   requester,
+  display_names,
   reason,
   policies,
   rules,
@@ -29,7 +31,10 @@ function ApproveDialog({
   return (
     <FormDialog title={kind === "drill" ? "Approve the drill?" : "Approve emergency access?"} submit="Approve" onSubmit={approve}>
       <p>
-        <strong>{requester}</strong> asks for <Tags items={policies} /> for {duration(ttl_ms)}: {reason}
+        <strong>
+          <Person principal={requester} names={display_names} />
+        </strong>{" "}
+        asks for <Tags items={policies} /> for {duration(ttl_ms)}: {reason}
       </p>
       {rules?.[0] && <AccessRules rules={rules} />}
       <Field label="Comment" name="comment" />

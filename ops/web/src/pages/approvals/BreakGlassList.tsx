@@ -4,6 +4,7 @@ import type { BreakGlassProfile, BreakGlassRequest } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Checkbox, Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { People, Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
@@ -57,8 +58,13 @@ function ProfileDialog() {
       </div>
       <Field label="Description" name="description" />
       <Field label="Policies" name="policies" required hint="What the emergency access allows. Separate names with commas." />
-      <Field label="Requesters" name="requesters" required hint="Users, or role:NAME." />
-      <Field label="Approvers" name="approvers" required hint="Users. Two of them must approve each request." />
+      <Field label="Requesters" name="requesters" required hint="User names, email addresses, or role:NAME." />
+      <Field
+        label="Approvers"
+        name="approvers"
+        required
+        hint="User names or email addresses. Two of them must approve each request."
+      />
       <Checkbox name="mfa">Require a login with a second factor</Checkbox>
     </FormDialog>
   );
@@ -84,10 +90,15 @@ function Profiles() {
               </Empty>
             }
             columns={{
-              Profile: ({ name, description, warnings }) => (
+              Profile: ({ name, description, warnings, providers_needed }) => (
                 <>
                   <strong>{name}</strong>
                   <small class="muted">{description}</small>
+                  {providers_needed.length > 0 && (
+                    <small class="notice warn">
+                      It does not work while the identity provider at {providers_needed.join(" or ")} is down.
+                    </small>
+                  )}
                   {warnings.map((text) => (
                     <small key={text} class="notice warn">
                       {text}
@@ -101,8 +112,12 @@ function Profiles() {
                   <small class="muted">for up to {duration(ttl_ms_max)}</small>
                 </>
               ),
-              Requesters: ({ requesters }) => requesters.join(", "),
-              Approvers: ({ approvals, approvers }) => `${approvals} of ${approvers.map(({ name }) => name).join(", ")}`,
+              Requesters: ({ requesters, display_names }) => <People principals={requesters} names={display_names} />,
+              Approvers: ({ approvals, approvers, display_names }) => (
+                <>
+                  {approvals} of <People principals={approvers.map(({ name }) => name)} names={display_names} />
+                </>
+              ),
               Actions: (profile) => (
                 <DialogButton label="Request access" about={profile.name} kind="danger">
                   <RequestDialog {...profile} />
@@ -144,7 +159,7 @@ export function BreakGlassList() {
                     {review_overdue && <Badge tone="bad">review overdue</Badge>}
                   </>
                 ),
-                By: ({ requester }) => requester,
+                By: ({ requester, display_names }) => <Person principal={requester} names={display_names} />,
                 Requested: ({ requested_at }) => <Time at={requested_at} />,
               }}
             />

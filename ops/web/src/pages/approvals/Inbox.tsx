@@ -3,6 +3,7 @@ import type { ApprovalItem } from "../../api/types";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Tags, Time } from "../../components/Text";
@@ -57,11 +58,11 @@ function EmergencyActions(item: ApprovalItem) {
 }
 
 export function Inbox() {
-  const query = useQuery<{ items: ApprovalItem[] }>("/approvals", getAsSelf, 10_000);
+  const query = useQuery<{ items: ApprovalItem[]; display_names: Names }>("/approvals", getAsSelf, 10_000);
   return (
     <Card title="Waiting">
       <Loaded query={query}>
-        {({ items }) => (
+        {({ items, display_names }) => (
           <Table
             label="Open requests"
             rows={items}
@@ -83,7 +84,7 @@ export function Inbox() {
                   <small class="muted">{reason}</small>
                 </>
               ),
-              By: ({ requester }) => requester,
+              By: ({ requester }) => <Person principal={requester} names={display_names} />,
               Approvals: ({ approved_by, approvals_needed, kind }) =>
                 kind !== "break-glass-review" && `${approved_by.length} of ${approvals_needed}`,
               Deadline: ({ expires_at }) => <Time at={expires_at} />,

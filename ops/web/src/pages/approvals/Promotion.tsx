@@ -5,6 +5,7 @@ import type { Promotion, PromotionItem } from "../../api/types";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Page } from "../../components/Layout";
+import { People, Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge, Tags, Time } from "../../components/Text";
@@ -69,7 +70,7 @@ export function Promotions() {
               ),
               Route: (promotion) => <Route {...promotion} />,
               State: ({ state }) => <Badge>{state}</Badge>,
-              By: ({ requested_by }) => requested_by,
+              By: ({ requested_by, display_names }) => <Person principal={requested_by} names={display_names} />,
               Requested: ({ created_at }) => <Time at={created_at} />,
             }}
           />
@@ -155,11 +156,13 @@ export function PromotionPage({ id }: { id: string }) {
               <Facts
                 items={{
                   Route: <Route {...promotion} />,
-                  "Requested by": promotion.requested_by,
+                  "Requested by": <Person principal={promotion.requested_by} names={promotion.display_names} />,
                   Approvals: (
                     <>
                       {promotion.approved_by.length} of {promotion.approvals_needed}
-                      <small class="muted">{promotion.approved_by.join(", ")}</small>
+                      <small class="muted">
+                        <People principals={promotion.approved_by} names={promotion.display_names} />
+                      </small>
                     </>
                   ),
                   Expires: ["open", "approved"].includes(promotion.state) && <Time at={promotion.expires_at} />,

@@ -50,7 +50,7 @@ function SearchForm({ filters }: { filters: Filters }) {
         search(event.currentTarget);
       }}
     >
-      <Field label="Actor" name="actor" initial={filters.actor} />
+      <Field label="Actor" name="actor" initial={filters.actor} placeholder="A name or an email address" />
       <Field label="Operation" name="operation" initial={filters.operation} placeholder="secret.read" />
       <Field label="Subject" name="subject" initial={filters.subject} placeholder="A path, or a folder/" />
       <Field label="Environment" name="environment" initial={filters.environment} options={["", ...environments]} />

@@ -1,6 +1,7 @@
 import type { AuditRecord } from "../../api/types";
 import { CloseButton, closeDialog, Dialog, openDialog } from "../../components/Dialog";
 import { Empty, Facts } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Table } from "../../components/Table";
 import { Badge, EnvironmentBadge } from "../../components/Text";
 import { dateTime } from "../../lib/format";
@@ -12,7 +13,8 @@ function RecordDialog(record: AuditRecord) {
       <Facts
         items={{
           Time: record.stamp,
-          Actor: record.actor,
+          Actor: record.actor_name || record.actor,
+          Principal: record.actor_name && record.actor,
           Source: record.source,
           Program: record.program,
           Operation: record.operation,
@@ -63,7 +65,7 @@ export function Records({ records }: { records: AuditRecord[] }) {
       columns={{
         Record: (record) => <RecordButton {...record} />,
         Time: ({ stamp }) => <time dateTime={stamp}>{dateTime(stamp)}</time>,
-        Actor: ({ actor }) => actor,
+        Actor: ({ actor, actor_name }) => <Person principal={actor} name={actor_name} />,
         Operation: ({ operation }) => <code>{operation}</code>,
         Subject: ({ environment, subject }) => (
           <>

@@ -5,6 +5,7 @@ import { type Coverage, CoverageNotice } from "../../components/Coverage";
 import { ActionButton } from "../../components/Dialog";
 import { Field, formValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Command, Time } from "../../components/Text";
@@ -116,7 +117,7 @@ function EarlierReports() {
           columns={{
             Record: (record) => <RecordButton {...record} />,
             Written: ({ stamp }) => <Time at={stamp} />,
-            By: ({ actor }) => actor,
+            By: ({ actor, actor_name }) => <Person principal={actor} name={actor_name} />,
             "Digest of its files": ({ subject }) => <code>{subject}</code>,
           }}
         />

@@ -12,6 +12,7 @@ import { href } from "../../lib/router";
 import { GrantList } from "../access/Grants";
 import { DeleteAndLeave, GroupLinks, metadataFact } from "./parts";
 import { policiesOf, PolicyFields } from "./PolicyFields";
+import { Profiles } from "./Profiles";
 
 function Actions(entity: Entity) {
   const { name } = entity;
@@ -112,10 +113,10 @@ function Contents({ name }: { name: string }) {
             <Notice tone="warn" title="This entity is disabled: its logins are refused, and its tokens are invalid" />
           )}
           <Card
-            title="Entity"
+            title={entity.display_name || "Entity"}
             actions={
               <>
-                <a class="button" href={href(`access/offboard/${name}`)}>
+                <a class="button" href={href(`access/offboard/${entity.name}`)}>
                   Offboard
                 </a>
                 <Actions {...entity} />
@@ -133,6 +134,7 @@ function Contents({ name }: { name: string }) {
             />
           </Card>
           <Logins {...entity} />
+          <Profiles {...entity} />
           <p class="muted">
             Id in the Vault API: <code>{entity.id}</code>
           </p>

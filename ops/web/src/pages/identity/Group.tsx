@@ -3,6 +3,7 @@ import { list, update, type Group } from "../../api/identity";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Page } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table, type Columns } from "../../components/Table";
 import { Tags, Time } from "../../components/Text";
@@ -54,12 +55,17 @@ function RemoveButton({ group, name, field }: Member & { group: string }) {
 function Members({ name: group, members, subgroups, external }: Group) {
   const entities = useQuery(members.length > 0 ? "entities" : null, () => list("entities")).data?.items ?? [];
   const logins = new Map(entities.map((entity) => [entity.name, loginsOf(entity)]));
+  const names = Object.fromEntries(entities.map(({ name, display_name }) => [name, display_name]));
   const rows = [
     ...subgroups.map((name): Member => ({ name, field: "subgroups" })),
     ...members.map((name): Member => ({ name, field: "members" })),
   ];
   const columns: Columns<Member> = {
-    Name: ({ name, field }) => <a href={pageOf(field === "members" ? "entities" : "groups", name)}>{name}</a>,
+    Name: ({ name, field }) => (
+      <a href={pageOf(field === "members" ? "entities" : "groups", name)}>
+        <Person principal={name} names={field === "members" ? names : undefined} />
+      </a>
+    ),
     Kind: ({ field }) => (field === "members" ? "entity" : "subgroup"),
     Logins: ({ name, field }) => field === "members" && logins.has(name) && <Tags items={logins.get(name) ?? []} />,
     ...(!external && { Actions: (member: Member) => <RemoveButton group={group} {...member} /> }),

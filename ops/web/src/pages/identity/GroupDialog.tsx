@@ -13,7 +13,7 @@ function aliasOf(form: FormValues): GroupAlias | undefined {
   return name ? { name, issuer: isIssuer ? provider : "", mount: isIssuer ? "" : provider } : undefined;
 }
 
-function AliasFields({ alias, required }: { alias?: GroupAlias; required: boolean }) {
+function AliasFields({ alias, mount = "oidc", required }: { alias?: GroupAlias; mount?: string; required: boolean }) {
   return (
     <>
       <Field
@@ -25,13 +25,13 @@ function AliasFields({ alias, required }: { alias?: GroupAlias; required: boolea
       />
       <div class="fields">
         <Field label="Kind of provider" name="kind" options={[MOUNT, ISSUER]} initial={alias?.issuer ? ISSUER : MOUNT} />
-        <Field label="Mount path or issuer" name="provider" initial={alias ? alias.issuer || alias.mount : "oidc"} required />
+        <Field label="Mount path or issuer" name="provider" initial={alias ? alias.issuer || alias.mount : mount} required />
       </div>
     </>
   );
 }
 
-export function NewGroupDialog({ external }: { external: boolean }) {
+export function NewGroupDialog({ external, mount }: { external: boolean; mount?: string }) {
   async function submit(form: FormValues) {
     const name = form.text("name") || form.text("alias");
     await create("groups", name, { ...(await policiesOf(form)), external, alias: aliasOf(form) });
@@ -40,7 +40,7 @@ export function NewGroupDialog({ external }: { external: boolean }) {
   }
   return (
     <FormDialog title={external ? "Map a provider's group" : "New group"} submit="Create" onSubmit={submit}>
-      {external && <AliasFields required />}
+      {external && <AliasFields mount={mount} required />}
       <Field
         label="Name"
         name="name"

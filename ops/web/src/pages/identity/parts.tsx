@@ -10,8 +10,12 @@ import { href, navigate } from "../../lib/router";
 export const pageOf = (collection: Collection, name: string): string => `#/access/${collection}/${encodeURIComponent(name)}`;
 
 /** An entity that a login created has a generated name, so people know it by these. */
-export const loginsOf = ({ aliases }: Entity): string[] =>
-  aliases.map(({ name, mount }) => (mount ? `${name} at ${mount}` : name));
+export const loginsOf = ({ aliases, profiles }: Entity): string[] =>
+  aliases.map(({ name, mount, principals }) => {
+    const profile = profiles.find(({ principal }) => principals.includes(principal));
+    const known = profile?.username || profile?.email || name;
+    return mount ? `${known} at ${mount}` : known;
+  });
 
 export const matches = (filter: string, texts: string[]): boolean =>
   texts.some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()));

@@ -19,7 +19,9 @@ async function start(): Promise<void> {
     if (link) return await withLink(link);
     if (sso.has("state")) return navigate(await finishSso(sso), { replace: true });
   } catch (error) {
-    failure = `${link ? "This login link cannot be used" : "Single sign-on failed"}: ${asError(error).message.replace(/^\w+ login failed\. /, "")}`;
+    // The cause follows fixed words that Vault's clients look for.
+    const cause = asError(error).message.replace(/^\w+ login failed\. (.*? Cause: )?/, "");
+    failure = `${link ? "This login link cannot be used" : "Single sign-on failed"}: ${cause}`;
   }
   await resume().catch((error: unknown) => (failure ??= asError(error).message));
   if (failure && session.get().phase !== "active") session.set({ phase: "anonymous", notice: failure });

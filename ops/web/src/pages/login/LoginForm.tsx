@@ -1,39 +1,81 @@
 import { useState } from "preact/hooks";
-import { startSso, withLdap, withPassword } from "../../api/logins";
+import { listedMounts, startSso, withLdap, withPassword } from "../../api/logins";
 import { logIn } from "../../api/session";
 import { Choice, Field, formValues, type FormValues } from "../../components/Form";
 import { Problem } from "../../components/Problem";
-import { useAction } from "../../lib/hooks";
+import { useAction, useQuery } from "../../lib/hooks";
 import { href, route } from "../../lib/router";
 import { codeOf } from "../account/credentials";
 
 const METHODS = ["Password", "Token", "LDAP", "SSO"] as const;
 type Method = (typeof METHODS)[number];
 
+const mountOf = (form: FormValues) => form.text("mount") || form.text("listed");
+
 function logInWith(method: Method, form: FormValues): Promise<void> {
   if (method === "Token") return logIn(form.text("token"), { isOwned: false });
-  if (method === "LDAP") return withLdap(form.text("mount"), form.text("user"), form.raw("password"));
-  if (method === "SSO") return startSso(form.text("mount"), form.text("role"));
+  if (method === "LDAP") return withLdap(mountOf(form), form.text("user"), form.raw("password"));
+  if (method === "SSO") return startSso(mountOf(form), form.text("role"));
   return withPassword(form.text("user"), form.raw("password"), codeOf(form));
 }
 
 const LAST_METHOD = "holdfast.login-method";
 const mountKey = (method: Method) => `holdfast.mount.${method}`;
 
+/** The mounts that the cluster lists need no typing. `mount` is preselected. */
+function MountFields({ method, mount, listed }: { method: Method; mount: string; listed: string[] }) {
+  const role = method === "SSO" && <Field label="Role" name="role" hint="Leave it empty for the default role." />;
+  if (listed.length === 0)
+    return (
+      <>
+        {role}
+        <Field label="Mount path" name="mount" initial={mount} required />
+      </>
+    );
+  const isListed = listed.includes(mount);
+  return (
+    <>
+      {listed.length > 1 ? (
+        <Field label="Provider" name="listed" options={listed} initial={isListed ? mount : undefined} />
+      ) : (
+        <input type="hidden" name="listed" value={listed[0]} />
+      )}
+      <details open={!isListed}>
+        <summary>More options</summary>
+        <div class="stack">
+          {role}
+          <Field
+            label="Mount path"
+            name="mount"
+            initial={isListed ? "" : mount}
+            hint="For a provider that is not offered here."
+          />
+        </div>
+      </details>
+    </>
+  );
+}
+
 /** With `mustStay`, single sign-on uses another tab, because leaving this one would lose unsaved work. */
 export function LoginForm({ notice, mustStay }: { notice?: string; mustStay?: boolean }) {
   const linkedMount = route.get().query.get("sso");
-  const [method, setMethod] = useState<Method>(
-    linkedMount ? "SSO" : (METHODS.find((name) => name === localStorage.getItem(LAST_METHOD)) ?? "Password"),
-  );
-  const mount = linkedMount ?? localStorage.getItem(mountKey(method)) ?? (method === "LDAP" ? "ldap" : "oidc");
+  // Without this list, the form asks for the mount path.
+  const offered = useQuery("listed", listedMounts).data;
+  const [chosen, setMethod] = useState(linkedMount ? "SSO" : METHODS.find((name) => name === localStorage.getItem(LAST_METHOD)));
+  const method: Method = chosen ?? (offered?.SSO[0] ? "SSO" : "Password");
+  const hasMount = method === "LDAP" || method === "SSO";
+  const listed = (hasMount && offered?.[method]) || [];
+  const linked = method === "SSO" ? linkedMount : null;
+  const mount = linked ?? localStorage.getItem(mountKey(method)) ?? listed[0] ?? (method === "LDAP" ? "ldap" : "oidc");
   const action = useAction();
   function submit(event: SubmitEvent & { currentTarget: HTMLFormElement }) {
     event.preventDefault();
     const form = formValues(event.currentTarget);
     localStorage.setItem(LAST_METHOD, method);
-    if (form.has("mount")) localStorage.setItem(mountKey(method), form.text("mount"));
-    void action.run(() => logInWith(method, form));
+    void action.run(async () => {
+      await logInWith(method, form);
+      if (hasMount) localStorage.setItem(mountKey(method), mountOf(form));
+    });
   }
   return (
     <div class="card stack">
@@ -49,7 +91,7 @@ export function LoginForm({ notice, mustStay }: { notice?: string; mustStay?: bo
           Log in in a new tab, and come back
         </a>
       ) : (
-        <form key={method} class="stack" onSubmit={submit}>
+        <form key={method} class="stack" onInput={() => setMethod(method)} onSubmit={submit}>
           {(method === "Password" || method === "LDAP") && (
             <>
               <Field label="User name" name="user" autoComplete="username" required />
@@ -73,8 +115,7 @@ export function LoginForm({ notice, mustStay }: { notice?: string; mustStay?: bo
               hint="A new cluster's first token is in the file root-token."
             />
           )}
-          {method === "SSO" && <Field label="Role" name="role" hint="Leave it empty for the default role." />}
-          {(method === "LDAP" || method === "SSO") && <Field label="Mount path" name="mount" initial={mount} required />}
+          {hasMount && <MountFields method={method} mount={mount} listed={listed} />}
           <Problem error={action.error} />
           <button class="primary" aria-busy={action.isBusy}>
             {method === "SSO" ? "Continue to your provider" : "Log in"}

@@ -48,14 +48,15 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
 
 function Holdings(inventory: Inventory) {
   const { name, items, omitted, unknown_owner } = inventory;
+  const who = inventory.display_name || name;
   const revocable = items.filter(({ actions }) => actions.includes("revoke")).map(({ id }) => id);
   const revoke = (
     <DialogButton label="Revoke all" kind="danger">
       <FormDialog
-        title={`Revoke the credentials of ${name}?`}
+        title={`Revoke the credentials of ${who}?`}
         submit="Revoke all"
         isDangerous
-        onSubmit={() => revokeAll(inventory).then(() => `Revoked the listed credentials of ${name}.`)}
+        onSubmit={() => revokeAll(inventory).then(() => `Revoked the listed credentials of ${who}.`)}
       >
         <p>Programs that use a credential which they issued lose access too.</p>
         <Tags items={revocable} />
@@ -75,11 +76,7 @@ function Holdings(inventory: Inventory) {
         label="Credentials and objects"
         rows={items}
         rowKey={({ id }) => id}
-        empty={
-          <Empty icon="access" title={`Nothing of ${name} was found`}>
-            Check the spelling of the name.
-          </Empty>
-        }
+        empty={<Empty icon="access" title={`Nothing of ${who} was found`} />}
         columns={{
           Item: ({ id, detail }) => (
             <>
@@ -114,6 +111,11 @@ function Contents({ name }: { name: string }) {
     <Loaded query={query}>
       {(inventory) => (
         <>
+          {inventory.display_name && (
+            <p>
+              This is <strong>{inventory.display_name}</strong>, in the audit log as <Tags items={inventory.principals} />
+            </p>
+          )}
           <Holdings {...inventory} />
           <SeenSecrets {...inventory} />
         </>

@@ -12,20 +12,27 @@ import { href } from "../../lib/router";
 import { hasAccessLeft, type Inventory } from "./inventory";
 
 interface Seen {
-  principal: string;
-  secrets: { environment: string; path: string; version: number; last_at: string }[];
+  /** The logins whose reads were counted. */
+  principals: string[];
+  secrets: { principal: string; environment: string; path: string; version: number; last_at: string }[];
   coverage?: Coverage;
 }
 
-const load = (principals: string[]): Promise<Seen[]> =>
-  Promise.all(
-    principals.map(async (principal) => ({ ...(await get<Seen>(api`/audit/seen?principal=${principal}`)), principal })),
-  );
+/** One response can cover several logins of a person. */
+async function load(principals: string[]): Promise<Seen[]> {
+  const seen: Seen[] = [];
+  for (const principal of principals)
+    if (!seen.some((one) => one.principals.includes(principal)))
+      seen.push(await get<Seen>(api`/audit/seen?principal=${principal}`));
+  return seen;
+}
 
 /** Rotates what Holdfast can replace, and warns about each secret that it cannot. */
 async function rotate(name: string, seen: Seen[]): Promise<string> {
   const [started, refusals] = [new Set<string>(), new Map<string, string>()];
-  for (const { principal, secrets } of seen) {
+  const reads = seen.flatMap((one) => one.secrets);
+  for (const principal of new Set(reads.map((read) => read.principal))) {
+    const secrets = reads.filter((read) => read.principal === principal);
     for (const environment of new Set(secrets.map((secret) => secret.environment))) {
       const body = { seen_by: principal, replaceable_only: true, reason: `offboarding of ${name}` };
       const { paths, refused } = await call<{ paths: string[]; refused: { path: string; why: string }[] }>(
@@ -73,7 +80,7 @@ function Reads(inventory: Inventory) {
               <div class="actions">
                 <DialogButton label="Rotate these secrets">
                   <FormDialog
-                    title={`Rotate what ${inventory.name} has read?`}
+                    title={`Rotate what ${inventory.display_name || inventory.name} has read?`}
                     submit="Rotate"
                     isDangerous
                     onSubmit={() => rotate(inventory.name, seen)}

@@ -13,6 +13,7 @@ export interface HeldItem {
 
 export interface Inventory {
   name: string;
+  display_name: string;
   principals: string[];
   items: HeldItem[];
   omitted: number;

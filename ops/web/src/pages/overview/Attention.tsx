@@ -3,6 +3,7 @@ import type { Viewer } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import type { Alert, ApprovalItem, BreakGlassRequest, RotationStatus } from "../../api/types";
 import { Card, Empty } from "../../components/Layout";
+import { nameOf, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Badge, toneOf, type Tone } from "../../components/Text";
 import { count, dateTime } from "../../lib/format";
@@ -25,20 +26,20 @@ async function grants(): Promise<Item[]> {
   const { requests } = await getAsSelf<{ requests: BreakGlassRequest[] }>("/break-glass/requests?open_only=true");
   return requests
     .filter(({ state }) => state === "active")
-    .map(({ id, requester, reason }) => ({
+    .map(({ id, requester, reason, display_names }) => ({
       label: "break-glass",
       tone: "bad",
-      text: `${requester} has emergency access: ${reason}`,
+      text: `${nameOf(requester, display_names)} has emergency access: ${reason}`,
       href: href(`approvals/break-glass/${id}`),
     }));
 }
 
 async function approvals(): Promise<Item[]> {
-  const { items } = await getAsSelf<{ items: ApprovalItem[] }>("/approvals");
+  const { items, display_names } = await getAsSelf<{ items: ApprovalItem[]; display_names: Names }>("/approvals");
   return items.map((item) => ({
     label: "approval",
     tone: "info",
-    text: `${item.requester}: ${item.summary}`,
+    text: `${nameOf(item.requester, display_names)}: ${item.summary}`,
     href: approvalHref(item),
   }));
 }

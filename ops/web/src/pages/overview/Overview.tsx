@@ -4,6 +4,7 @@ import { useViewer } from "../../api/session";
 import type { AuditRecord } from "../../api/types";
 import { HealthCard } from "../../components/HealthCard";
 import { Card, Page } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { isProduction, number } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
@@ -17,7 +18,15 @@ export function Overview() {
   const records = useQuery(may("audit") ? "/audit/records?limit=1000" : null, collect<AuditRecord>);
   const counts = useQuery<{ environments: { name: string; secrets: number }[] }>("/environments").data?.environments;
   return (
-    <Page title="Overview" summary={`Logged in as ${token.principal}`} command="holdfast cluster health">
+    <Page
+      title="Overview"
+      summary={
+        <>
+          Logged in as <Person principal={token.principal} name={token.display_name} />
+        </>
+      }
+      command="holdfast cluster health"
+    >
       <div class="tiles">
         {environments
           .filter(({ name }) => name !== VAULT_ENVIRONMENT)

@@ -7,6 +7,7 @@ import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Choice } from "../../components/Form";
 import { Card, Empty, Notice } from "../../components/Layout";
+import { nameOf, Person, type Names } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { count, dateTime, parseDuration, sentence } from "../../lib/format";
@@ -25,6 +26,7 @@ interface Proposal {
   warnings: string[];
 }
 interface Review {
+  display_names: Names;
   principals: { principal: string; requests: number; unused: { policy: string; rule: Rule }[] }[];
   proposals: Proposal[];
   omitted: number;
@@ -92,7 +94,7 @@ function Proposals({ proposals }: Review) {
   );
 }
 
-function Principals({ principals, omitted }: Review) {
+function Principals({ principals, omitted, display_names }: Review) {
   return (
     <Card title="Unused permissions">
       <Table
@@ -101,9 +103,16 @@ function Principals({ principals, omitted }: Review) {
         rowKey={({ principal }) => principal}
         empty={<p class="muted">No principal holds a policy that can be reviewed.</p>}
         columns={{
-          Principal: ({ principal }) => <strong>{principal}</strong>,
+          Principal: ({ principal }) => (
+            <strong>
+              <Person principal={principal} names={display_names} />
+            </strong>
+          ),
           Requests: ({ principal, requests }) => (
-            <a href={href("audit", { actor: principal })} aria-label={`${count(requests, "request")} of ${principal}`}>
+            <a
+              href={href("audit", { actor: principal })}
+              aria-label={`${count(requests, "request")} of ${nameOf(principal, display_names)}`}
+            >
               {count(requests, "request")}
             </a>
           ),

@@ -4,6 +4,7 @@ import { useViewer } from "../../api/session";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Choice, Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Message, Time } from "../../components/Text";
@@ -16,6 +17,7 @@ export interface Measure {
   action: string;
   rule: string;
   principal: string;
+  display_name: string;
   environment: string;
   state: string;
   text: string;
@@ -27,14 +29,15 @@ export interface Measure {
   not_rotated: number;
 }
 
-export function describeMeasure({ action, principal, environment, reads_per_minute }: Measure): string {
+export function describeMeasure({ action, principal, display_name, environment, reads_per_minute }: Measure): string {
+  const name = display_name || principal;
   const texts: Record<string, string> = {
-    suspend: `Suspension of ${principal}`,
-    "rate-limit": `Limit of ${count(reads_per_minute, "read")} a minute for ${principal}`,
+    suspend: `Suspension of ${name}`,
+    "rate-limit": `Limit of ${count(reads_per_minute, "read")} a minute for ${name}`,
     seal: `Seal of ${environment}`,
-    rotate: `Rotation of what ${principal} has read`,
+    rotate: `Rotation of what ${name} has read`,
   };
-  return texts[action] ?? `${action}: ${principal}`;
+  return texts[action] ?? `${action}: ${name}`;
 }
 
 function LiftDialog(measure: Measure) {
@@ -86,7 +89,10 @@ export function Measures() {
                     </small>
                   )}
                   <small class="muted">
-                    rule {measure.rule}, <a href={href("audit", { actor: measure.principal })}>requests of {measure.principal}</a>
+                    rule {measure.rule},{" "}
+                    <a href={href("audit", { actor: measure.principal })}>
+                      requests of <Person principal={measure.principal} name={measure.display_name} />
+                    </a>
                   </small>
                 </>
               ),

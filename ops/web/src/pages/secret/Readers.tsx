@@ -1,6 +1,7 @@
 import { api } from "../../api/client";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { Card, Empty } from "../../components/Layout";
+import { Person } from "../../components/Person";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { Badge, Time } from "../../components/Text";
@@ -10,6 +11,7 @@ import { href } from "../../lib/router";
 
 interface Reader {
   principal: string;
+  display_name: string;
   /** Absent for callers that were refused. */
   version?: number;
   count: number;
@@ -38,7 +40,7 @@ export function Readers({ environment, path }: { environment: string; path: stri
                 </Empty>
               }
               columns={{
-                Principal: ({ principal }) => principal,
+                Principal: ({ principal, display_name }) => <Person principal={principal} name={display_name} />,
                 Version: ({ version }) =>
                   version ? (
                     <>

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { random, ROOT } from "../support/cluster.js";
+import { startCompany } from "../support/company.js";
+import { cluster, scenario } from "../support/harness.js";
+import { inspect, reveal } from "../support/team.js";
+
+const MANUAL = readFileSync(join(ROOT, "ops/docs/use/web-ui.md"), "utf8");
+const [DOCUMENTED_POLICY] = /^holdfast policy put sso-setup (.*\\\n)*.*$/m.exec(MANUAL);
+const start = () =>
+  startCompany(`${DOCUMENTED_POLICY}\nholdfast user create sam --policy sso-setup --password-file "$PASSWORD_FILE"`);
+
+const clientSecret = () => readFileSync(cluster.facts.client_secret_file, "utf8").trim();
+
+async function setsUpSso(admin) {
+  await admin.go("access/sso");
+  await admin.click("Set up single sign-on");
+  for (const uri of [`${cluster.url()}/ui/`, "http://localhost:8250/oidc/callback"]) await admin.sees(uri);
+  await admin.fill({
+    "Issuer URL": `${cluster.facts.provider_url}/nowhere`,
+    "Client id": cluster.facts.client_id,
+    "Client secret": clientSecret(),
+    Scopes: `${await admin.page.getByLabel("Scopes").inputValue()}, groups`,
+    "Groups claim": "groups",
+    "Claims that prove a second factor": "amr=mfa",
+  });
+  await admin.click("Save");
+  await admin.sees("Could not save the provider's settings");
+  await admin.fill({ "Issuer URL": cluster.facts.provider_url, "Required claims": "groups=developers", Policies: "sre" });
+  await admin.click("Save");
+  await admin.sees("Could not save the role people");
+  await inspect(admin, "sso-refused");
+  await admin.submit("Save", { Policies: "" });
+  const command = await admin.page.locator("dialog .command code").innerText();
+  await inspect(admin, "sso-ready");
+  await admin.submit("Close");
+  return command;
+}
+
+/** Asks for every entry of the environment `vault`, which also stores KV mounts, client secrets and bind passwords. */
+async function readsNoSecret(user, kvValue) {
+  const token = await cluster.logIn(user);
+  const { entries } = await cluster.api("GET /environments/vault/secrets?recursive=true");
+  const urls = ["/v1/team/db", "/v1/auth/oidc/config", "/v1/auth/ldap/config"];
+  urls.push(...entries.map(({ path }) => `/api/v1/environments/vault/secrets/${path}`));
+  async function readAll(options) {
+    const responses = await Promise.all(urls.map((url) => cluster.send(`GET ${url}`, options)));
+    return responses.map(({ data }) => data).join();
+  }
+  const [stored, shown] = [await readAll(), await readAll({ token })];
+  const bindPassword = (await cluster.read("vault", "~directories/ldap")).password;
+  for (const [name, secret] of Object.entries({ kvValue, clientSecret: clientSecret(), bindPassword })) {
+    assert(stored.includes(secret), `${name} is not among the entries`);
+    assert(!shown.includes(secret), `${user} can read ${name}`);
+  }
+}
+
+async function signOn(tab, user) {
+  await tab.go("secrets/development/app/key");
+  await tab.click("Continue to your provider");
+  await tab.sees("Sign in to Example");
+  await tab.fill({ "User name": user, Password: cluster.password });
+  await tab.click("Sign in");
+}
+
+/** A local user has the name of an account at the provider. */
+async function decidesAboutADuplicate(admin) {
+  await cluster.api("POST /users/ana/invitation", { grants: { policies: ["developers"], ttl_ms: 60_000 } });
+  await admin.go("access/entities");
+  await admin.sees("Likely duplicates");
+  await inspect(admin, "duplicates");
+  await admin.page.getByRole("button", { name: "Same person" }).click();
+  await admin.submit("Link");
+  await admin.gone("Likely duplicates");
+  await admin.page.getByRole("link", { name: "ana@example.org" }).click();
+  await admin.row(/Ana Example.*proved.*mfa/);
+  await inspect(admin, "person");
+}
+
+scenario(
+  "company: an administrator who can read no secret sets up single sign-on, and a colleague needs one command",
+  async (open) => {
+    const [kvValue, value] = [random(), random()];
+    await cluster.api("POST /v1/sys/mounts/team", { type: "kv" });
+    await cluster.api("POST /v1/team/db", { password: kvValue });
+    await cluster.put("development", "app/key", value);
+    const [sam, ada, ana] = [await open("sam"), await open("ada"), await open(null)];
+
+    const command = await setsUpSso(sam);
+    assert.equal(command, `holdfast login ${cluster.url()}`);
+    await readsNoSecret("sam", kvValue);
+
+    // Only a holder of a policy can grant it.
+    await ada.go("access/sso");
+    await ada.click("How to log in at oidc");
+    await ada.click("Map a group to policies");
+    await ada.submit("Create", { "Group at the provider": "developers", Policies: "developers" });
+
+    await signOn(ana, "ana");
+    assert.deepEqual(await reveal(ana), [value]);
+    await ana.sees("ana@example.org");
+    // The fixture's command differs from the dialog's only in a free port.
+    const { login } = cluster.facts.people.dan;
+    assert.equal(login.replace(/ --callback-port \d+$/, ""), command);
+    assert.equal((await cluster.sh("dan", `${login} >&2; holdfast get -e development app/key`)).trim(), value);
+
+    await ada.go("audit?actor=ana@example.org&operation=secret.read");
+    await ada.row(/ana@example.org.*app\/key/);
+    assert.match(await ada.page.locator("td bdi").first().getAttribute("title"), /^jwt\/oidc\.people\//);
+    await inspect(ada, "audit-by-name");
+    await ada.go("audit?actor=anna@example.org");
+    await ada.sees("Not found");
+    await decidesAboutADuplicate(ada);
+  },
+  { needs: ["haproxy", "slapd"], start },
+);
