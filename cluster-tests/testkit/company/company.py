@@ -84,10 +84,7 @@ class Company:
         home.mkdir(parents=True, exist_ok=True)
         variables = {name: value for name, value in self.cluster.variables.items() if not name.startswith("HOLDFAST_")}
         variables |= {"HOME": str(home), "SSL_CERT_FILE": str(self.ca_file), "HOLDFAST_TIMEOUT": "60s"}
-        variables |= {"HOLDFAST_ADDR": self.url, "HOLDFAST_CA_FILE": str(self.ca_file)}  # INTERIM
         if who in self.people:
-            if (home / "token").exists():  # INTERIM
-                variables["HOLDFAST_TOKEN_FILE"] = str(home / "token")
             return variables | {"BROWSER": str(self.home / "browser"), "USER": who}
         token = {"HOLDFAST_TOKEN_FILE": str(self.cluster.kit / "root-token")} if who == "root" else {}
         return variables | {"HOLDFAST_ADDR": self.url} | token
@@ -113,20 +110,8 @@ class Company:
         return f"holdfast login {self.url} {flags[self.people[name].method]}"
 
     def login(self, *names: str) -> None:
-        for name in names:  # INTERIM: self.sh(name, self.login_command(name))
-            api, method = Api(self.url, self.ca_file), self.people[name].method
-            if method == "oidc":
-                request = {"redirect_uri": self.provider.redirect_uris[-1]}
-                url = api.call("POST", "/v1/auth/oidc/oidc/auth_url", request)["data"]["auth_url"]
-                query = browser.sign_in(url, name, PASSWORD, self.ca_file).partition("?")[2]
-                answer = api.call("GET", f"/v1/auth/oidc/oidc/callback?{query}")
-            else:
-                answer = api.call(
-                    "POST", f"/v1/auth/{method.replace('password', 'userpass')}/login/{name}", {"password": PASSWORD}
-                )
-            token = Path(self.variables(name)["HOME"], "token")
-            token.touch(0o600)
-            token.write_text(answer["auth"]["client_token"])
+        for name in names:
+            self.sh(name, self.login_command(name))
 
     def update(self, person: Person) -> None:
         """Adds or replaces an account at the provider or in the directory. Holdfast learns of it at the next login."""

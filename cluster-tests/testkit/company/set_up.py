@@ -14,7 +14,7 @@ LIFETIMES = {"token_ttl": "8h", "token_max_ttl": "24h"}
 ON_LOGIN_PAGE = {"config": {"listing_visibility": "unauth"}}
 # The smallest that a node accepts.
 SEGMENT_BYTES = 256 * 1024
-RULES, PATH_BYTES = 256, 120
+RULES, PATH_BYTES = 128, 360
 
 
 def add_local_users(company: "Company") -> None:
@@ -56,7 +56,7 @@ def archive_audit_log(company: "Company", root: Api) -> None:
     """Archives the records so far. Those that follow stay on the nodes, because of the retention of `production`."""
     # Only whole segments are archived. A policy's record contains its rules, and random paths do not compress.
     for _ in range(SEGMENT_BYTES // (RULES * PATH_BYTES) + 1):
-        paths = [secrets.token_hex(PATH_BYTES) for _ in range(RULES)]
+        paths = [f"x{secrets.token_urlsafe(PATH_BYTES)}" for _ in range(RULES)]
         rules = [{"environment": "staging", "path": path, "capabilities": ["list"]} for path in paths]
         root.call("PUT", "/api/v1/policies/filler", {"rules": rules})
     root.call("DELETE", "/api/v1/policies/filler")
