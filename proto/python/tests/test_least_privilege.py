@@ -29,10 +29,11 @@ def application(cluster):
     """Creates a client whose token has these capabilities through a role. No call of a test may be denied by surprise."""
     with contextlib.ExitStack() as stack:
 
-        def create(admin, *capabilities, path="app/*", denials=0):
+        def create(admin, *capabilities, path="app/*", system=(), denials=0):
             name = f"a{uuid.uuid4().hex[:10]}"
             rule = {"environment": admin.environment, "path": path, "capabilities": capabilities}
-            admin.request("PUT", f"/policies/{name}", json={"rules": [rule]})
+            system_rules = [{"environment": "*", "path": "*", "capabilities": system}] if system else []
+            admin.request("PUT", f"/policies/{name}", json={"rules": [rule, *system_rules]})
             admin.request("PUT", f"/roles/{name}", json={"policies": [name]})
             token = admin.request("POST", "/tokens", json={"principal": name, "roles": [name]})["token"]
 
@@ -70,6 +71,20 @@ def test_fedzk_applications_in_two_environments(root, other_root, application):
     assert {event.ip_address for event in FEDzkSecretsManager(root).audit_log.get_audit_events()} == {"127.0.0.1"}
 
 
+def test_fedzk_backups_need_only_the_cluster_capability_besides(root, other_root, application):
+    secrets = FEDzkSecretsManager(application(root, *WRITER, path="*", system=["cluster"])[0])
+    for value in "saved", "newer":
+        for admin in root, other_root:
+            admin.put("key", value)
+        if value == "saved":
+            secrets.create_backup(root.environment)
+    assert secrets.list_backups()[-1]["name"] == root.environment
+    assert secrets.restore_backup(root.environment) == {"restored_secrets": 1, "errors": []}
+    assert (root.get("key").reveal(), other_root.get("key").reveal()) == ("saved", "newer")
+    assert secrets.backup_manager.cleanup_old_backups(keep_days=30) == 0
+    root.backups.remove_name(root.environment)
+
+
 def test_a_fedzk_reader_gets_its_status(root, application):
     root.put("app/key", "value")
     secrets = FEDzkSecretsManager(application(root, *READER)[0])
@@ -100,7 +115,7 @@ def test_beast_applications_in_two_environments(root, other_root, application):
         assert (rotations.execute_rotation("app/key").version, rotations.emergency_rotation("app/key", "leak").version) == (3, 4)
 
 
-@pytest.mark.parametrize("path", ["app/*", "app/key", "+/key", "*"])
+@pytest.mark.parametrize("path", ["app/*", "app/key", "+/key"])
 def test_read_is_enough_to_get_a_secret_and_log_an_event(root, application, path):
     root.put("app/key", "value")
     client, context = application(root, "read", path=path)

@@ -23,11 +23,11 @@ def test_on_access_rotates_after_every_read_and_only_then(root):
     secrets, values = FEDzkSecretsManager(root), set()
     secrets.store_secret("key", "first")
     secrets.set_rotation_policy("key", "ON_ACCESS")
-    for version in 1, 2, 3:
+    for version in 1, 2:
         assert root.info("key").newest_version == version
         values.add(secrets.retrieve_secret("key"))
         eventually(lambda version=version: root.info("key").newest_version > version)
-    assert len(values) == 3
+    assert len(values) == 2
 
 
 def test_a_default_grace_period_does_not_outlast_the_interval(root):

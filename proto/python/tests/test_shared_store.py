@@ -204,3 +204,18 @@ def test_the_local_adapter_uses_the_local_server_beside_a_cluster(on_both_hosts,
     production, staging = (next(on_both_hosts(lambda name=name: beast.LocalAdapter(name))) for name in ("production", "staging"))
     assert production.store_secret(beast.SecretTestFactory.create_test_secret(beast.Environment.PRODUCTION))
     assert (len(production.list_secrets()), staging.list_secrets(), root.list()) == (1, [], [])
+
+
+def test_a_restore_keeps_the_current_credential_of_the_store(aws, fedzk_on_aws):
+    manager = fedzk_on_aws("production")
+    manager.store_secret("restored", "saved")
+    current = manager.client.get("stores/fedzk").reveal_fields()
+    manager.client.put("stores/fedzk", {**current, "session_token": "expired"})
+    backup = manager.create_backup()
+    manager = fedzk_on_aws("production")
+    manager.store_secret("restored", "newer")
+    assert manager.restore_backup(backup) == {"restored_secrets": 1, "errors": []}
+    assert (manager.client.get("stores/fedzk").reveal_fields(), aws.value("holdfast-env/production/restored")) == (
+        current,
+        "saved",
+    )

@@ -158,6 +158,14 @@ class SharedStore:
                 raise holdfast.SecretsManagementError(message, reason="conflict")
             return True
 
+    def push_restored(self, paths: list[str]) -> None:
+        """Writes restored secrets to the store. A restored credential may have expired, so the current one replaces it."""
+        if CREDENTIAL in paths and self._target.credential:
+            self.client.put(CREDENTIAL, self._target.credential)
+        for path in paths:
+            if not self.is_reserved(path):
+                self.write(path)
+
     def stop_pushing(self, path: str) -> None:
         """For a secret that the store rotates."""
         self.client.set_metadata(path, tags=[tag for tag in self.client.info(path).tags if tag != NAME])

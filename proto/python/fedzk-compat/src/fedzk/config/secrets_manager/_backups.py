@@ -57,11 +57,12 @@ class BackupManager:
         if not matches:
             return RestoreResult(restored_secrets=0, errors=[f"there is no backup named {name!r}"])
         restored = self._client.backups.restore(matches[-1], dry_run=dry_run)
+        paths = [path for path in restored.paths if not path.startswith(MARKERS)]
         if self._shared and not dry_run:
-            for path in restored.paths:
-                if not path.startswith(MARKERS) and not self._shared.is_reserved(path):
-                    self._shared.write(path)
-        return RestoreResult(restored_secrets=sum(not path.startswith(MARKERS) for path in restored.paths), errors=[])
+            self._shared.push_restored(paths)
+        return RestoreResult(
+            restored_secrets=sum(not (self._shared and self._shared.is_reserved(path)) for path in paths), errors=[]
+        )
 
     def cleanup_old_backups(self, keep_days: float = 30) -> int:
         """Deletes older snapshots, except the newest full one and those that others have named. Counts the full ones."""
