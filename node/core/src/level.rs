@@ -3,8 +3,8 @@
 use node_domain::State;
 use node_domain::members::Build;
 use node_domain::operation::{
-    ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL,
-    ROTATION_LEVEL, STANDBY_LEVEL,
+    ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, ENTITIES_LEVEL, KEEPING_LEVEL, NEWEST_LEVEL, PEOPLE_LEVEL, RECOVERY_LEVEL,
+    ROLE_IDS_LEVEL, ROTATION_LEVEL, STANDBY_LEVEL,
 };
 use storage::{planted, snapshot};
 
@@ -25,7 +25,8 @@ use storage::{planted, snapshot};
 /// 9: owners, credential resets and forwarded secrets are recorded.
 /// 10: timeline roles, witnesses and invitations are recorded.
 /// 11: standby members and their promotion are recorded.
-const LEVEL: u32 = 11;
+/// 12: logins record what their identity provider stated.
+const LEVEL: u32 = 12;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);
@@ -51,15 +52,16 @@ pub(crate) fn check_level(own: &Build, needed: u32) -> Result<(), String> {
 /// The format of a snapshot of this state, or of what led to it: one that every member reads.
 pub(crate) fn snapshot_format(state: &State) -> u32 {
     match state.members().level() {
-        STANDBY_LEVEL.. => snapshot::FORMAT,
-        RECOVERY_LEVEL.. => snapshot::FORMAT - 1,
-        CONTROLS_LEVEL.. => snapshot::FORMAT - 2,
-        ACL_LEVEL.. => snapshot::FORMAT - 3,
-        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 4,
-        KEEPING_LEVEL.. => snapshot::FORMAT - 5,
-        ENTITIES_LEVEL.. => snapshot::FORMAT - 6,
-        ARCHIVE_LEVEL.. => snapshot::FORMAT - 7,
-        ROTATION_LEVEL.. => snapshot::FORMAT - 8,
+        PEOPLE_LEVEL.. => snapshot::FORMAT,
+        STANDBY_LEVEL.. => snapshot::FORMAT - 1,
+        RECOVERY_LEVEL.. => snapshot::FORMAT - 2,
+        CONTROLS_LEVEL.. => snapshot::FORMAT - 3,
+        ACL_LEVEL.. => snapshot::FORMAT - 4,
+        ROLE_IDS_LEVEL.. => snapshot::FORMAT - 5,
+        KEEPING_LEVEL.. => snapshot::FORMAT - 6,
+        ENTITIES_LEVEL.. => snapshot::FORMAT - 7,
+        ARCHIVE_LEVEL.. => snapshot::FORMAT - 8,
+        ROTATION_LEVEL.. => snapshot::FORMAT - 9,
         _ => snapshot::FORMAT_MIN,
     }
 }
@@ -79,6 +81,6 @@ mod tests {
             state.apply(&unasked(Stamp(1), Event::Members(MembersEvent::LevelRaised { level }))).unwrap();
             snapshot_format(&state)
         };
-        assert_eq!([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, LEVEL].map(format), [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, snapshot::FORMAT]);
+        assert_eq!([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, LEVEL].map(format), [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, snapshot::FORMAT]);
     }
 }

@@ -14,6 +14,7 @@ pub mod entities;
 pub mod leases;
 pub mod lockout;
 pub mod offboarding;
+pub mod people;
 pub mod pipelines;
 #[macro_use]
 mod plumbing;
@@ -55,6 +56,7 @@ macro_rules! each_area {
             Offboarding offboarding: offboarding::Offboarding;
             Credentials credentials: credentials::Credentials;
             Lockout lockout: lockout::Lockout;
+            People people: people::People;
         }
     };
 }

@@ -43,7 +43,8 @@ impl Desk<'_> {
             return Some(format!("you and the requester {asked_by} count as one person, because {why}: ask another approver"));
         }
         approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
-            let why = caller.why_same_by_reset(&state.person(other).with_tokens(now).since(asked))?;
+            let earlier = state.person(other).with_tokens(now).since(asked);
+            let why = caller.why_same_by_reset(&earlier).or_else(|| caller.why_duplicate_of(&earlier))?;
             Some(format!("{other} has already approved it, and you count as one person, because {why}: ask another approver"))
         })
     }
@@ -66,8 +67,8 @@ impl Desk<'_> {
         if makers.iter().any(|maker| all_names.contains(maker)) {
             return Some(format!("the creator of the token that requested {what} cannot approve it: another principal must"));
         }
-        let by_vouched = makers.iter().chain([asked_by]).any(is_vouched_name);
-        let may_say_who = by_vouched && !self.holds_root() && self.state.may_vouch(self.token);
+        let may_say_who =
+            !self.holds_root() && makers.iter().chain([asked_by]).any(|name| self.state.may_log_in_as(self.token, name));
         may_say_who.then(|| {
             "it was requested through a machine, issuer or certificate login that you control, so you cannot approve it: \
              another principal must"
@@ -151,6 +152,18 @@ impl State {
             let is_login = |token: &&Token| token.login.is_of_its_own() && token.principal == *who && token.is_valid_at(now);
             self.tokens().filter(is_login).map(|token| token.created).max().is_none_or(|last| last < changed)
         })
+    }
+
+    /// Whether a token's holder could have logged in under this name, because they may say who logs in. For an OIDC role the state knows who
+    /// has written it, and only they could have chosen its provider.
+    pub(crate) fn may_log_in_as(&self, token: &Token, name: &PrincipalName) -> bool {
+        let role = self.issuer_of(name).filter(|issuer| issuer.is_of_browser());
+        let authors = role.and_then(|role| self.areas.people.role(&role.name)?.authors.as_ref());
+        let is_author = |authors: &Vec<PrincipalName>| {
+            let holders = self.by_all_names(&self.names_behind(token).into_iter().cloned().collect());
+            authors.iter().any(|author| holders.iter().any(|own| own == author || self.why_duplicates(own, author).is_some()))
+        };
+        is_vouched_name(name) && self.may_vouch(token) && authors.is_none_or(is_author)
     }
 
     /// Whether a token may say who logs in, at some hour or from some place.

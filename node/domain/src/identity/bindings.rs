@@ -119,6 +119,12 @@ impl Issuer {
         self.bound_claims.get(NONCE).is_some_and(|wanted| wanted == OF_BROWSER)
     }
 
+    /// Whether only people log in by it: in a browser, or with a directory's password.
+    #[must_use]
+    pub fn is_interactive(&self) -> bool {
+        self.is_of_browser() || self.is_directory()
+    }
+
     /// Whether the `iss` of its tokens has to be its `url`. Only an issuer whose keys are kept here can do without that.
     #[must_use]
     pub fn is_named(&self) -> bool {

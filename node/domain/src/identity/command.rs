@@ -128,6 +128,11 @@ pub enum IdentityCommand {
     },
     /// Creates or resets a user, who then chooses a password. It needs `RECOVERY_LEVEL`.
     Invite(Box<Invite>),
+    /// Sets whether a user's logins need a second factor. It needs `PEOPLE_LEVEL`.
+    RequireTotp {
+        name: IdentityName,
+        required: bool,
+    },
 }
 
 /// New settings of a user, machine, certificate role or issuer.
@@ -291,6 +296,7 @@ impl IdentityCommand {
             C::EnrolTotp(wish) => (Operation::UserTotpEnrol, wish.name.to_string()),
             C::ConfirmTotp { name, .. } => (Operation::UserTotpConfirm, name.to_string()),
             C::RemoveTotp { name } => (Operation::UserTotpRemove, name.to_string()),
+            C::RequireTotp { name, .. } => (Operation::UserRequireTotp, name.to_string()),
             C::CreateMachine { name, .. } => (Operation::MachineCreate, name.to_string()),
             C::ListMachines => (Operation::MachineList, String::new()),
             C::DeleteMachine { name } => (Operation::MachineDelete, name.to_string()),

@@ -201,6 +201,11 @@ pub enum IdentityEvent {
     GroupsClaimSet {
         claim: super::GroupsClaim,
     },
+    /// It applies from the next login on. No token is revoked, so that the user can still enrol.
+    TotpRequirementSet {
+        name: IdentityName,
+        required: bool,
+    },
 }
 
 /// What was wrong with a login.
@@ -272,6 +277,7 @@ impl IdentityEvent {
             E::TotpEnrolled { .. } => Operation::UserTotpEnrol,
             E::TotpConfirmed { .. } => Operation::UserTotpConfirm,
             E::TotpRemoved { .. } => Operation::UserTotpRemove,
+            E::TotpRequirementSet { .. } => Operation::UserRequireTotp,
             E::UserUnlocked { .. } => Operation::UserUnlock,
             E::LoginFailed { .. } => Operation::LoginFailed,
             E::UserLoggedIn { .. } => Operation::LoginPassword,
@@ -413,6 +419,7 @@ impl IdentityEvent {
             | E::TotpEnrolled { name, .. }
             | E::TotpConfirmed { name, .. }
             | E::TotpRemoved { name }
+            | E::TotpRequirementSet { name, .. }
             | E::UserUnlocked { name }
             | E::UserLoggedIn { name, .. }
             | E::MachineDeleted { name }

@@ -23,9 +23,23 @@ pub struct Grants {
 }
 
 impl Grants {
+    /// Adds the policies and roles of `more` that it lacks.
+    pub(crate) fn add(&mut self, more: &Grants) {
+        add_missing(&mut self.policies, &more.policies);
+        add_missing(&mut self.roles, &more.roles);
+    }
+
     /// About how many bytes it takes in the log.
     pub(super) fn size_hint(&self) -> usize {
         let names = self.policies.len() + self.roles.len() + self.environments.len();
         names * (limits::NAME_BYTES_MAX + 2) + self.networks.len() * 20
+    }
+}
+
+fn add_missing<T: Clone + PartialEq>(all: &mut Vec<T>, more: &[T]) {
+    for one in more {
+        if !all.contains(one) {
+            all.push(one.clone());
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! What can be asked without a token, and what a node has verified of it.
 
-use super::{Acceptance, BeginRun, CertificateLogin, FailedBy, pipeline_path};
+use super::{Acceptance, BeginRun, CertificateLogin, FailedBy, ProviderLogin, pipeline_path};
 use crate::ids::{EnvironmentName, IdentityName, Stamp, TokenHash};
 use crate::operation::Operation;
 use crate::rejection::Rejection;
@@ -57,6 +57,8 @@ pub enum LoginCommand {
         hash: TokenHash,
         acceptance: Option<Box<Acceptance>>,
     },
+    /// One of the JWT or LDAP logins above, with what the identity provider reported.
+    Provider(Box<ProviderLogin>),
 }
 
 /// What the door verified. It holds no password and no code.
@@ -147,6 +149,7 @@ impl LoginCommand {
             LoginCommand::LookupWrapped { .. } | LoginCommand::Invitation { acceptance: None, .. } => {
                 (Operation::WrapLookup, String::new())
             }
+            LoginCommand::Provider(provided) => return provided.login.describe(),
             LoginCommand::Flawed { operation, subject, .. } => (*operation, subject.clone()),
             LoginCommand::SshPassword { environment, folder, .. } => {
                 return (Operation::SshPasswordUse, environment.to_string(), folder.clone());
@@ -164,6 +167,7 @@ impl LoginCommand {
             LoginCommand::Jwt(login) => Some(&login.token),
             LoginCommand::Directory(login) => Some(&login.person.token),
             LoginCommand::Pipeline(asked) => Some(&asked.token),
+            LoginCommand::Provider(provided) => provided.login.token(),
             LoginCommand::Unwrap { .. }
             | LoginCommand::LookupWrapped { .. }
             | LoginCommand::Invitation { .. }
@@ -183,6 +187,7 @@ impl LoginCommand {
             | LoginCommand::JwtRefused { .. }
             | LoginCommand::Directory(_)
             | LoginCommand::DirectoryRefused { .. }
+            | LoginCommand::Provider(_)
             | LoginCommand::Pipeline(_) => Login::Jwt,
             LoginCommand::Unwrap { .. }
             | LoginCommand::LookupWrapped { .. }

@@ -14,6 +14,7 @@ mod note;
 mod pipeline_login;
 mod rows;
 mod state;
+mod statement;
 mod table;
 
 pub(crate) use bindings::is_same_for_all;
@@ -39,3 +40,4 @@ pub use rows::{
     WrappedOf, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
 };
 pub use state::{IdentityPiece, IdentityState};
+pub use statement::{Attributes, ProviderLogin, ProviderReport, Statement};

@@ -42,10 +42,12 @@ pub const CONTROLS_LEVEL: u32 = 9;
 pub const RECOVERY_LEVEL: u32 = 10;
 /// From this feature level on, standby members and their promotion are recorded.
 pub const STANDBY_LEVEL: u32 = 11;
+/// From this feature level on, a login through an identity provider records what that stated, and is tied to its entity in one decision.
+pub const PEOPLE_LEVEL: u32 = 12;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.
-pub const NEWEST_LEVEL: u32 = 11;
+pub const NEWEST_LEVEL: u32 = 12;
 
 impl Operation {
     /// Whether it is a look at the journal.
@@ -101,7 +103,8 @@ impl Operation {
             620..670 => ACL_LEVEL,
             670..750 => CONTROLS_LEVEL,
             750..860 => RECOVERY_LEVEL,
-            860.. => NEWEST_LEVEL,
+            860..880 => STANDBY_LEVEL,
+            880.. => NEWEST_LEVEL,
             _ => 0,
         }
     }

@@ -5,10 +5,11 @@ mod right;
 pub use right::{Asked, Right};
 
 use crate::event::Event;
-use crate::ids::{Accessor, PolicyName, Stamp};
+use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp};
 use crate::limits;
 use crate::policy::{Asking, Policy, Rule};
 use crate::state::State;
+use crate::token::Token;
 use core::net::IpAddr;
 use std::collections::BTreeMap;
 
@@ -36,6 +37,8 @@ pub struct Replay {
     proposed: State,
     changes: BTreeMap<(bool, String, &'static str, String, String), Change>,
     counts: ReplayCounts,
+    /// For each actor with a token that is gone: since when it can log in, and what its next login would get.
+    logins: BTreeMap<String, Option<(Stamp, Token)>>,
 }
 
 /// Requests of one actor, operation and subject whose verdict would change.
@@ -58,7 +61,7 @@ pub struct ReplayCounts {
     pub allowed: u64,
     /// Not judged: no token was shown, or none that counted.
     pub without_token: u64,
-    /// Not judged: their token lives no more, and what it held is not known.
+    /// Not judged: their token is gone, and the next login of their actor cannot stand in for it.
     pub token_gone: u64,
     /// Not judged: no policy decides about them.
     pub need_nothing: u64,
@@ -76,7 +79,13 @@ impl Replay {
     pub fn new(state: &State, name: PolicyName, rules: Vec<Rule>) -> Replay {
         let version = state.policy(&name).map_or(1, |policy| policy.version() + 1);
         let proposed = state.supposing(Policy { name, rules, version, updated: state.stamp() });
-        Replay { now: state.clone(), proposed, changes: BTreeMap::new(), counts: ReplayCounts::default() }
+        Replay {
+            now: state.clone(),
+            proposed,
+            changes: BTreeMap::new(),
+            counts: ReplayCounts::default(),
+            logins: BTreeMap::new(),
+        }
     }
 
     /// Judges one request again.
@@ -87,11 +96,22 @@ impl Replay {
             Asked::All(rights) => rights,
         };
         let Some(accessor) = record.accessor else { return self.counts.without_token += 1 };
-        let Some(token) = self.now.token_by_accessor(&accessor) else { return self.counts.token_gone += 1 };
-        let asking = Asking { token, address: record.address, now: record.stamp, vault: None };
-        let held = |state: &State| rights.iter().all(|right| right.is_held(state, &asking));
-        let (before, after) = (held(&self.now), held(&self.proposed));
         let denied_then = matches!(record.event, Event::Refused { rejection, .. } if rejection.is_denial());
+        let (now, proposed) = (&self.now, &self.proposed);
+        let judge = |token: &Token| {
+            let asking = Asking { token, address: record.address, now: record.stamp, vault: None };
+            let held = |state: &State| rights.iter().all(|right| right.is_held(state, &asking));
+            (held(now), held(proposed))
+        };
+        let verdicts = match now.token_by_accessor(&accessor) {
+            Some(token) => Some(judge(token)),
+            None => {
+                let login = self.logins.entry(record.actor.to_owned()).or_insert_with(|| next_login(now, record.actor));
+                let login = login.as_ref().filter(|(since, _)| *since <= record.stamp);
+                login.and_then(|(_, token)| judge_by_login(token, record.stamp, !denied_then, judge))
+            }
+        };
+        let Some((before, after)) = verdicts else { return self.counts.token_gone += 1 };
         self.counts.differ_from_record += u64::from(denied_then == before);
         match (before, after) {
             (true, false) => self.counts.denied += 1,
@@ -122,4 +142,19 @@ impl Replay {
             (*allowed, actor.as_str(), *operation, environment.as_str(), subject.as_str(), *change)
         })
     }
+}
+
+fn next_login(state: &State, actor: &str) -> Option<(Stamp, Token)> {
+    let principal = PrincipalName::parse(actor).ok().filter(|principal| !state.has_unknown_groups(principal))?;
+    Some((state.login_exists_since(&principal)?, state.next_login_token(&principal)?))
+}
+
+/// The verdicts, today and under the proposal, on a request whose token is gone. The record does not tell the token's age or second
+/// factor, so the login is tried with each. Those tries that explain the recorded outcome must exist, and agree.
+fn judge_by_login(login: &Token, at: Stamp, was_allowed: bool, judge: impl Fn(&Token) -> (bool, bool)) -> Option<(bool, bool)> {
+    let tries = [(false, at), (true, at), (false, Stamp(0)), (true, Stamp(0))];
+    let verdicts = tries.map(|(mfa, created)| judge(&Token { mfa, created, ..login.clone() }));
+    let mut possible = verdicts.into_iter().filter(|(today, _)| *today == was_allowed);
+    let first = possible.next()?;
+    possible.all(|other| other == first).then_some(first)
 }

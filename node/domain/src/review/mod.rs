@@ -8,7 +8,7 @@ mod rule_use;
 
 use crate::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
 use crate::decide::FOUNDER;
-use crate::identity::{LoginSource, machine_principal, user_principal};
+use crate::identity::{machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, RoleName};
 use crate::limits;
 use crate::operation::Operation;
@@ -50,12 +50,13 @@ pub struct Holder {
 }
 
 impl<'a> AccessReview<'a> {
-    /// A review of everyone who has a token, and of all users and machines.
+    /// A review of everyone who has a token, of all users and machines, and of all who have logged in through an identity provider.
     #[must_use]
     pub fn new(state: &'a State) -> AccessReview<'a> {
         let mut holders = BTreeMap::<PrincipalName, Holder>::new();
         let users = state.identity.users().map(|user| user_principal(&user.name));
-        for principal in users.chain(state.identity.machines().map(|machine| machine_principal(&machine.name))) {
+        let provided = state.areas.people.profiles().map(|profile| profile.principal.clone());
+        for principal in users.chain(provided).chain(state.identity.machines().map(|machine| machine_principal(&machine.name))) {
             holders.extend(Holder::of_login(state, &principal).map(|holder| (principal, holder)));
         }
         for token in state.tokens() {
@@ -144,12 +145,7 @@ impl Holder {
             holder.add(state, &[pipeline.policies.as_slice(), &[pipeline.policy_name()]].concat(), &[]);
             return Some(holder);
         }
-        let grants = match state.identity.login_source(principal)? {
-            LoginSource::User(user) => &user.grants,
-            LoginSource::Machine(machine) => &machine.grants,
-            LoginSource::CertRole(role) => &role.grants,
-            LoginSource::Issuer(issuer) => &issuer.grants,
-        };
+        let grants = state.possible_grants(principal)?;
         holder.add(state, &grants.policies, &grants.roles);
         holder.add(state, &Vec::from_iter(state.areas.entities.given_by_logins_of(principal)), &[]);
         Some(holder)

@@ -76,7 +76,7 @@ impl State {
     }
 
     /// The mount with groups that has this issuer as a role. `holdfast issuer` can put an issuer with other keys under a role's name.
-    fn mount_of_role(&self, issuer: &Issuer) -> Option<AliasMount> {
+    pub(super) fn mount_of_role(&self, issuer: &Issuer) -> Option<AliasMount> {
         let found = self.auth_mount(Login::Jwt, issuer.name.as_str())?;
         let mount = self.mount_at(&found.path);
         let is_role = match mount.kind.as_str() {

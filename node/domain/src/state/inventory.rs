@@ -1,6 +1,6 @@
 //! What a person holds and has set up.
 
-use super::State;
+use super::{Duplicate, State};
 use crate::areas::break_glass::{Requester, profile_path};
 use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::offboarding::{Item, ItemId, ItemKind, Leaver};
@@ -36,7 +36,7 @@ impl State {
         use ItemKind as K;
         let capability = match (item.id.kind, &item.id.environment) {
             (K::Connection, Some(environment)) => return self.authorize_connection(asking, environment, &item.subject),
-            (K::User | K::Entity | K::SecretId | K::Pipeline | K::Login | K::Account, _) => Capability::Identities,
+            (K::User | K::Entity | K::SecretId | K::Pipeline | K::Login | K::Account | K::Duplicate, _) => Capability::Identities,
             (K::Tokens | K::OrphanToken | K::Wrapping | K::ChildName, _) => Capability::Tokens,
             (K::Route | K::Store | K::Connection | K::Schedule | K::BreakGlass, _) => Capability::Governance,
             (K::Lease, _) => Capability::List,
@@ -63,6 +63,7 @@ impl State {
             K::BreakGlass => self.profile_items(person),
             K::Account => self.account_items(person),
             K::ChildName => self.child_name_items(person),
+            K::Duplicate => self.duplicate_items(person),
         }
     }
 
@@ -72,7 +73,9 @@ impl State {
                 Item { is_active: !user.disabled, ..item(ItemKind::User, name, name, "logs in with a password") }
             }
             _ => {
-                let detail = "is blocked only while it is linked to a disabled entity; also remove it at its source";
+                let who = self.display_name(name.as_str()).map(|shown| format!("{shown} ")).unwrap_or_default();
+                let detail =
+                    format!("{who}is blocked only while it is linked to a disabled entity; also remove it at its source");
                 Item { is_active: !self.is_principal_disabled(name), ..item(ItemKind::Login, name, name, detail) }
             }
         })
@@ -100,6 +103,17 @@ impl State {
         let names = self.names_below(tokens).into_iter().filter(|name| !person.principals.contains(name));
         let detail = "they have child tokens in this name: offboard it too, for what these read and set up";
         names.map(|name| item(ItemKind::ChildName, &name, &name, detail)).collect()
+    }
+
+    fn duplicate_items(&self, person: &Leaver) -> Vec<Item> {
+        let items = self.duplicates_of(&person.principals).into_iter().map(|Duplicate { logins: [_, other], reason }| {
+            let detail = format!(
+                "{} is probably their login too ({reason}): offboard it as well, or run `holdfast entity distinct`",
+                self.label(&other)
+            );
+            Item { is_active: self.can_log_in(&other), ..item(ItemKind::Duplicate, &other, &other, detail) }
+        });
+        items.collect()
     }
 
     fn orphan_items(&self, person: &Leaver) -> Vec<Item> {

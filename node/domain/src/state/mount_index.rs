@@ -81,7 +81,8 @@ impl State {
     }
 
     /// The path of the enabled auth mount with this accessor.
-    pub(crate) fn auth_mount_path(&self, accessor: &str) -> Option<&str> {
+    #[must_use]
+    pub fn auth_mount_path(&self, accessor: &str) -> Option<&str> {
         let index = || self.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
         self.mount_index.auth_by_accessor.get(index).get(accessor).map(String::as_str)
     }

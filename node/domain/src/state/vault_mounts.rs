@@ -36,6 +36,8 @@ impl AuthMount {
     pub const RENEWABLE: &str = "renewable";
     /// Setting of a role: each token is valid only from the address that logged in.
     pub const BIND_IP: &str = "strictly_bind_ip";
+    /// Setting of a JWT or OIDC role: it names claims that prove a second factor.
+    pub const MFA_CLAIMS: &str = "mfa_claims";
     /// Setting of a role or a mount: `service` or `batch`, and for a mount also `default-batch`.
     pub const TOKEN_TYPE: &str = "token_type";
 

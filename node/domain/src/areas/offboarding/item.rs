@@ -45,6 +45,8 @@ words! {
         Account "account",
         /// Another name, in which the person has child tokens.
         ChildName "child-name",
+        /// A login that is probably the person's too, but is not linked to them.
+        Duplicate "duplicate",
     }
 }
 
@@ -59,7 +61,7 @@ impl ItemKind {
             Self::User | Self::Entity | Self::Tokens | Self::OrphanToken | Self::Wrapping | Self::SecretId => &["revoke"],
             Self::Pipeline | Self::Route | Self::Store | Self::Connection => &["pause", "transfer"],
             Self::Schedule => &["transfer"],
-            Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::ChildName => &[],
+            Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::ChildName | Self::Duplicate => &[],
         }
     }
 

@@ -83,6 +83,11 @@ fn change_of<'a>(state: &'a State, token: &Token, event: &'a IdentityEvent) -> O
         IdentityEvent::TotpEnrolled { name, .. } | IdentityEvent::TotpRemoved { name } => {
             state.identity.user(name).filter(|user| user.totp.is_some() && !is_own(user)).map(|user| (user, Change::SecondFactor))
         }
+        // For a user who has a second factor, nothing changes until it is removed.
+        IdentityEvent::TotpRequirementSet { name, required: false } => {
+            let user = state.identity.user(name).filter(|user| user.requires_totp && user.totp.is_none() && !is_own(user));
+            user.map(|user| (user, Change::SecondFactor))
+        }
         IdentityEvent::UserDeleted { name } => state.identity.user(name).map(|user| (user, Change::Deleted)),
         IdentityEvent::UserCreated { user } => match state.areas.credentials.of(&user_principal(&user.name)) {
             Some(_) => Some((&**user, Change::CreatedAgain)),

@@ -7,6 +7,9 @@ mod external_groups;
 mod issuers;
 mod logins;
 mod named;
+mod provider_logins;
+
+pub(in crate::decide) use provider_logins::AuthenticatedUser;
 
 use crate::areas::entities::{
     About, Change, ENTITIES_FOLDER as ALL, Entities, EntitiesCommand, EntitiesEvent, EntitiesUpkeep, EntityId, Entry,
@@ -61,8 +64,11 @@ fn look(desk: &Desk<'_>, operation: Operation, subject: &str, entry: Option<Enti
 }
 
 fn done(operation: Operation, subject: &str, changes: Vec<Change>) -> Decided {
-    let event = EntitiesEvent::Changed { operation, subject: subject.to_owned(), changes };
-    Ok((vec![Event::Area(AreaEvent::Entities(event))], Answer::Done))
+    Ok((vec![changed_event(operation, subject, changes)], Answer::Done))
+}
+
+fn changed_event(operation: Operation, subject: &str, changes: Vec<Change>) -> Event {
+    Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { operation, subject: subject.to_owned(), changes }))
 }
 
 fn change(desk: &Desk<'_>, operation: Operation, subject: &str, changes: &[Change]) -> Decided {

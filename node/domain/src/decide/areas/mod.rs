@@ -9,6 +9,7 @@ mod entities;
 mod leases;
 mod lockout;
 mod offboarding;
+pub(super) mod people;
 pub(super) mod pipelines;
 mod pki;
 pub(super) mod posture;
@@ -19,6 +20,7 @@ mod ssh;
 pub(super) mod stores;
 mod transit;
 
+pub(super) use entities::AuthenticatedUser;
 pub(super) use ssh::log_in_once;
 
 use super::{Context, Decided, Desk};

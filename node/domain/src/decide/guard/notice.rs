@@ -1,7 +1,7 @@
 //! What is noticed about requests as they are decided: violations, bursts of denials, new addresses. It is raised as alerts.
 
 use crate::decide::Context;
-use crate::decide::areas::credentials;
+use crate::decide::areas::{credentials, people};
 use crate::event::Event;
 use crate::guard::{AlertKind, GuardEvent, Severity};
 use crate::ids::{PrincipalName, Stamp};
@@ -75,6 +75,7 @@ pub(crate) fn of_decision(
         noticed.extend(super::noteworthy::of_event(state, context, token, event));
         if let (Event::Identity(event), Some(token)) = (event, token) {
             noticed.extend(credentials::accompanying_records(state, token, event, context.stamp));
+            noticed.extend(people::role_record(state, token, event, context.stamp));
         }
         let Event::Refused { rejection, .. } = event else { continue };
         denials += u32::from(rejection.is_denial());

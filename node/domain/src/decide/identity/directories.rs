@@ -19,10 +19,11 @@ pub(super) fn judge(state: &State, context: &Context, login: &DirectoryLogin) ->
     let all = state.identity.issuer(&login.person.issuer).filter(|all| all.is_directory());
     let all = all.ok_or(NotYet::Failed(Failed { user: None, cause: FailedBy::Keys }))?;
     let roles = login.roles.iter().filter_map(|name| state.identity.issuer(name));
+    let mut grants = all.grants.clone();
     for role in roles.filter(|role| role.keys == all.keys && is_about(role, login)) {
-        add(&mut token.policies, &role.grants.policies);
-        add(&mut token.roles, &role.grants.roles);
+        grants.add(&role.grants);
     }
+    (token.policies, token.roles) = (grants.policies, grants.roles);
     // None is left out: it may be the one that denies something.
     if token.policies.len() > limits::TOKEN_POLICIES_MAX || token.roles.len() > limits::TOKEN_ROLES_MAX {
         let most = limits::TOKEN_POLICIES_MAX;
@@ -39,14 +40,6 @@ fn is_about(role: &Issuer, login: &DirectoryLogin) -> bool {
         _ => false,
     };
     !role.bound_claims.is_empty() && role.bound_claims.iter().all(fits)
-}
-
-fn add<T: Clone + PartialEq>(all: &mut Vec<T>, more: &[T]) {
-    for one in more {
-        if !all.contains(one) {
-            all.push(one.clone());
-        }
-    }
 }
 
 /// The token with the settings that only clients of Vault know, and a note of who logged in.

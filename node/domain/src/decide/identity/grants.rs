@@ -3,7 +3,7 @@
 use crate::command::TokenWish;
 use crate::decide::{Context, Desk};
 use crate::event::Event;
-use crate::identity::Grants;
+use crate::identity::{Grants, Issuer};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::policy::ROOT;
@@ -100,6 +100,21 @@ impl Desk<'_> {
             self.check_grants(policies, roles)?;
             self.check_denials_stay(policies, roles, &self.held_by_vouched()?)?;
         }
+        self.check_login_terms(grants)
+    }
+
+    /// As `check_giving`, but an issuer for browser logins may grant no policy: its users then have only those of their entities and groups.
+    pub(super) fn check_giving_by_issuer(&self, issuer: &Issuer) -> Result<(), Rejection> {
+        let grants = &issuer.grants;
+        if !(issuer.is_of_browser() && grants.policies.is_empty() && grants.roles.is_empty()) {
+            return self.check_giving(grants, None);
+        }
+        self.check_denials_stay(&[], &[], &self.held_by_vouched()?)?;
+        self.check_login_terms(grants)
+    }
+
+    /// The lifetime, networks and environments of a login.
+    fn check_login_terms(&self, grants: &Grants) -> Result<(), Rejection> {
         if grants.ttl_ms == 0 || grants.ttl_ms.max(grants.ttl_ms_max) > limits::LOGIN_TTL_MS_MAX {
             return Err(Rejection::invalid(format!(
                 "the TTL of a login must be 1 to {} ms, renewals included",

@@ -55,7 +55,7 @@ pub(super) fn judge(state: &State, context: &Context, login: &JwtLogin) -> Resul
 impl Desk<'_> {
     pub(super) fn put_issuer(&self, issuer: Issuer) -> Decided {
         self.permit_system(Capability::Identities, issuer.name.as_str())?;
-        self.check_giving(&issuer.grants, None)?;
+        self.check_giving_by_issuer(&issuer)?;
         self.check_denials_of_people(&issuer.name, Some(&issuer))?;
         let long = |text: &str| text.is_empty() || text.len() > limits::TEXT_BYTES_MAX;
         if long(&issuer.url) || long(&issuer.audience) {

@@ -1,12 +1,14 @@
 //! Logging in: requests that come without a token and lead to one.
 
 use super::notes::noted;
+use super::providers::apply_statement;
 use super::vault_settings::{limited, settled};
+use crate::decide::areas::people;
 use crate::decide::{Answer, Context, Decided};
 use crate::event::Event;
-use crate::identity::{FailedBy, IdentityEvent, LoginCommand};
+use crate::identity::{FailedBy, IdentityEvent, LoginCommand, ProviderReport};
 use crate::ids::{IdentityName, Stamp};
-use crate::operation::{Operation, RECOVERY_LEVEL};
+use crate::operation::{Operation, PEOPLE_LEVEL, RECOVERY_LEVEL};
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -50,6 +52,7 @@ fn judge(state: &State, context: &Context, command: &LoginCommand) -> Option<Res
         | LoginCommand::Invitation { .. }
         | LoginCommand::Flawed { .. }
         | LoginCommand::Pipeline(_)
+        | LoginCommand::Provider(_)
         | LoginCommand::SshPassword { .. } => return None,
     })
 }
@@ -62,15 +65,19 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
         let event = Event::Observed { operation, environment: None, subject: token.accessor.to_string() };
         return Ok((vec![event], Answer::Done));
     }
+    let (command, report) = command.split();
     match command {
         LoginCommand::Unwrap { hash } => super::wrapping::unwrap_once(state, context, hash),
         LoginCommand::LookupWrapped { hash } => super::wrapping::look_up(state, context, hash),
         LoginCommand::Invitation { hash, acceptance } => super::invitations::present(state, context, hash, acceptance.as_deref()),
         LoginCommand::Flawed { rejection, .. } => Err(rejection.clone()),
         login => match judge(state, context, login) {
-            // In the words of every other failure: whoever is shut out has not shown that he is meant to know it.
-            Some(Ok((_, token))) if state.is_disabled(&token) => Err(refusal(state, login)),
-            Some(Ok((event, token))) => {
+            Some(Ok((event, mut token))) => {
+                let of_person = match check_person(state, context, (login, report), &mut token) {
+                    // In the words of every other failure: a disabled user has not shown that they are meant to know it.
+                    Err(Rejection::NotLoggedIn(_)) => return Err(refusal(state, login)),
+                    checked => checked?,
+                };
                 let noted_token = match login {
                     LoginCommand::Directory(login) => super::directories::settled(login, token),
                     _ => (settled(state, token), None),
@@ -78,11 +85,29 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
                 let (token, note) = limited(state, context.address, noted_token)?;
                 let mut events = vec![login_record(state, login, event)];
                 events.extend(noted(state, super::admit(state, context, token)?, note));
+                events.extend(of_person);
                 Ok((events, Answer::Done))
             }
             Some(Err(NotYet::Moved(rejection))) => Err(rejection),
             Some(Err(NotYet::Failed(_))) | None => Err(refusal(state, login)),
         },
+    }
+}
+
+/// Refuses a disabled person. Returns the records that a provider's statement leads to.
+fn check_person(
+    state: &State,
+    context: &Context,
+    (login, report): (&LoginCommand, Option<&ProviderReport>),
+    token: &mut Token,
+) -> Result<Vec<Event>, Rejection> {
+    if state.is_disabled(token) {
+        return Err(Rejection::NotLoggedIn("their entity is disabled".to_owned()));
+    }
+    match report {
+        Some(ProviderReport::Stated(statement)) => apply_statement(state, context, (login, statement), token),
+        Some(ProviderReport::Refused(cause)) => Err(Rejection::NotLoggedIn(cause.clone())),
+        None => Ok(Vec::new()),
     }
 }
 
@@ -114,7 +139,7 @@ fn refusal(state: &State, command: &LoginCommand) -> Rejection {
         }
         LoginCommand::Machine(_) => "the role id or the secret id is wrong, has expired, or is not allowed from this address",
         LoginCommand::Certificate(_) => "the certificate matches no role, or is not allowed from this address",
-        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } | LoginCommand::Pipeline(_) => {
+        LoginCommand::Jwt(_) | LoginCommand::JwtRefused { .. } | LoginCommand::Pipeline(_) | LoginCommand::Provider(_) => {
             "the identity provider's token was not accepted"
         }
         LoginCommand::Directory(_) => "the LDAP login was not accepted",
@@ -146,10 +171,20 @@ pub(crate) fn refused(state: &State, context: &Context, command: &LoginCommand) 
     if let LoginCommand::Unwrap { hash } | LoginCommand::LookupWrapped { hash } = command {
         return super::wrapping::intercepted(state, context, hash).into_iter().collect();
     }
-    match judge(state, context, command) {
+    let (login, report) = command.split();
+    let report = report.filter(|_| state.members().level() >= PEOPLE_LEVEL);
+    match judge(state, context, login) {
         Some(Err(NotYet::Failed(Failed { user, cause }))) => {
-            vec![Event::Identity(IdentityEvent::LoginFailed { login: command.login(), user, cause })]
+            let failed = Event::Identity(IdentityEvent::LoginFailed { login: login.login(), user, cause });
+            let Some(ProviderReport::Refused(why)) = report else { return vec![failed] };
+            vec![failed, people::refusal_record(&login.describe().2, why)]
         }
+        Some(Ok((_, mut token))) if report.is_some() => match check_person(state, context, (login, report), &mut token) {
+            Err(Rejection::NotLoggedIn(why)) => {
+                vec![people::refusal_record(token.principal.as_str(), &format!("{}: {why}", state.label(&token.principal)))]
+            }
+            _ => Vec::new(),
+        },
         _ => Vec::new(),
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod login;
 mod machines;
 mod notes;
 mod password;
+mod providers;
 mod role_updates;
 mod tokens;
 mod users;
@@ -46,6 +47,7 @@ impl Desk<'_> {
             C::EnrolTotp(wish) => self.enrol_totp(wish),
             C::ConfirmTotp { name, digest, steps } => self.confirm_totp(name, digest, &steps),
             C::RemoveTotp { name } => self.remove_totp(name),
+            C::RequireTotp { name, required } => self.require_totp(name, required),
             C::CreateMachine { name, role_id, grants, secret_ttl_ms, secret_uses } => {
                 self.create_machine(name, role_id, grants, secret_ttl_ms, secret_uses)
             }

@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::identity::{Failures, Grants, IdentityEvent, PasswordChange, TotpWish, User, UserWish, user_principal};
 use crate::ids::IdentityName;
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{Operation, PEOPLE_LEVEL};
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::token::Login;
@@ -158,5 +158,15 @@ impl Desk<'_> {
         let user = self.user_to_change(&name)?;
         self.check_giving(&user.grants, Some(&user_principal(&name)))?;
         done(IdentityEvent::TotpRemoved { name })
+    }
+
+    pub(super) fn require_totp(&self, name: IdentityName, required: bool) -> Decided {
+        let user = self.user_to_change(&name)?;
+        if !required {
+            // Like removing a second factor, this can make a known password enough.
+            self.check_giving(&user.grants, Some(&user_principal(&name)))?;
+        }
+        self.state.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor")?;
+        done(IdentityEvent::TotpRequirementSet { name, required })
     }
 }

@@ -1,6 +1,6 @@
 //! When two participants of an approval count as one person. Break-glass, promotions and emergency rotations all ask this.
 //!
-//! They are one if they are logins of one entity, if one created the other's login or token, or if a reset of credentials ties them.
+//! They are one if they are logins of one entity or likely duplicates, if one created the other's login or token, or if a reset of credentials ties them.
 //! A common creator alone does not make them one: in most teams, one administrator has created every account.
 
 use crate::decide::FOUNDER;
@@ -96,7 +96,24 @@ impl<'a> Person<'a> {
         if self.state.areas.entities.all_logins_of(self.name).contains(other.name) {
             return Some(format!("{} and {} are logins of one entity", self.name, other.name));
         }
-        self.why_created_by(other).or_else(|| other.why_created_by(self)).or_else(|| self.why_same_by_reset(other))
+        let created = self.why_created_by(other).or_else(|| other.why_created_by(self));
+        created
+            .or_else(|| self.why_duplicate_of(other))
+            .or_else(|| other.why_duplicate_of(self))
+            .or_else(|| self.why_same_by_reset(other))
+    }
+
+    /// Whether the other is probably this person, or someone who controls this person's login.
+    pub(crate) fn why_duplicate_of(&self, other: &Person<'a>) -> Option<String> {
+        let state = self.state;
+        self.controllers.iter().find_map(|own| {
+            let reason = state.why_duplicates(own, other.name)?;
+            Some(format!(
+                "{} and {} are likely duplicates ({reason}), which `holdfast entity duplicates` helps an administrator to resolve",
+                state.label(own),
+                state.label(other.name)
+            ))
+        })
     }
 
     /// The part of `why_same` that follows from resets.

@@ -386,6 +386,7 @@ impl IdentityState {
                 (user.totp, user.totp_pending) = (None, None);
                 user.credential += 1;
             }),
+            E::TotpRequirementSet { name, required } => self.users.change(name, digest, |user| user.requires_totp = *required),
             E::UserLoggedIn { name, step, recovery } => self.users.change(name, digest, |user| {
                 user.failures = super::Failures::default();
                 if let Some(totp) = &mut user.totp {

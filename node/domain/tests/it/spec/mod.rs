@@ -24,6 +24,7 @@ pub(crate) mod members;
 mod mount_index;
 mod moving;
 mod offboarding;
+mod people;
 mod pipelines;
 mod pki;
 mod policies;
@@ -72,4 +73,5 @@ const AREAS: &[matrix::OfArea] = &[
     disclosure::of_operation,
     identity::lockout::of_operation,
     vault_actions::of_operation,
+    people::of_operation,
 ];

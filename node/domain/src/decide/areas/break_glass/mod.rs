@@ -12,6 +12,7 @@ mod alerts;
 mod approvals;
 mod cleanup;
 mod grants;
+mod outage;
 mod people;
 mod profiles;
 mod readiness;

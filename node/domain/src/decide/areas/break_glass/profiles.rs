@@ -61,7 +61,7 @@ fn check_people(desk: &Desk<'_>, profile: &Profile) -> Result<(), Rejection> {
     let mut deciders = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers);
     if let Some(name) = deciders.find(|name| !readiness::is_present(state, profile, name)) {
         return Err(Rejection::invalid(format!(
-            "{name} cannot approve or review: that needs an enabled user or a directory (LDAP) login"
+            "{name} cannot approve or review: that needs an enabled user, or an OIDC or LDAP login"
         )));
     }
     readiness::check_threshold(state, profile, None)?;

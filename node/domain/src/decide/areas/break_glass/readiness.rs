@@ -5,7 +5,7 @@ use crate::decide::two_people::Person;
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::PrincipalName;
 use crate::rejection::Rejection;
-use crate::state::State;
+use crate::state::{NameMatch, State};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -17,7 +17,19 @@ impl State {
         let mut warnings: Vec<String> = missing.map(|name| format!("policy {name} does not exist")).collect();
         warnings.extend(profile.approvers.iter().filter_map(|approver| why_unavailable(self, profile, approver)));
         let gone = profile.reviewers.iter().filter(|name| !is_present(self, profile, name));
-        warnings.extend(gone.map(|name| format!("the reviewer {name} was disabled or deleted")));
+        warnings.extend(gone.map(|name| why_absent(self, profile, "reviewer", name)));
+        let named = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers).collect::<BTreeSet<_>>();
+        let is_unseen = |name: &&PrincipalName| {
+            self.find_person(name.as_str()).ok().flatten().is_some_and(|found| found.matched == NameMatch::Unseen)
+        };
+        warnings.extend(named.into_iter().filter(is_unseen).map(|name| format!("{name} has never logged in: check the name")));
+        let provided = requesters(self, profile).into_iter().filter(|name| profile.require_mfa && self.issuer_of(name).is_some());
+        warnings.extend(
+            provided
+                .filter_map(|name| why_no_second_factor(self, &name))
+                .filter(|why| !warnings.contains(why))
+                .collect::<Vec<_>>(),
+        );
         match check_threshold(self, profile, None) {
             Err(rejection) => warnings.push(rejection.to_string()),
             Ok(()) => {
@@ -37,17 +49,18 @@ impl State {
     }
 }
 
-/// Whether the person whom the profile names can still log in. A user who was created again under the same name is someone else.
+/// Whether the person whom the profile names can still log in. A user who was created again under the same name is someone else,
+/// and so is the same subject at another provider.
 pub(super) fn is_present(state: &State, profile: &Profile, name: &PrincipalName) -> bool {
     let is_disabled = state.areas.entities.of_principal(name).is_some_and(|(_, entity)| entity.disabled);
     match state.identity.login_source(name).filter(|_| !is_disabled) {
         Some(LoginSource::User(user)) => !user.disabled && user.created <= profile.updated,
-        Some(LoginSource::Issuer(issuer)) => issuer.is_directory(),
+        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive() && !state.has_other_provider(issuer, profile.updated),
         _ => false,
     }
 }
 
-/// As `is_present`, for a requester. An issuer's logins may request, but never approve: nothing tells its people from its machines.
+/// As `is_present`, for a requester. A login with a JWT may request, but never approve: nothing tells people from machines there.
 pub(super) fn can_request(state: &State, profile: &Profile, name: &PrincipalName) -> bool {
     is_present(state, profile, name) || matches!(state.identity.login_source(name), Some(LoginSource::Issuer(_)))
 }
@@ -67,14 +80,16 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     for name in candidates {
         let person = state.person(name);
         match people.iter().find_map(|other| Some((other.name, person.why_same(other)?))) {
-            Some((other, why)) => reasons.push(format!("{name} and {other} count as one person, because {why}")),
+            Some((other, why)) => {
+                reasons.push(format!("{} and {} count as one person, because {why}", state.label(name), state.label(other)))
+            }
             None => people.push(person),
         }
     }
     if people.len() >= profile.approvals as usize {
         return Ok(());
     }
-    let whose = requester.map_or_else(|| "a request".to_owned(), |name| format!("a request of {name}"));
+    let whose = requester.map_or_else(|| "a request".to_owned(), |name| format!("a request of {}", state.label(name)));
     let reasons = if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) };
     Err(Rejection::invalid(format!(
         "profile {} needs {} approvals, but {whose} can get only {}{reasons}: add approvers",
@@ -96,12 +111,29 @@ pub(super) fn why_ineligible(
 
 fn why_unavailable(state: &State, profile: &Profile, Approver { name, ssh_keys }: &Approver) -> Option<String> {
     if !is_present(state, profile, name) {
-        return Some(format!("the approver {name} was disabled or deleted"));
+        return Some(why_absent(state, profile, "approver", name));
     }
-    if profile.require_mfa && matches!(state.identity.login_source(name), Some(LoginSource::User(user)) if user.totp.is_none()) {
-        return Some(format!("{name} has no second factor"));
+    let without_mfa = profile.require_mfa.then(|| why_no_second_factor(state, name)).flatten();
+    without_mfa
+        .or_else(|| (profile.require_signature && ssh_keys.is_empty()).then(|| format!("{} has no SSH key", state.label(name))))
+}
+
+fn why_absent(state: &State, profile: &Profile, part: &str, name: &PrincipalName) -> String {
+    let label = state.label(name);
+    if state.issuer_of(name).is_some_and(|issuer| state.has_other_provider(issuer, profile.updated)) {
+        return format!("the {part} {label} has another identity provider than when the profile was written: write it again");
     }
-    (profile.require_signature && ssh_keys.is_empty()).then(|| format!("{name} has no SSH key"))
+    format!("the {part} {label} was disabled or deleted")
+}
+
+fn why_no_second_factor(state: &State, name: &PrincipalName) -> Option<String> {
+    let why = match state.identity.login_source(name)? {
+        LoginSource::User(user) if user.totp.is_none() => "",
+        LoginSource::Issuer(issuer) if issuer.is_directory() => ", because an LDAP login never proves one",
+        LoginSource::Issuer(issuer) if !state.proves_mfa(issuer) => ", because their role has no mfa_claims",
+        _ => return None,
+    };
+    Some(format!("{} has no second factor{why}", state.label(name)))
 }
 
 /// Why these two names may be one person.
@@ -109,11 +141,16 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
     if state.areas.entities.all_logins_of(requester).contains(approver) {
         return Some(format!("{approver} is the requester"));
     }
-    state.person(approver).why_same(&state.person(requester))
+    let controls_login = || {
+        let token = state.next_login_token(approver).filter(|token| !state.gives_root(token))?;
+        let (approver, label) = (state.label(approver), state.label(requester));
+        state.may_log_in_as(&token, requester).then(|| format!("{approver} manages the identity provider's role of {label}"))
+    };
+    state.person(approver).why_same(&state.person(requester)).or_else(controls_login)
 }
 
 /// The requesters that the state knows: those named, and users with one of the roles.
-fn requesters(state: &State, profile: &Profile) -> BTreeSet<PrincipalName> {
+pub(super) fn requesters(state: &State, profile: &Profile) -> BTreeSet<PrincipalName> {
     let of_entry = |requester: &Requester| match requester {
         Requester::Person(name) => vec![name.clone()],
         Requester::Role(role) => {

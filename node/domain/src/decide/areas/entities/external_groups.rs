@@ -6,7 +6,7 @@ use super::logins::met;
 use super::{changed, done};
 use crate::areas::entities::{About, Change, Entities, EntityId, Group, GroupSync, Meeting, Owned};
 use crate::decide::{Context, Decided};
-use crate::identity::LoginSource;
+use crate::identity::{Issuer, LoginSource};
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
 use crate::record::Digest;
@@ -22,7 +22,7 @@ pub(super) fn upkeep(state: &State, context: &Context, sync: &GroupSync) -> Deci
 }
 
 impl State {
-    /// The changes that a login causes in external groups. Most logins cause none, and then need no further record.
+    /// The changes that a login causes in external groups, before `PEOPLE_LEVEL`. From then on they are part of the login's own decision.
     ///
     /// # Errors
     /// If the login was revoked meanwhile, or the user belongs in a group but can get no entity.
@@ -35,18 +35,28 @@ impl State {
         if !providers.iter().any(|provider| known.has_group_aliases_at(provider)) {
             return Ok(Vec::new());
         }
-        let aliased = |name| providers.iter().filter_map(move |provider| known.login(true, provider, name));
-        let reported: BTreeSet<EntityId> =
-            sync.groups.iter().flatten().flat_map(|name| aliased(name)).map(|(_, alias)| alias.of).collect();
-
+        let reported = reported_groups(self, issuer, sync.groups.iter().flatten());
         let mut changes = self.plan_entity(sync, !reported.is_empty())?;
         let mut after = known.clone();
         after.change(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
-        let Some((entity, _)) = after.of_principal(&sync.principal) else { return Ok(changes) };
+        changes.extend(self.plan_memberships(&after, (issuer, &sync.principal), &reported, sync.groups.is_some()));
+        Ok(changes)
+    }
 
+    /// Makes a principal's entity a member of exactly the `reported` groups of its provider. `is_stated` says that the provider has listed
+    /// its groups at all.
+    pub(super) fn plan_memberships(
+        &self,
+        after: &Entities,
+        (issuer, principal): (&Issuer, &PrincipalName),
+        reported: &BTreeSet<EntityId>,
+        is_stated: bool,
+    ) -> Vec<Change> {
+        let Some((entity, _)) = after.of_principal(principal) else { return Vec::new() };
+        let (mut changes, providers) = (Vec::new(), self.group_providers(issuer));
         let is_of_provider = |id: EntityId| after.aliases_of(id).any(|(_, alias)| providers.contains(&alias.mount));
         // Otherwise a user would shed a deny rule by logging in once with a role that has no groups claim.
-        let must_stay = |id: EntityId| sync.groups.is_none() && after.policies_of(id).iter().any(|name| self.has_denials(name));
+        let must_stay = |id: EntityId| !is_stated && after.policies_of(id).iter().any(|name| self.has_denials(name));
         for (entry, group) in after.groups_of(entity.id) {
             if is_of_provider(entry.id) && !reported.contains(&entry.id) && !must_stay(entry.id) {
                 changes.push(with_members((entry, group), group.entities.iter().copied().filter(|id| *id != entity.id)));
@@ -57,7 +67,7 @@ impl State {
                 changes.push(with_members((entry, group), group.entities.iter().copied().chain([entity.id])));
             }
         }
-        Ok(changes)
+        changes
     }
 
     /// Ties the principal to the entity of its alias name, so that the memberships of the right entity are updated.
@@ -77,7 +87,7 @@ impl State {
         }
     }
 
-    fn check_met(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {
+    pub(super) fn check_met(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {
         let is_unusable =
             |change: &Change| matches!(change, Change::Put(entry) if !super::is_name(entry.name()) || self.gets_stranger(entry));
         if changes.iter().any(is_unusable) {
@@ -85,6 +95,13 @@ impl State {
         }
         Ok(changes)
     }
+}
+
+/// The external groups that have one of these names at an issuer's provider.
+pub(super) fn reported_groups<'a>(state: &State, issuer: &Issuer, names: impl Iterator<Item = &'a String>) -> BTreeSet<EntityId> {
+    let (known, providers) = (&state.areas.entities, state.group_providers(issuer));
+    let aliased = |name: &'a String| providers.iter().filter_map(move |provider| known.login(true, provider, name));
+    names.flat_map(aliased).map(|(_, alias)| alias.of).collect()
 }
 
 /// Empties the external groups whose alias these changes remove or replace: their members were those of another group.

@@ -148,7 +148,7 @@ fn active() -> World {
     with_profile(profile()).and(activated())
 }
 
-fn request() -> Request {
+pub(super) fn request() -> Request {
     request_for("the orders database is down", 0, false)
 }
 
@@ -173,7 +173,7 @@ fn on_newest(step: impl FnOnce(u64) -> BreakGlassCommand + 'static) -> Request {
     Box::new(|world| command(step(newest(world).id())))
 }
 
-fn approve() -> Request {
+pub(super) fn approve() -> Request {
     on_newest(|id| BreakGlassCommand::Approve { id, comment: String::new(), signature: None })
 }
 

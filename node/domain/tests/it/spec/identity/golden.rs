@@ -194,6 +194,7 @@ fn events() -> Vec<IdentityEvent> {
         E::CertRoleUpdated { role: Box::new(cert_role()) },
         E::IssuerUpdated { issuer: Box::new(issuer(IssuerKeys::Inline("{}".into()))) },
         E::GroupsClaimSet { claim: groups_claim() },
+        E::TotpRequirementSet { name: name(), required: true },
     ]);
     events
 }
@@ -214,13 +215,13 @@ fn name(event: &IdentityEvent) -> &'static str {
         Wrapped Unwrapped WrappedEnded CertRolePut CertRoleDeleted IssuerPut IssuerDeleted CertificateLoggedIn JwtLoggedIn
         UserGrantsSet MachineGrantsSet SecretWrapped SecretIdIssuedWith CubbyholeWritten CubbyholeDeleted
         TokenCreatedWith TokenRevokedAlone UserGrantsUpdated MachineGrantsUpdated CertRoleUpdated IssuerUpdated
-        GroupsClaimSet)
+        GroupsClaimSet TotpRequirementSet)
 }
 
 #[test]
 fn the_bytes_of_every_event_of_identities_never_drift() {
     let seen: BTreeSet<_> = events().iter().map(name).collect();
-    assert_eq!(seen.len(), 40, "every variant has an example");
+    assert_eq!(seen.len(), 41, "every variant has an example");
     let line = |(at, event): (usize, &IdentityEvent)| {
         let bytes = codec::encode(Kind::Event, &Event::Identity(event.clone()));
         assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), Event::Identity(event.clone()));

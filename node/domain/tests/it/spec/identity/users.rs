@@ -2,6 +2,7 @@
 
 use super::*;
 use node_domain::identity::{FailedBy, IdentityEvent, PasswordChange};
+use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::token::Login;
 use node_domain::{Event, Rejection};
 
@@ -138,6 +139,43 @@ fn who_must_have_a_second_factor_does_not_log_in_without() {
     let world = fails(world.when("nobody", with_password("bob")), FailedBy::NoCode);
     let world = world.and(done(enrol("bob"))).and(done(confirm("bob", 0))).and(later_ms(60_000));
     world.when("nobody", with_code("bob", 0)).by("bob");
+}
+
+fn require_totp(required: bool) -> Request {
+    asks(IdentityCommand::RequireTotp { name: called("ana"), required })
+}
+
+#[test]
+fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_but_not_log_in_before() {
+    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    let world = world.when("root", require_totp(true)).recording(["user.require-totp - ana done"]).then_is_done();
+    fails(world.clone().when("nobody", with_password("ana")), FailedBy::NoCode);
+    let world = world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done().and(later_ms(60_000));
+    world.when("nobody", with_code("ana", 0)).by("ana");
+}
+
+#[test]
+fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
+    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
+    let world = world.when("eve", require_totp(true)).then_is_done();
+    assert!(world.state.areas().credentials.of(&principal("ana")).is_none());
+    let asked = world.when("eve", require_totp(false));
+    assert!(asked.rejection().is_denial());
+    let world = asked.when("root", require_totp(false)).then_is_done();
+    assert_eq!(world.state.areas().credentials.of(&principal("ana")).unwrap().reset_by, [principal("root")]);
+    world.when("nobody", with_password("ana")).by("ana");
+}
+
+#[test]
+fn users_cannot_lift_their_own_requirement() {
+    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    assert!(world.and(done(require_totp(true))).when("ana", require_totp(false)).rejection().is_denial());
+}
+
+#[test]
+fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
+    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL - 1));
+    world.when("root", require_totp(true)).then_fails_with("let every node run this release first");
 }
 
 #[test]

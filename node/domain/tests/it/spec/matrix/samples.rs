@@ -191,6 +191,10 @@ samples! {
         identity(IdentityCommand::ConfirmTotp { name: called("ursula"), digest, steps })
     })),
     UserTotpRemove => By(of_user(|name| IdentityCommand::RemoveTotp { name })),
+    UserRequireTotp => By(Box::new(|world| {
+        members::all_understand(Operation::UserRequireTotp.level())(world);
+        of_user(|name| IdentityCommand::RequireTotp { name, required: true })(world)
+    })),
     UserUnlock => By(of_user(|name| IdentityCommand::UnlockUser { name })),
     LoginPassword => Open(log_in(true)),
     LoginMachine => Open(Box::new(|world| {

@@ -75,7 +75,7 @@ ways! {
         UserCreate UserList UserRead UserDisable UserEnable UserDelete UserPassword UserTotpEnrol UserTotpConfirm UserTotpRemove
         UserUnlock LoginPassword LoginMachine LoginCertificate LoginJwt LoginFailed MachineCreate MachineList MachineDelete
         MachineSecretId MachineSecretIds MachineRevokeSecretId CertRolePut CertRoleList CertRoleDelete IssuerPut IssuerList IssuerDelete
-        UserGrant MachineGrant
+        UserGrant MachineGrant UserRequireTotp
         // What is wrapped was read before, or brought.
         Wrap WrapEnd
         // As is what somebody keeps under his own token.

@@ -1,0 +1,84 @@
+//! Commands and events of the area.
+
+use super::{DistinctPair, LoginProfile, RoleHistory};
+use crate::areas::entities::ENTITIES_FOLDER;
+use crate::areas::{Described, Recorded};
+use crate::ids::{IdentityName, PrincipalName};
+use crate::operation::Operation;
+use crate::record::What;
+use proto_record::codec;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// What callers ask. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum PeopleCommand {
+    ListDuplicates,
+    /// Both are names of people, as `State::find_person` takes them.
+    MarkDistinct {
+        names: [String; 2],
+    },
+}
+
+/// What happens. New kinds are added at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)]
+pub enum PeopleEvent {
+    ProfileSet(Arc<LoginProfile>),
+    /// There is no room for this one any more.
+    ProfileForgotten(PrincipalName),
+    LoginRefused {
+        subject: String,
+        cause: String,
+    },
+    MarkedDistinct {
+        subject: String,
+        pair: Arc<DistinctPair>,
+    },
+    RoleWritten(Arc<RoleHistory>),
+    RoleDeleted(IdentityName),
+}
+
+impl Described for PeopleCommand {
+    fn describe(&self) -> (Operation, String, String) {
+        let operation = match self {
+            PeopleCommand::ListDuplicates => Operation::PersonDuplicates,
+            PeopleCommand::MarkDistinct { .. } => Operation::PersonDistinct,
+        };
+        (operation, String::new(), ENTITIES_FOLDER.to_owned())
+    }
+}
+
+impl Recorded for PeopleEvent {
+    fn operation(&self) -> Operation {
+        match self {
+            Self::ProfileSet(_) | Self::ProfileForgotten(_) => Operation::PersonUpdate,
+            Self::LoginRefused { .. } => Operation::LoginCause,
+            Self::MarkedDistinct { .. } => Operation::PersonDistinct,
+            Self::RoleWritten(_) | Self::RoleDeleted(_) => Operation::IssuerHistory,
+        }
+    }
+
+    fn about_what(&self) -> What<'_> {
+        What::system(match self {
+            Self::ProfileSet(profile) => profile.principal.as_str(),
+            Self::ProfileForgotten(principal) => principal.as_str(),
+            Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
+            Self::RoleWritten(history) => history.issuer.as_str(),
+            Self::RoleDeleted(issuer) => issuer.as_str(),
+        })
+    }
+
+    fn is_change(&self) -> bool {
+        !matches!(self, Self::LoginRefused { .. })
+    }
+
+    fn is_aside(&self) -> bool {
+        !matches!(self, Self::MarkedDistinct { .. })
+    }
+
+    fn varying_bytes(&self) -> usize {
+        codec::encoded_bytes(self)
+    }
+}

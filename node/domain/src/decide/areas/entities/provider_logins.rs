@@ -1,0 +1,151 @@
+//! Ties a JWT, OIDC or LDAP login to its entity and groups, in the decision that admits it.
+//!
+//! A person is their subject at their provider, whichever role they use. An email address joins two subjects only if both have verified it.
+
+use super::external_groups::reported_groups;
+use super::logins::met;
+use super::{changed, changed_event};
+use crate::areas::entities::{Alias, Change, EntityId, Meeting, Owned};
+use crate::decide::Context;
+use crate::event::Event;
+use crate::identity::{Issuer, Statement, jwt_principal};
+use crate::ids::PrincipalName;
+use crate::operation::Operation;
+use crate::rejection::Rejection;
+use crate::state::State;
+
+/// A user whom their provider has authenticated.
+pub(in crate::decide) struct AuthenticatedUser<'a> {
+    pub(in crate::decide) issuer: &'a Issuer,
+    pub(in crate::decide) principal: &'a PrincipalName,
+    pub(in crate::decide) subject: &'a str,
+    pub(in crate::decide) statement: &'a Statement,
+}
+
+impl AuthenticatedUser<'_> {
+    /// The records that tie the login to its entity and external groups. Most logins need none.
+    ///
+    /// # Errors
+    /// `NotLoggedIn`, with the cause for the operator, if the person is disabled. Others if a group cannot take them.
+    pub(in crate::decide) fn entity_records(&self, state: &State, context: &Context) -> Result<Vec<Event>, Rejection> {
+        let (known, statement) = (&state.areas.entities, self.statement);
+        let groups = statement.attributes.groups.as_ref();
+        let reported = reported_groups(state, self.issuer, groups.into_iter().flatten().chain(&statement.local_groups));
+        self.check_not_evading(state)?;
+        let planned = self.plan_link(state, !reported.is_empty())?;
+        let (link, linked) = match changed(known, &planned, context) {
+            Ok(linked) => (planned, linked),
+            // A full table locks out only those whose groups could deny them something.
+            Err(Rejection::Limit(_)) if reported.is_empty() => (Vec::new(), known.clone()),
+            Err(rejection) => return Err(rejection),
+        };
+        if linked.is_disabled(self.principal) {
+            return Err(refused("their entity is disabled"));
+        }
+        let memberships = state.plan_memberships(&linked, (self.issuer, self.principal), &reported, groups.is_some());
+        changed(&linked, &memberships, context)?;
+        let records = [(Operation::EntityMet, link), (Operation::GroupSync, memberships)].into_iter();
+        let records = records.filter(|(_, changes)| !changes.is_empty());
+        Ok(records.map(|(operation, changes)| changed_event(operation, self.principal.as_str(), changes)).collect())
+    }
+
+    /// Refuses a login that would get around a disabled entity or a deny rule, by another role or by an address that is not verified.
+    fn check_not_evading(&self, state: &State) -> Result<(), Rejection> {
+        let known = &state.areas.entities;
+        let is_of_person = |other: &Issuer| state.identifies_people(self.issuer) || state.identifies_people(other);
+        if known.has_disabled() && self.other_roles(state).any(|(role, login)| is_of_person(role) && known.is_disabled(&login)) {
+            return Err(refused("the entity that they have through another role is disabled"));
+        }
+        let Some((entry, alias)) = self.named_alias(state).filter(|(_, alias)| !self.may_use_name(state, Some(alias))) else {
+            return Ok(());
+        };
+        let is_own =
+            known.login_of(self.principal).or_else(|| self.alias_by_subject(state)).is_some_and(|(own, _)| own.id == entry.id);
+        let is_restricted = known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled)
+            || known.policies_of(alias.of).iter().any(|name| state.has_denials(name));
+        if is_restricted && !is_own {
+            return Err(refused(
+                "their email address is not verified, and belongs to an entity that is disabled or has deny rules",
+            ));
+        }
+        Ok(())
+    }
+
+    fn plan_link(&self, state: &State, has_groups: bool) -> Result<Vec<Change>, Rejection> {
+        let (known, principal) = (&state.areas.entities, self.principal);
+        let Some((mount, fallback)) = state.alias_for(principal) else { return Ok(Vec::new()) };
+        let meet = |name: &str| {
+            let ids = self.statement.ids.map(EntityId);
+            let meeting = Meeting { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids };
+            met(state, &meeting).and_then(|changes| state.check_met(principal, changes))
+        };
+        // Jobs and services come and go, so they get an entity here only if a group needs it.
+        let needs_entity = has_groups || state.identifies_people(self.issuer);
+        let named = self.named_alias(state).map(|(_, alias)| alias);
+        let name = self.statement.alias_name.as_deref().filter(|_| self.may_use_name(state, named));
+        let name = name.filter(|_| needs_entity || named.is_some());
+        let name = name.map(|name| named.filter(|_| self.statement.ignores_case).map_or(name, |alias| &alias.name));
+        if let Some((_, own)) = known.login_of(principal) {
+            let name = name.filter(|_| named.is_some() || self.decides_name_of(state, own));
+            return Ok(name.and_then(|name| meet(name).ok()).unwrap_or_default());
+        }
+        let by_subject = self.alias_by_subject(state).map(|(_, alias)| alias.name.as_str());
+        let names = [name.filter(|_| named.is_some()), by_subject, name, needs_entity.then_some(fallback.as_str())];
+        match names.into_iter().flatten().find_map(|name| meet(name).ok()) {
+            None if has_groups => meet(&fallback),
+            found => Ok(found.unwrap_or_default()),
+        }
+    }
+
+    /// The alias that has the stated name.
+    fn named_alias<'s>(&self, state: &'s State) -> Option<Owned<'s, Alias>> {
+        let (mount, _) = state.alias_for(self.principal)?;
+        state.areas.entities.login(false, &mount, self.statement.alias_name.as_deref()?)
+    }
+
+    /// The alias that this person has through another role of the same mount.
+    fn alias_by_subject<'s>(&self, state: &'s State) -> Option<Owned<'s, Alias>> {
+        let (mount, _) = state.alias_for(self.principal).filter(|_| state.identifies_people(self.issuer))?;
+        let mut aliases = self.other_roles(state).filter_map(|(_, login)| state.areas.entities.login_of(&login));
+        aliases.find(|(_, alias)| alias.mount == mount)
+    }
+
+    /// The other roles with the same provider, each with the principal that this subject has there.
+    fn other_roles<'s>(&'s self, state: &'s State) -> impl Iterator<Item = (&'s Issuer, PrincipalName)> {
+        let own = self.issuer;
+        let is_other = move |role: &&Issuer| (&role.url, &role.keys) == (&own.url, &own.keys) && role.name != own.name;
+        // All users of a directory log in by one role.
+        let roles = (!own.is_directory()).then(|| state.identity.issuers().filter(is_other)).into_iter().flatten();
+        roles.filter_map(|role| Some((role, jwt_principal(&role.name, self.subject).ok()?)))
+    }
+
+    /// Whether the stated name may create an alias, or select this one. If a provider does not say whether it has verified an address, the
+    /// role's author has vouched for it, but it joins no two subjects.
+    fn may_use_name(&self, state: &State, named: Option<&Alias>) -> bool {
+        if !state.names_by_email(self.issuer) {
+            return true;
+        }
+        let is_same_subject = |login: &PrincipalName| {
+            state.issuer_of(login).is_none_or(|role| jwt_principal(&role.name, self.subject).is_ok_and(|own| own == *login))
+        };
+        let is_verified =
+            |login| state.areas.people.profile(login).is_none_or(|other| other.attributes.email_verified == Some(true));
+        let mut others = named.into_iter().flat_map(|alias| &alias.principals).filter(|login| !is_same_subject(login));
+        match self.statement.attributes.email_verified {
+            Some(false) => false,
+            None => others.next().is_none(),
+            Some(true) => others.all(is_verified),
+        }
+    }
+
+    /// Roles with different user claims would rename a shared alias in turns.
+    fn decides_name_of(&self, state: &State, alias: &Alias) -> bool {
+        let claim = state.user_claim(self.issuer);
+        let roles = alias.principals.iter().filter_map(|login| state.issuer_of(login));
+        roles.filter(|role| state.identifies_people(role)).all(|role| state.user_claim(role) == claim)
+    }
+}
+
+fn refused(cause: &str) -> Rejection {
+    Rejection::NotLoggedIn(cause.to_owned())
+}

@@ -1,0 +1,78 @@
+//! The rules of the area: deciding about likely duplicates, and the records that accompany logins and changes of roles.
+
+mod profiles;
+mod roles;
+
+pub(in crate::decide) use profiles::{profile_records, refusal_record};
+pub(in crate::decide) use roles::role_record;
+
+use crate::areas::credentials::NoRequest;
+use crate::areas::people::{DistinctPair, PeopleCommand, PeopleEvent};
+use crate::areas::{AreaEvent, Described};
+use crate::decide::{Answer, Context, Decided, Desk};
+use crate::event::Event;
+use crate::ids::PrincipalName;
+use crate::limits;
+use crate::policy::Capability;
+use crate::rejection::{Rejection, SYSTEM};
+use crate::state::State;
+use std::sync::Arc;
+
+pub(super) fn decide(desk: &Desk<'_>, command: &PeopleCommand) -> Decided {
+    let (operation, _, subject) = command.describe();
+    desk.state.check_level(operation)?;
+    desk.permit_system(Capability::Identities, &subject)?;
+    let event = match command {
+        PeopleCommand::ListDuplicates => Event::Observed { operation, environment: None, subject },
+        PeopleCommand::MarkDistinct { names } => mark_distinct(desk, names)?,
+    };
+    Ok((vec![event], Answer::Done))
+}
+
+pub(super) fn upkeep(_state: &State, _context: &Context, upkeep: &NoRequest) -> Decided {
+    match *upkeep {}
+}
+
+fn mark_distinct(desk: &Desk<'_>, names: &[String; 2]) -> Result<Event, Rejection> {
+    let state = desk.state;
+    let (one, other) = (any_login(state, &names[0])?, any_login(state, &names[1])?);
+    let subject = format!("{one} and {other}");
+    if state.areas.entities.all_logins_of(&one).contains(&other) {
+        return Err(Rejection::invalid(format!("{subject} are logins of one entity: unlink one of them first")));
+    }
+    check_impartial(desk, [&one, &other], &subject)?;
+    let is_new = state.areas.people.distinct_since(&one, &other).is_none();
+    // Otherwise two logins could be separated in advance, and made alike later.
+    if is_new && state.why_duplicates(&one, &other).is_none() {
+        return Err(Rejection::invalid(format!("{subject} count as different people already")));
+    }
+    if is_new && state.areas.people.distinct_count() >= limits::DISTINCT_PAIRS_MAX {
+        return Err(Rejection::Limit(format!("the limit of {} such decisions is reached", limits::DISTINCT_PAIRS_MAX)));
+    }
+    let pair = Arc::new(DistinctPair { logins: DistinctPair::key(&one, &other), created: desk.context.stamp });
+    Ok(recorded(PeopleEvent::MarkedDistinct { subject, pair }))
+}
+
+fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
+    state.person_named(name)?.principals.pop_first().ok_or_else(|| Rejection::not_found("a login of", name))
+}
+
+/// Nobody decides that their own second login is another person.
+fn check_impartial(desk: &Desk<'_>, logins: [&PrincipalName; 2], subject: &str) -> Result<(), Rejection> {
+    let state = desk.state;
+    let hands = state.hands(desk.token);
+    let is_caller =
+        |login: &&PrincipalName| hands.iter().any(|hand| hand == *login || state.why_duplicates(hand, login).is_some());
+    let Some(own) = logins.into_iter().find(is_caller) else { return Ok(()) };
+    Err(Rejection::Denied {
+        principal: desk.token.principal.to_string(),
+        capability: "separate".to_owned(),
+        subject: subject.to_owned(),
+        environment: SYSTEM.to_owned(),
+        why: format!("{} could be using this token, so another administrator must decide", state.label(own)),
+    })
+}
+
+fn recorded(event: PeopleEvent) -> Event {
+    Event::Area(AreaEvent::People(event))
+}

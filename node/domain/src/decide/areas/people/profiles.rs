@@ -1,0 +1,78 @@
+//! The records that accompany a login through an identity provider.
+
+use super::recorded;
+use crate::areas::people::{LoginProfile, PeopleEvent};
+use crate::event::Event;
+use crate::identity::Attributes;
+use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
+use crate::quoting::without_tokens;
+use crate::state::State;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Stores what the provider stated. A login that states the same as the last one needs no record.
+pub(in crate::decide) fn profile_records(
+    state: &State,
+    principal: &PrincipalName,
+    stated: &Attributes,
+    now: Stamp,
+) -> Vec<Event> {
+    let people = &state.areas.people;
+    let known = people.profile(principal);
+    let attributes = with_earlier_names(bounded(stated), known.map(|known| &known.attributes));
+    let provider = state.provider_path(principal).unwrap_or_default();
+    if known.is_some_and(|known| known.attributes == attributes && known.provider == provider) {
+        return Vec::new();
+    }
+    let is_full = known.is_none() && people.profiles().len() >= limits::PROFILES_MAX;
+    let oldest = is_full.then(|| people.profiles().min_by_key(|profile| profile.updated)).flatten();
+    let forgotten = oldest.map(|oldest| PeopleEvent::ProfileForgotten(oldest.principal.clone()));
+    let profile = LoginProfile { principal: principal.clone(), provider, attributes, updated: now };
+    forgotten.into_iter().chain([PeopleEvent::ProfileSet(Arc::new(profile))]).map(recorded).collect()
+}
+
+/// Tells the operator why a login was refused. The client is not told.
+pub(in crate::decide) fn refusal_record(subject: &str, cause: &str) -> Event {
+    let [subject, cause] = [subject, cause].map(|text| printable(text, limits::REFUSAL_TEXT_BYTES_MAX));
+    recorded(PeopleEvent::LoginRefused { subject, cause })
+}
+
+/// A login without a name, for example while the provider's userinfo is down, does not make the person nameless.
+fn with_earlier_names(mut stated: Attributes, earlier: Option<&Attributes>) -> Attributes {
+    let Some(earlier) = earlier else { return stated };
+    if stated.email.is_empty() {
+        (stated.email, stated.email_verified) = (earlier.email.clone(), earlier.email_verified);
+    }
+    for (own, earlier) in [(&mut stated.name, &earlier.name), (&mut stated.username, &earlier.username)] {
+        if own.is_empty() {
+            own.clone_from(earlier);
+        }
+    }
+    stated
+}
+
+fn bounded(stated: &Attributes) -> Attributes {
+    let text = |text: &String| printable(text, limits::PROFILE_TEXT_BYTES_MAX);
+    let fits =
+        |groups: &&Vec<String>| groups.iter().map(|name| name.len() + 1).sum::<usize>() <= limits::PROFILE_GROUPS_BYTES_MAX;
+    // Group names are compared with those in roles, so they keep their characters. Providers list them in any order.
+    let sorted = |groups: &Vec<String>| Vec::from_iter(groups.iter().cloned().map(without_tokens).collect::<BTreeSet<_>>());
+    Attributes {
+        name: text(&stated.name),
+        username: text(&stated.username),
+        email: text(&stated.email),
+        email_verified: stated.email_verified,
+        groups: stated.groups.as_ref().filter(fits).map(sorted),
+        factors: stated.factors.iter().take(limits::PROFILE_FACTORS_MAX).map(text).collect(),
+        mfa: stated.mfa,
+    }
+}
+
+/// Users choose these texts, and they are shown in terminals and alerts. So they have no control characters, and none that are invisible
+/// or change the direction of text.
+fn printable(text: &str, bytes_max: usize) -> String {
+    let is_hidden = |c: char| matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
+    let shown: String = text.chars().filter(|c| !c.is_control() && !is_hidden(*c)).collect();
+    limits::cut(without_tokens(shown.trim().to_owned()), bytes_max)
+}

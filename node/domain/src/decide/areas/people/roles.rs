@@ -1,0 +1,50 @@
+//! Records who writes a role for people, and when its provider changes. The two-person rule reads that.
+
+use super::recorded;
+use crate::areas::people::{PeopleEvent, RoleHistory};
+use crate::event::Event;
+use crate::identity::{IdentityEvent, Issuer};
+use crate::ids::{PrincipalName, Stamp};
+use crate::limits;
+use crate::operation::PEOPLE_LEVEL;
+use crate::state::State;
+use crate::token::Token;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The record that accompanies an event which the holder of `token` caused.
+pub(in crate::decide) fn role_record(state: &State, token: &Token, event: &IdentityEvent, now: Stamp) -> Option<Event> {
+    if state.members().level() < PEOPLE_LEVEL {
+        return None;
+    }
+    let event = match event {
+        IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer } => {
+            PeopleEvent::RoleWritten(Arc::new(history_after(state, token, issuer, now)?))
+        }
+        IdentityEvent::IssuerDeleted { name } => PeopleEvent::RoleDeleted(state.areas.people.role(name)?.issuer.clone()),
+        _ => return None,
+    };
+    Some(recorded(event))
+}
+
+/// `None` if the role needs no history, or it stays the same.
+fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> Option<RoleHistory> {
+    let (old, known) = (state.identity.issuer(&issuer.name), state.areas.people.role(&issuer.name));
+    let proves_mfa = state.has_mfa_claims(issuer);
+    if known.is_none() && !issuer.is_of_browser() && !proves_mfa {
+        return None;
+    }
+    let keeps_provider = old.is_some_and(|old| {
+        (&old.url, &old.keys, &old.audience, old.is_of_browser())
+            == (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_of_browser())
+    });
+    let earlier = if old.is_some() { known.and_then(|known| known.authors.clone()) } else { Some(Vec::new()) };
+    let authors = earlier.map(|earlier| earlier.into_iter().chain(state.leading_to(token)).collect::<BTreeSet<PrincipalName>>());
+    let history = RoleHistory {
+        issuer: issuer.name.clone(),
+        authors: authors.filter(|authors| authors.len() <= limits::ROLE_AUTHORS_MAX).map(Vec::from_iter),
+        updated: if keeps_provider { known.map_or(Stamp(0), |known| known.updated) } else { now },
+        proves_mfa,
+    };
+    (known != Some(&history)).then_some(history)
+}

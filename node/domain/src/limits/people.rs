@@ -1,0 +1,16 @@
+//! Bounds of what is stored about people.
+
+/// Most logins with a stored profile. Beyond it, the one that has been unchanged longest is forgotten.
+pub const PROFILES_MAX: usize = 100_000;
+/// Longest name, username or email address in a profile, in bytes.
+pub const PROFILE_TEXT_BYTES_MAX: usize = 256;
+/// Most bytes of group names in a profile. With more, it has none, and the groups count as unknown.
+pub const PROFILE_GROUPS_BYTES_MAX: usize = 32 << 10;
+/// Most authentication methods in a profile.
+pub const PROFILE_FACTORS_MAX: usize = 16;
+/// Most pairs of logins that were declared different people.
+pub const DISTINCT_PAIRS_MAX: usize = 100_000;
+/// Most pairs in a list of likely duplicates.
+pub const LISTED_DUPLICATES_MAX: usize = 1_000;
+/// Most recorded authors of a role. With more, they count as unknown.
+pub const ROLE_AUTHORS_MAX: usize = 64;

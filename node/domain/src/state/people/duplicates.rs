@@ -1,0 +1,123 @@
+//! Likely duplicates: logins that look like one person's, but are not linked. Nothing joins them automatically, because users can choose
+//! many of their names. They count as one person for approvals until someone links or separates them.
+
+use super::names::LoginNames;
+use crate::ids::PrincipalName;
+use crate::limits;
+use crate::operation::PEOPLE_LEVEL;
+use crate::state::State;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A list compares each login with this many others that share a name with it. Approvals compare their participants directly.
+const NEIGHBOURS_MAX: usize = 32;
+
+/// Two logins that probably belong to one person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Duplicate {
+    /// One login of each.
+    pub logins: [PrincipalName; 2],
+    /// What they share, such as `both have the name ana`.
+    pub reason: String,
+}
+
+impl State {
+    /// Why the people with these logins are probably one. `None` if nothing suggests it, they are linked, or someone has separated them.
+    #[must_use]
+    pub fn why_duplicates(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
+        // Before this level, nobody could separate them.
+        if self.members.level() < PEOPLE_LEVEL {
+            return None;
+        }
+        let (ones, others) = (self.areas.entities.all_logins_of(one), self.areas.entities.all_logins_of(other));
+        let pairs = || ones.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
+        if ones.contains(other) || pairs().any(|(one, other)| self.is_separated(one, other)) {
+            return None;
+        }
+        pairs().find_map(|(one, other)| self.what_is_shared(one, other))
+    }
+
+    /// The likely duplicates of the person with these logins, including disabled ones. Each has the person's own login first.
+    #[must_use]
+    pub fn duplicates_of(&self, logins: &BTreeSet<PrincipalName>) -> Vec<Duplicate> {
+        let keys: BTreeSet<String> = logins.iter().filter_map(|login| self.login_names(login)).flat_map(index_keys).collect();
+        if keys.is_empty() {
+            return Vec::new();
+        }
+        let alike = self.personal_logins().filter(|(_, names)| index_keys(*names).any(|key| keys.contains(&key)));
+        let found = alike.filter_map(|(other, _)| logins.iter().find_map(|own| self.duplicate(own, &other)));
+        self.one_per_pair_of_people(found)
+    }
+
+    /// The likely duplicates among those who can log in: at most `LISTED_DUPLICATES_MAX`.
+    #[must_use]
+    pub fn duplicates(&self) -> Vec<Duplicate> {
+        let mut index: BTreeMap<String, Vec<PrincipalName>> = BTreeMap::new();
+        for (login, names) in self.personal_logins().filter(|(login, _)| self.can_log_in(login)) {
+            for key in index_keys(names).collect::<BTreeSet<_>>() {
+                index.entry(key).or_default().push(login.clone());
+            }
+        }
+        let pairs = index.values().flat_map(|logins| {
+            let numbered = logins.iter().enumerate();
+            numbered.flat_map(move |(at, one)| logins[at + 1..].iter().take(NEIGHBOURS_MAX).map(move |other| (one, other)))
+        });
+        self.one_per_pair_of_people(pairs.filter_map(|(one, other)| self.duplicate(one, other)))
+    }
+
+    /// Whether the user or provider of a login still exists, and nothing disables it.
+    #[must_use]
+    pub fn can_log_in(&self, login: &PrincipalName) -> bool {
+        self.identity.login_source(login).is_some() && !self.is_principal_disabled(login)
+    }
+
+    fn duplicate(&self, one: &PrincipalName, other: &PrincipalName) -> Option<Duplicate> {
+        Some(Duplicate { reason: self.why_duplicates(one, other)?, logins: [one.clone(), other.clone()] })
+    }
+
+    fn one_per_pair_of_people(&self, all: impl Iterator<Item = Duplicate>) -> Vec<Duplicate> {
+        let mut seen = BTreeSet::new();
+        let person = |login: &PrincipalName| self.areas.entities.all_logins_of(login).pop_first();
+        let new = all.filter(|found| seen.insert(found.logins.iter().map(person).collect::<BTreeSet<_>>()));
+        new.take(limits::LISTED_DUPLICATES_MAX).collect()
+    }
+
+    fn is_separated(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
+        let existed = |login, decided| self.login_exists_since(login).is_none_or(|since| since <= decided);
+        self.areas.people.distinct_since(one, other).is_some_and(|decided| existed(one, decided) && existed(other, decided))
+    }
+
+    fn what_is_shared(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
+        let (a, b) = (self.login_names(one)?, self.login_names(other)?);
+        if let Some(name) = shared(account_names(a), account_names(b)) {
+            return Some(format!("both have the {} {name}", if name.contains('@') { "email address" } else { "name" }));
+        }
+        // One provider tells its own users apart, so namesakes there are two people.
+        if self.provider_path(one) == self.provider_path(other) {
+            return shared([a.subject], [b.subject])
+                .filter(|_| a.subject == b.subject)
+                .map(|_| "both have the same subject".to_owned());
+        }
+        let by_mailbox = shared(mailboxes(a), account_names(b)).or_else(|| shared(account_names(a), mailboxes(b)));
+        by_mailbox.or_else(|| shared([a.full_name], [b.full_name])).map(|name| format!("both have the name {name}"))
+    }
+}
+
+fn account_names(names: LoginNames<'_>) -> [&str; 3] {
+    [names.email, names.account, names.username]
+}
+
+/// The parts of its email addresses before the `@`.
+fn mailboxes(names: LoginNames<'_>) -> [&str; 3] {
+    account_names(names).map(|name| name.split_once('@').map_or("", |(mailbox, _)| mailbox))
+}
+
+/// Two logins can be alike only if they share one of these.
+fn index_keys(names: LoginNames<'_>) -> impl Iterator<Item = String> {
+    let all = account_names(names).into_iter().chain(mailboxes(names)).chain([names.full_name, names.subject]);
+    all.filter(|name| !name.is_empty()).map(str::to_lowercase)
+}
+
+fn shared<'a, const N: usize>(ones: [&'a str; N], others: [&str; N]) -> Option<&'a str> {
+    let others = others.map(str::to_lowercase);
+    ones.into_iter().find(|name| !name.is_empty() && others.contains(&name.to_lowercase()))
+}

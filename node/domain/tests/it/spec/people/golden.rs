@@ -1,0 +1,42 @@
+//! The bytes of the area's events and rows.
+
+use super::*;
+use crate::golden::{assert_golden, hex};
+use node_domain::Event;
+use node_domain::areas::people::{DistinctPair, LoginProfile, PeopleEvent, PeopleRow, RoleHistory};
+use node_domain::areas::{AreaEvent, AreaRow};
+use node_domain::state::Piece;
+use proto_record::codec::{self, Kind};
+use std::sync::Arc;
+
+#[test]
+fn the_bytes_of_events_and_rows_about_people_never_change() {
+    let (name, username) = ("Ana".to_owned(), "a".to_owned());
+    let attributes =
+        Attributes { name, username, groups: Some(vec!["ops".into()]), factors: vec!["otp".into()], mfa: true, ..stated("ana") };
+    let profile = Arc::new(LoginProfile { principal: principal(ANA), provider: "oidc".into(), attributes, updated: Stamp(5) });
+    let pair = Arc::new(DistinctPair { logins: [principal("ana"), principal(ANA)], created: Stamp(6) });
+    let role = Arc::new(RoleHistory {
+        issuer: called("idp"),
+        authors: Some(vec![principal("ida")]),
+        updated: Stamp(7),
+        proves_mfa: true,
+    });
+    let events = [
+        ("ProfileSet", PeopleEvent::ProfileSet(profile.clone())),
+        ("ProfileForgotten", PeopleEvent::ProfileForgotten(principal(ANA))),
+        ("LoginRefused", PeopleEvent::LoginRefused { subject: "idp".into(), cause: "why".into() }),
+        ("MarkedDistinct", PeopleEvent::MarkedDistinct { subject: "both".into(), pair: pair.clone() }),
+        ("RoleWritten", PeopleEvent::RoleWritten(role.clone())),
+        ("RoleDeleted", PeopleEvent::RoleDeleted(called("idp"))),
+    ];
+    let rows = [
+        ("Row/Profile", PeopleRow::Profile(profile)),
+        ("Row/Distinct", PeopleRow::Distinct(pair)),
+        ("Row/Role", PeopleRow::Role(role)),
+    ];
+    let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
+    let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StatePiece, &Piece::Area(Box::new(AreaRow::People(row))))));
+    let lines: Vec<_> = events.into_iter().chain(rows).map(|(name, bytes)| (name.to_owned(), hex(&bytes))).collect();
+    assert_golden("people", &lines);
+}
