@@ -24,6 +24,10 @@ service! {
         unlink(UnlinkEntityRequest) -> Entity;
         /// Merges other entities into one.
         merge(MergeEntitiesRequest) -> Entity;
+        /// Lists logins that probably belong to one person, but are not linked.
+        list_duplicates(ListDuplicatesRequest) -> ListDuplicatesResponse;
+        /// Records that two likely duplicates are different people.
+        mark_distinct(MarkDistinctRequest) -> MarkDistinctResponse;
     }
     streams {}
 }

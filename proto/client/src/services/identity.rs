@@ -51,6 +51,10 @@ service! {
         confirm_totp(ConfirmTotpRequest) -> UserResponse;
         /// Takes a second factor away.
         remove_totp(UserRequest) -> UserResponse;
+        /// Refuses the user's logins without a second factor.
+        require_totp(UserRequest) -> User;
+        /// The opposite of `require_totp`.
+        lift_totp_requirement(UserRequest) -> User;
         /// Sets what a login gives and ends the user's tokens.
         set_grants(SetGrantsRequest) -> User;
     }
