@@ -87,6 +87,10 @@ pub struct Person {
     pub alias: String,
     /// The names of his groups.
     pub groups: Vec<String>,
+    /// The user's full name and email address. Empty if the entry has none, or they may not be read.
+    pub full_name: String,
+    /// See `full_name`.
+    pub email: String,
 }
 
 /// The ways to the servers of a directory.
@@ -201,7 +205,15 @@ impl Directory {
         } else {
             self.groups_of(&mut session, &found.entry, &found.listed).await?
         };
-        Ok(Some(Person { name: found.name, alias: found.alias, groups: groups.into_iter().collect() }))
+        let (full_name, email) = self.contact_of(&mut session, &found.entry).await;
+        Ok(Some(Person { name: found.name, alias: found.alias, groups: groups.into_iter().collect(), full_name, email }))
+    }
+
+    /// The full name and email address in an entry. No permission follows from them, so a failure does not refuse the login.
+    async fn contact_of(&self, session: &mut Session, entry: &str) -> (String, String) {
+        let found = session.search(self.itself(entry, "displayName cn mail")).await.unwrap_or_default();
+        let first = |attribute| found.first().and_then(|entry| session::values(entry, attribute).into_iter().next());
+        (first("displayName").or_else(|| first("cn")).unwrap_or_default(), first("mail").unwrap_or_default())
     }
 
     /// A session with the first server that answers: one that answers soon, or else any.

@@ -44,6 +44,7 @@ pub(super) struct Search<'a> {
     /// Whether it is about that entry alone, and not about all below it.
     pub(super) is_one: bool,
     pub(super) filter: LdapFilter,
+    /// One attribute, or several with spaces between them.
     pub(super) attribute: &'a str,
     /// How many entries are wanted; 0: all.
     pub(super) most: i32,
@@ -245,7 +246,7 @@ fn request(search: &Search<'_>) -> LdapOp {
         timelimit: 0,
         typesonly: false,
         filter: search.filter.clone(),
-        attrs: vec![search.attribute.to_owned()],
+        attrs: search.attribute.split(' ').map(str::to_owned).collect(),
     })
 }
 

@@ -4,6 +4,7 @@ use super::texts;
 use node_domain::State;
 use node_domain::areas::break_glass::Profile;
 use node_domain::areas::entities::{Alias, EntityId};
+use node_domain::areas::people::LoginProfile;
 use node_domain::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
 use node_domain::identity::{CertRole, Grants, Issuer, LoginSource, Machine, SecretId, User, machine_principal, user_principal};
 use node_domain::ids::{IdentityName, PolicyName, PrincipalName, Stamp};
@@ -92,8 +93,7 @@ impl<'a> Holder<'a> {
                 .and_then(|owner| anyone(owner.name(), &only(Vec::from_iter(entities.policies_of(alias.of))))),
             Source::Alias(alias) => {
                 let of_principal = |who: &PrincipalName| match source_of(state, who)? {
-                    Source::CertRole(role) => named(who, &role.grants),
-                    Source::Issuer(issuer) => named(who, &issuer.grants),
+                    Source::CertRole(_) | Source::Issuer(_) => named(who, &state.next_grants(who)?),
                     _ => None,
                 };
                 return alias.principals.iter().filter_map(of_principal).collect();
@@ -153,7 +153,9 @@ impl<'a> Holder<'a> {
         match self.source {
             Source::User(user) => (user.totp.is_some() || user.requires_totp).then_some(true),
             Source::BreakGlass(profile) => profile.require_mfa.then_some(true),
+            Source::Alias(alias) if alias.is_of_group && !self.state.provider_proves_mfa(&alias.mount) => Some(false),
             Source::Alias(_) if !self.has_principal() => None,
+            Source::Alias(_) | Source::Issuer(_) if self.issuer().is_some_and(|issuer| self.state.proves_mfa(issuer)) => None,
             _ => Some(self.token.mfa),
         }
     }
@@ -195,11 +197,14 @@ impl<'a> Holder<'a> {
             name: self.name.clone(),
             policies: texts(self.policies().keys()),
             roles: texts(&self.token.roles),
-            groups: groups.map(|(_, group)| group.name.clone()).collect(),
+            groups: groups.map(|(_, group)| group.name.clone()).chain(self.directory_groups()).collect(),
             conditions: self.conditions(),
             blocked: self.blocked().unwrap_or_default().to_owned(),
             root: self.is_root(),
             administrator: state.is_administrative(&self.token),
+            display_name: self.person().and_then(|who| state.display_name(who.as_str())).unwrap_or_default(),
+            email: self.profile().map(|profile| profile.attributes.email.clone()).unwrap_or_default(),
+            second_factor: self.provider_factor().to_owned(),
             ..Default::default()
         };
         let (created, by) = match self.source {
@@ -241,9 +246,11 @@ impl<'a> Holder<'a> {
                     .chain(issuer.bound_claims.iter().map(|(claim, value)| format!("{claim} is {value}")))
                     .collect()
             }
-            Source::Alias(alias) if alias.is_of_group => vec![format!("{} reports membership of {}", alias.mount, alias.name)],
+            Source::Alias(alias) if alias.is_of_group => {
+                vec![format!("{} reports membership of {}", self.provider(alias), alias.name)]
+            }
             // The name of the alias may be a role id, which is a credential.
-            Source::Alias(alias) => vec![format!("a login at {}", alias.mount)],
+            Source::Alias(alias) => vec![format!("a login at {}", self.provider(alias))],
             Source::Pipeline(pipeline) => {
                 let claims = pipeline.bound_claims.iter().map(|(claim, values)| format!("{claim} is {}", values.join(" or ")));
                 std::iter::once(format!("a job of {}", pipeline.url)).chain(claims).collect()
@@ -260,6 +267,13 @@ impl<'a> Holder<'a> {
         all
     }
 
+    /// The path of an alias's auth mount. A replay of the past knows only the accessor.
+    fn provider(&self, alias: &Alias) -> String {
+        let stored = self.profile().map(|profile| profile.provider.clone());
+        let current = || self.state.auth_mount_path(&alias.mount).map(str::to_owned);
+        stored.or_else(current).unwrap_or_else(|| alias.mount.clone())
+    }
+
     /// Its entity or group, and the groups above that.
     fn memberships(&self) -> Vec<EntityId> {
         let own = match self.source {
@@ -267,6 +281,40 @@ impl<'a> Holder<'a> {
             _ => self.state.entity_of(&self.token).map(|(entry, _)| entry.id),
         };
         own.into_iter().flat_map(|id| std::iter::once(id).chain(self.state.areas().entities.groups_above(id))).collect()
+    }
+
+    /// Whether a person's logins through a provider have a second factor, as far as that is known. Empty for all others.
+    fn provider_factor(&self) -> &'static str {
+        let Some(issuer) = self.issuer().filter(|issuer| issuer.is_interactive()) else { return "" };
+        match (self.source, self.state.proves_mfa(issuer), self.profile()) {
+            (Source::Alias(_), true, Some(profile)) if profile.attributes.mfa => "active",
+            (Source::Alias(_), true, Some(_)) => "none",
+            (Source::Alias(_), ..) => "unknown",
+            // Nobody logs in by the role of an LDAP group or user.
+            (Source::Issuer(_), false, _) if !issuer.is_directory() || issuer.bound_claims.is_empty() => "unknown",
+            _ => "",
+        }
+    }
+
+    /// The groups of an LDAP user's last login.
+    fn directory_groups(&self) -> Vec<String> {
+        let profile = self.profile().filter(|_| self.issuer().is_some_and(Issuer::is_directory));
+        profile.and_then(|profile| profile.attributes.groups.clone()).unwrap_or_default()
+    }
+
+    fn issuer(&self) -> Option<&'a Issuer> {
+        match self.source {
+            Source::Issuer(issuer) => Some(issuer),
+            _ => self.state.issuer_of(self.person()?),
+        }
+    }
+
+    fn profile(&self) -> Option<&'a LoginProfile> {
+        self.state.areas().people.profile(self.person()?)
+    }
+
+    fn person(&self) -> Option<&PrincipalName> {
+        self.has_principal().then_some(&self.token.principal)
     }
 
     /// Otherwise it stands for anyone who meets its conditions.

@@ -7,6 +7,7 @@ use node_domain::policy::Capability;
 use node_domain::secret::Secret;
 use node_domain::{Rejection, State};
 use node_services::api::convert;
+use node_services::api::people::Logins;
 use proto::v1;
 use std::ops::RangeInclusive;
 
@@ -21,6 +22,9 @@ pub(super) struct Query {
     pub(super) limit: usize,
     kinds: Vec<String>,
     name: String,
+    /// The logins of the person whom `name` means, and their entity.
+    logins: Logins,
+    entity: Option<String>,
 }
 
 #[derive(Clone)]
@@ -61,7 +65,32 @@ impl Query {
         let limit = if asked.limit == 0 { ENTRIES_MAX } else { asked.limit as usize };
         convert::check_count("entries", limit, ENTRIES_MAX)?;
         let kinds = texts(KINDS.iter().filter(|kind| asked.kinds.is_empty() || asked.kinds.iter().any(|one| one == *kind)));
-        Ok(Query { target: Target::parse(asked)?, when, limit, kinds, name: asked.name.clone() })
+        Ok(Query {
+            target: Target::parse(asked)?,
+            when,
+            limit,
+            kinds,
+            name: asked.name.clone(),
+            logins: Logins::new(),
+            entity: None,
+        })
+    }
+
+    /// Also selects the entries of the person with these logins.
+    pub(super) fn add_person(&mut self, state: &State, logins: Logins) {
+        let entity =
+            state.find_entity(&self.name).ok().flatten().and_then(|found| found.entity).filter(|_| !self.name.contains('/'));
+        self.entity = entity.and_then(|id| state.areas().entities.entry(id)).map(|entry| entry.name().to_owned());
+        self.logins = logins;
+    }
+
+    /// Whether the name is that of something in the inventory, such as a group or a route, whatever its kind and access.
+    pub(super) fn is_name_listed(&self, state: &State) -> bool {
+        let (all, mut is_listed) = (Query { target: None, kinds: texts(KINDS.iter()), ..self.clone() }, false);
+        for part in [Part::Logins, Part::Routes] {
+            all.visit(state, part, |_| is_listed = true);
+        }
+        is_listed
     }
 
     /// The time that is asked about. A point in time is the end of its millisecond.
@@ -101,7 +130,8 @@ impl Query {
     }
 
     fn wants(&self, kind: &str, name: &str) -> bool {
-        self.kinds.iter().any(|wanted| wanted == kind) && (self.name.is_empty() || self.name == name)
+        let is_of_person = || self.logins.contains(name) || (kind == "entity" && self.entity.as_deref() == Some(name));
+        self.kinds.iter().any(|wanted| wanted == kind) && (self.name.is_empty() || self.name == name || is_of_person())
     }
 
     fn entry(&self, holder: &Holder<'_>) -> Option<v1::AccessEntry> {

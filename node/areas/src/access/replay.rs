@@ -94,6 +94,9 @@ impl Replay {
             if stale.contains(&Part::Routes) {
                 self.qualify();
             }
+            if stale.contains(&Part::Logins) {
+                self.note_unknown_groups();
+            }
             self.timeline.update(&self.query, &self.state, stale);
             let measures = self.state.areas().protection.measures().filter(|measure| measure.is_active(self.state.stamp()));
             let token = self.timeline.next_expiry().map(|(end, part)| (end, Some(part)));
@@ -144,6 +147,19 @@ impl Replay {
         if let Some(path) = secret.map(|secret| &secret.path).filter(|path| **path != target.path) {
             self.add_gap("move", format!("the secret that has this path today was at {path} {when}; ask about that path too"));
         }
+    }
+
+    /// Only the directory knows what an LDAP user gets whose groups are not recorded.
+    fn note_unknown_groups(&mut self) {
+        let state = &self.state;
+        let logins = state.areas().entities.entries().filter_map(|entry| entry.alias()).flat_map(|alias| &alias.principals);
+        let mut unknown = logins.filter(|login| state.has_unknown_groups(login) && state.can_log_in(login));
+        let Some(first) = unknown.next() else { return };
+        let text = format!(
+            "{} LDAP users, such as {first}, may have more access than is listed: their groups are recorded at their next login",
+            unknown.count() + 1
+        );
+        self.add_gap("groups", text);
     }
 
     fn add_gap(&mut self, kind: &'static str, text: String) {

@@ -10,9 +10,10 @@ use node_core::archive::Reader;
 use node_core::status::Refused;
 use node_domain::ids::{Revision, Stamp};
 use node_domain::operation::Operation;
-use node_domain::{Command, State};
+use node_domain::{Command, Rejection, State};
 use node_services::api::audit::coverage::{self, Reach};
 use node_services::api::audit::{check_answer_allowed, offloaded, unreached};
+use node_services::api::people;
 use node_services::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use proto::v1;
 use proto_record::codec::{self, Kind};
@@ -68,14 +69,24 @@ impl AccessService {
             Command::Audit { operation: Operation::AuditAccess, subject: subject.unwrap_or_default() }
         });
         let done = self.services.submit(&caller, &message, command).await?;
-        let (query, open) = parsed?;
+        let (mut query, open) = parsed?;
         let span = query.span(done.view.state.stamp())?;
         if let Some(target) = &query.target {
             done.view.state.environment(&target.environment)?;
         }
+        let (mut duplicates, mut unresolved) = (Vec::new(), None);
+        if !message.name.is_empty() {
+            match people::logins(&self.services, &caller, &done.view.state, &message.name, Reach::Disk).await {
+                Ok(logins) => {
+                    duplicates = people::duplicate_gaps(&done.view.state, &logins);
+                    query.add_person(&done.view.state, logins);
+                }
+                Err(why) => unresolved = Some(why),
+            }
+        }
         let turns = if query.when == When::Now { self.of_present.clone() } else { self.of_past.clone() };
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-        let mut answer = Answer { services: self.services.clone(), caller, done, query, span, sender };
+        let mut answer = Answer { services: self.services.clone(), caller, done, query, span, duplicates, unresolved, sender };
         tokio::spawn(async move {
             let _held = (open, turns.acquire_owned().await);
             if let Err(refused) = answer.run().await {
@@ -93,6 +104,10 @@ struct Answer {
     done: Done,
     query: Query,
     span: RangeInclusive<Stamp>,
+    /// The likely duplicates of the person who is asked about.
+    duplicates: Vec<v1::CoverageGap>,
+    /// Why the name is not a person's. It may still be that of a group, or of something that is gone.
+    unresolved: Option<Rejection>,
     sender: mpsc::Sender<Reply<v1::ListAccessResponse>>,
 }
 
@@ -113,8 +128,15 @@ impl Answer {
         } else {
             (self.replay().await?, coverage::of_period(&self.services, from_ms, to_ms, Reach::Archive).await?)
         };
+        self.duplicates.drain(..).for_each(|gap| coverage::add_gap(&mut covered, gap));
         let (entries, covered) = offloaded(move || Ok((replay.finish(&mut covered), covered))).await?;
         let count = entries.len() as u64;
+        if let Some(why) = self.unresolved.take().filter(|_| count == 0) {
+            let (query, view) = (self.query.clone(), self.done.view.clone());
+            if !offloaded(move || Ok(query.is_name_listed(&view.state))).await? {
+                return Err(why.into());
+            }
+        }
         for entry in entries {
             self.send(v1::ListAccessResponse { entry: Some(entry), ..Default::default() }).await?;
         }

@@ -10,6 +10,7 @@ use node_domain::policy::Asking;
 use node_domain::quantity;
 use node_domain::rotation::RotationCommand;
 use node_domain::{Command, State};
+use node_services::api::people;
 use node_services::request::{Call, Reply, ServiceContext, served};
 use proto::v1;
 use proto_time::duration;
@@ -39,7 +40,9 @@ impl ApprovalsService {
         items.extend(emergency_rotations(state, &asking, &would_succeed));
         items.retain(|item| item.actionable || !message.actionable_only);
         items.sort_by_key(|item| item.id);
-        Ok(v1::ListApprovalsResponse { items, index: done.index })
+        let display_names =
+            people::display_names(state, items.iter().flat_map(|item| item.approved_by.iter().chain([&item.requester])));
+        Ok(v1::ListApprovalsResponse { items, display_names, index: done.index })
     }
 }
 

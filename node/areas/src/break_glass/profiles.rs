@@ -2,19 +2,28 @@
 
 use super::service::{BreakGlassService, break_glass};
 use super::signatures;
-use node_domain::areas::break_glass::{Approver, BreakGlassCommand, Profile, Requester};
+use node_domain::areas::break_glass::{Approver, BreakGlassCommand, Profile, Requester, profile_path};
 use node_domain::decide::FOUNDER;
+use node_domain::identity::Issuer;
 use node_domain::ids::{IdentityName, PrincipalName};
 use node_domain::operation::Operation;
+use node_domain::policy::Capability;
 use node_domain::{Rejection, State, limits};
-use node_services::api::convert;
+use node_services::api::{convert, people};
 use node_services::request::{Call, Done, Reply};
 use proto::v1;
+use std::collections::BTreeMap;
 
 impl BreakGlassService {
     pub(super) async fn put_profile(&self, call: Call<v1::PutBreakGlassProfileRequest>) -> Reply<v1::BreakGlassProfile> {
         let (caller, message) = self.0.receive_change(call, Operation::BreakGlassProfilePut);
-        let command = parse(&message).map(|profile| break_glass(BreakGlassCommand::PutProfile { profile: Box::new(profile) }));
+        let profile = match people::resolve(&self.0, &caller, |state| parse(state, &message)).await {
+            Err(why) => {
+                self.0.check_may(&caller, Capability::Governance, (None, &profile_path(&message.name))).await.and(Err(why))
+            }
+            parsed => parsed,
+        };
+        let command = profile.map(|profile| break_glass(BreakGlassCommand::PutProfile { profile: Box::new(profile) }));
         Ok(show_named(&self.0.submit(&caller, &message, command).await?, &message.name)?)
     }
 
@@ -53,20 +62,22 @@ pub(super) fn parse_name(name: &str) -> Result<IdentityName, Rejection> {
 }
 
 /// The decision sets the version and the author.
-fn parse(message: &v1::PutBreakGlassProfileRequest) -> Result<Profile, Rejection> {
+fn parse(state: &State, message: &v1::PutBreakGlassProfileRequest) -> Result<Profile, Rejection> {
+    convert::check_count("requesters", message.requesters.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
+    convert::check_count("reviewers", message.reviewers.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
     convert::check_count("approvers", message.approvers.len(), limits::BREAK_GLASS_PEOPLE_MAX)?;
     let defaults = Profile::empty(parse_name(&message.name)?, PrincipalName::parse(FOUNDER)?);
     let or_default = |given: u64, default: u64| if given == 0 { default } else { given };
     Ok(Profile {
         description: message.description.clone(),
-        requesters: message.requesters.iter().map(|text| Requester::parse(text)).collect::<Result<_, _>>()?,
+        requesters: flattened(message.requesters.iter().map(|text| parse_requester(state, text)))?,
         policies: convert::policies(&message.policies)?,
-        approvers: message.approvers.iter().map(parse_approver).collect::<Result<_, _>>()?,
+        approvers: flattened(message.approvers.iter().map(|approver| parse_approver(state, approver)))?,
         approvals: if message.approvals == 0 { defaults.approvals } else { message.approvals },
         ttl_ms_max: or_default(message.ttl_ms_max, defaults.ttl_ms_max),
         require_mfa: message.require_mfa,
         require_signature: message.require_signature,
-        reviewers: message.reviewers.iter().map(|name| PrincipalName::parse(name)).collect::<Result<_, _>>()?,
+        reviewers: flattened(message.reviewers.iter().map(|name| logins(state, name, Issuer::is_interactive)))?,
         review_within_ms: or_default(message.review_within_ms, defaults.review_within_ms),
         allow_permission_changes: message.allow_permission_changes,
         allow_lasting_credentials: message.allow_lasting_credentials,
@@ -74,12 +85,43 @@ fn parse(message: &v1::PutBreakGlassProfileRequest) -> Result<Profile, Rejection
     })
 }
 
-fn parse_approver(approver: &v1::BreakGlassApprover) -> Result<Approver, Rejection> {
-    let name = PrincipalName::parse(&approver.name)?;
+fn flattened<T>(lists: impl Iterator<Item = Result<Vec<T>, Rejection>>) -> Result<Vec<T>, Rejection> {
+    Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+}
+
+/// A principal or user stays as it is. Any other name becomes each enabled login of the person that is a user, or whose issuer qualifies.
+fn logins(state: &State, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
+    if let Some(exact) = people::exact_login(state, name) {
+        return Ok(vec![exact]);
+    }
+    let takes_part = |login: &PrincipalName| {
+        state.can_log_in(login) && (!login.as_str().contains('/') || state.issuer_of(login).is_some_and(qualifies))
+    };
+    let found: Vec<PrincipalName> = state.person_to_trust(name)?.principals.into_iter().filter(takes_part).collect();
+    if found.is_empty() {
+        return Err(Rejection::invalid(format!("{name} cannot take part: that needs an enabled user, or an OIDC or LDAP login")));
+    }
+    Ok(found)
+}
+
+fn parse_requester(state: &State, text: &str) -> Result<Vec<Requester>, Rejection> {
+    if text.starts_with("role:") {
+        return Ok(vec![Requester::parse(text)?]);
+    }
+    Ok(logins(state, text, |_| true)?.into_iter().map(Requester::Person).collect())
+}
+
+fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Vec<Approver>, Rejection> {
+    let (name, names) = (&approver.name, logins(state, &approver.name, Issuer::is_interactive)?);
+    // A key identifies one approver.
+    if names.len() > 1 && !approver.ssh_keys.is_empty() {
+        return Err(people::several_logins(name, &names));
+    }
     convert::check_count("SSH keys of an approver", approver.ssh_keys.len(), limits::BREAK_GLASS_KEYS_MAX)?;
     let keys = approver.ssh_keys.iter().map(|line| signatures::parse_key(line));
-    let ssh_keys = keys.collect::<Result<_, _>>().map_err(|why| Rejection::invalid(format!("an SSH key of {name} {why}")))?;
-    Ok(Approver { name, ssh_keys })
+    let ssh_keys: Vec<String> =
+        keys.collect::<Result<_, _>>().map_err(|why| Rejection::invalid(format!("an SSH key of {name} {why}")))?;
+    Ok(names.into_iter().map(|name| Approver { name, ssh_keys: ssh_keys.clone() }).collect())
 }
 
 fn show_named(done: &Done, name: &str) -> Result<v1::BreakGlassProfile, Rejection> {
@@ -90,7 +132,7 @@ fn show_named(done: &Done, name: &str) -> Result<v1::BreakGlassProfile, Rejectio
 
 fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
     let approver = |known: &Approver| v1::BreakGlassApprover { name: known.name.to_string(), ssh_keys: known.ssh_keys.clone() };
-    v1::BreakGlassProfile {
+    let shown = v1::BreakGlassProfile {
         name: profile.name.to_string(),
         description: profile.description.clone(),
         requesters: profile.requesters.iter().map(ToString::to_string).collect(),
@@ -108,5 +150,10 @@ fn show(state: &State, profile: &Profile) -> v1::BreakGlassProfile {
         updated_at_ms: profile.updated.as_ms(),
         updated_by: profile.updated_by.to_string(),
         warnings: state.break_glass_warnings(profile),
-    }
+        providers_needed: state.break_glass_providers_needed(profile),
+        display_names: BTreeMap::new(),
+    };
+    let named = shown.approvers.iter().map(|approver| &approver.name).chain(&shown.requesters).chain(&shown.reviewers);
+    let display_names = people::display_names(state, named.chain([&shown.updated_by]));
+    v1::BreakGlassProfile { display_names, ..shown }
 }

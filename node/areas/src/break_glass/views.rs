@@ -6,8 +6,10 @@ use node_domain::areas::break_glass::{Approval, Incident};
 use node_domain::ids::Stamp;
 use node_domain::policy::Asking;
 use node_domain::{Rejection, State};
+use node_services::api::people;
 use node_services::request::{Caller, Done};
 use proto::v1;
+use std::collections::BTreeMap;
 
 /// The request that a decided command referred to.
 pub(super) fn incident(done: &Done, id: u64) -> Result<&Incident, Rejection> {
@@ -35,7 +37,7 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Inc
     };
     let signer = asking.map(|asking| &asking.token.principal).filter(|who| approvers.contains(who));
     let actions = asking.map(|asking| state.break_glass_actions(asking, incident)).unwrap_or_default();
-    v1::BreakGlassRequest {
+    let shown = v1::BreakGlassRequest {
         id: request.id,
         kind: request.kind.word().to_owned(),
         state: state.break_glass_status(incident, now).word().to_owned(),
@@ -76,7 +78,14 @@ pub(super) fn request(state: &State, asking: Option<&Asking<'_>>, incident: &Inc
         allow_lasting_credentials: profile.allow_lasting_credentials,
         index,
         rules: Vec::new(),
-    }
+        display_names: BTreeMap::new(),
+    };
+    v1::BreakGlassRequest { display_names: people::display_names(state, participants(&shown)), ..shown }
+}
+
+fn participants(request: &v1::BreakGlassRequest) -> impl Iterator<Item = &String> {
+    let named = request.approvers.iter().chain(&request.reviewers).chain(request.approvals.iter().map(|given| &given.approver));
+    named.chain([&request.requester, &request.closed_by, &request.reviewed_by])
 }
 
 fn approval(approval: &Approval, valid: bool) -> v1::BreakGlassApproval {

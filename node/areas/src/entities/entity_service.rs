@@ -1,13 +1,17 @@
 //! The gRPC service `Entities`.
 
+use super::names::{Effect, Names};
 use super::requests::{Page, list, submit};
 use super::views::Views;
+use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{Action, AliasRef, EntityId, EntitySettings, Entry};
+use node_domain::areas::people::PeopleCommand;
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
-use node_domain::{Rejection, State};
-use node_services::api::{convert, leavers};
-use node_services::request::{Call, Done, Reply, ServiceContext, served};
+use node_domain::state::Duplicate;
+use node_domain::{Command, Rejection, State, limits};
+use node_services::api::{convert, leavers, people};
+use node_services::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -23,6 +27,8 @@ served! {
         link(v1::LinkEntityRequest) -> v1::Entity;
         unlink(v1::UnlinkEntityRequest) -> v1::Entity;
         merge(v1::MergeEntitiesRequest) -> v1::Entity;
+        list_duplicates(v1::ListDuplicatesRequest) -> v1::ListDuplicatesResponse;
+        mark_distinct(v1::MarkDistinctRequest) -> v1::MarkDistinctResponse;
     }
 }
 
@@ -41,7 +47,8 @@ impl EntitiesService {
 
     async fn get(&self, call: Call<v1::EntityRequest>) -> Reply<v1::Entity> {
         let (caller, message) = self.0.receive(call, Operation::EntityRead);
-        show(&submit(&self.0, &caller, &message, &message.name, Ok(Action::ReadEntity)).await?, &message.name)
+        let name = self.names(&caller).entity(&message.name, Effect::Other).await;
+        self.submit_and_show(&caller, &message, name.map(|name| (name, Action::ReadEntity))).await
     }
 
     async fn list(&self, call: Call<v1::ListEntitiesRequest>) -> Reply<v1::ListEntitiesResponse> {
@@ -57,30 +64,91 @@ impl EntitiesService {
 
     async fn delete(&self, call: Call<v1::EntityRequest>) -> Reply<v1::DeleteEntityResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::EntityDelete);
-        let done = submit(&self.0, &caller, &message, &message.name, Ok(Action::DeleteEntity)).await?;
+        let name = self.names(&caller).entity(&message.name, Effect::Other).await;
+        let action = name.clone().map(|_| Action::DeleteEntity);
+        let done = submit(&self.0, &caller, &message, &name.unwrap_or_default(), action).await?;
         Ok(v1::DeleteEntityResponse { index: done.index })
     }
 
     async fn link(&self, call: Call<v1::LinkEntityRequest>) -> Reply<v1::Entity> {
         let (caller, message) = self.0.receive_change(call, Operation::EntityPut);
-        let action = PrincipalName::parse(&message.principal).map(Action::Link).map_err(Rejection::from);
-        show(&submit(&self.0, &caller, &message, &message.name, action).await?, &message.name)
+        let parse = async {
+            let name = self.names(&caller).entity(&message.name, Effect::Gain).await?;
+            let login = self.names(&caller).login(&name, &message.principal).await?;
+            Ok::<_, Rejection>((name, Action::Link(login)))
+        };
+        self.submit_and_show(&caller, &message, parse.await).await
     }
 
     async fn unlink(&self, call: Call<v1::UnlinkEntityRequest>) -> Reply<v1::Entity> {
         let (caller, message) = self.0.receive_change(call, Operation::EntityPut);
-        let alias = match Uuid::try_parse(&message.alias) {
-            Ok(id) => Ok(AliasRef::Id(EntityId(id.into_bytes()))),
-            Err(_) => PrincipalName::parse(&message.alias).map(AliasRef::Principal).map_err(Rejection::from),
+        let parse = async {
+            let name = self.names(&caller).entity(&message.name, Effect::Other).await?;
+            let alias = match Uuid::try_parse(&message.alias) {
+                Ok(id) => AliasRef::Id(EntityId(id.into_bytes())),
+                Err(_) => AliasRef::Principal(self.names(&caller).login(&name, &message.alias).await?),
+            };
+            Ok::<_, Rejection>((name, Action::Unlink(alias)))
         };
-        show(&submit(&self.0, &caller, &message, &message.name, alias.map(Action::Unlink)).await?, &message.name)
+        self.submit_and_show(&caller, &message, parse.await).await
     }
 
     async fn merge(&self, call: Call<v1::MergeEntitiesRequest>) -> Reply<v1::Entity> {
         let (caller, message) = self.0.receive_change(call, Operation::EntityMerge);
-        let action = Ok(Action::Merge(message.sources.clone()));
-        show(&submit(&self.0, &caller, &message, &message.name, action).await?, &message.name)
+        let parse = async {
+            let name = self.names(&caller).entity(&message.name, Effect::Gain).await?;
+            let sources = self.names(&caller).sources(&name, &message.sources).await?;
+            Ok::<_, Rejection>((name, Action::Merge(sources)))
+        };
+        self.submit_and_show(&caller, &message, parse.await).await
     }
+
+    /// Submitting waits for the feature level of the operation, and checks it.
+    async fn list_duplicates(&self, call: Call<v1::ListDuplicatesRequest>) -> Reply<v1::ListDuplicatesResponse> {
+        let (caller, message) = self.0.receive(call, Operation::PersonDuplicates);
+        let done = self.0.submit(&caller, &message, Ok(of_people(PeopleCommand::ListDuplicates))).await?;
+        let state = &done.view.state;
+        let login = |principal: &PrincipalName| v1::DuplicateLogin {
+            principal: principal.to_string(),
+            display_name: people::display_name(state, principal.as_str()),
+            entity: state.areas().entities.of_principal(principal).map(|(_, entity)| entity.name.clone()).unwrap_or_default(),
+        };
+        let pair = |Duplicate { logins: [first, second], reason }: Duplicate| v1::LikelyDuplicate {
+            first: Some(login(&first)),
+            second: Some(login(&second)),
+            reason,
+        };
+        Ok(v1::ListDuplicatesResponse { duplicates: state.duplicates().into_iter().map(pair).collect() })
+    }
+
+    async fn mark_distinct(&self, call: Call<v1::MarkDistinctRequest>) -> Reply<v1::MarkDistinctResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::PersonDistinct);
+        let names = [message.first.clone(), message.second.clone()];
+        let command = if names.iter().all(|name| (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&name.len())) {
+            Ok(of_people(PeopleCommand::MarkDistinct { names }))
+        } else {
+            Err(Rejection::invalid(format!("name two people, each in at most {} bytes", limits::ENTITY_NAME_BYTES_MAX)))
+        };
+        Ok(v1::MarkDistinctResponse { index: self.0.submit(&caller, &message, command).await?.index })
+    }
+
+    fn names<'a>(&'a self, caller: &'a Caller) -> Names<'a> {
+        Names { services: &self.0, caller }
+    }
+
+    async fn submit_and_show(
+        &self,
+        caller: &Caller,
+        message: &(dyn Asked + Sync),
+        parsed: Result<(String, Action), Rejection>,
+    ) -> Reply<v1::Entity> {
+        let name = parsed.as_ref().map(|(name, _)| name.clone()).unwrap_or_default();
+        show(&submit(&self.0, caller, message, &name, parsed.map(|(_, action)| action)).await?, &name)
+    }
+}
+
+fn of_people(command: PeopleCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::People(command)))
 }
 
 fn show(done: &Done, name: &str) -> Reply<v1::Entity> {

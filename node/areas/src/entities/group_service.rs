@@ -1,5 +1,6 @@
 //! The gRPC service `Groups`.
 
+use super::names::Names;
 use super::requests::{Page, list, submit};
 use super::views::Views;
 use node_domain::areas::entities::{Action, Entry, GroupSettings, Provider};
@@ -25,8 +26,11 @@ served! {
 impl GroupsService {
     async fn put(&self, call: Call<v1::PutGroupRequest>) -> Reply<v1::Group> {
         let (caller, message) = self.0.receive_change(call, Operation::GroupPut);
-        let action = parse(&message).map(Action::PutGroup);
-        show(&submit(&self.0, &caller, &message, &message.name, action).await?, &message.name)
+        let members = Names { services: &self.0, caller: &caller }.members(&message.name, &message.members).await;
+        let action = members.and_then(|members| Ok(Action::PutGroup(GroupSettings { members, ..parse(&message)? })));
+        let done = submit(&self.0, &caller, &message, &message.name, action).await?;
+        mfa_warnings(&done.view.state, &message.name).into_iter().for_each(|warning| caller.warn(warning));
+        show(&done, &message.name)
     }
 
     async fn get(&self, call: Call<v1::GroupRequest>) -> Reply<v1::Group> {
@@ -77,4 +81,18 @@ fn show(done: &Done, name: &str) -> Reply<v1::Group> {
     let state = &done.view.state;
     let group = state.areas().entities.named(true, name).and_then(|entry| Views::of(state).group(entry));
     Ok(group.ok_or_else(|| Rejection::not_found("group", name))?)
+}
+
+/// Names the policies of an external group whose rules need a second factor that its provider's logins cannot prove.
+fn mfa_warnings(state: &State, name: &str) -> Vec<String> {
+    let known = &state.areas().entities;
+    let alias = known.named(true, name).and_then(|group| known.aliases_of(group.id).next());
+    let Some((_, alias)) = alias.filter(|(_, alias)| !state.provider_proves_mfa(&alias.mount)) else { return Vec::new() };
+    let warning = |policy| {
+        format!(
+            "policy {policy} has rules that need a second factor (mfa), but no login at this provider proves one. For OIDC, set \
+             mfa_claims on the role"
+        )
+    };
+    state.policies_needing_mfa(&known.policies_of(alias.of)).map(warning).collect()
 }

@@ -2,12 +2,15 @@
 
 mod entity_service;
 mod group_service;
+mod metrics;
+mod names;
 mod requests;
 mod views;
 
-use crate::feature::{Feature, FeatureContext};
+use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use entity_service::EntitiesService;
 use group_service::GroupsService;
+use node_services::counted::Metric;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::entities_server::EntitiesServer;
@@ -18,6 +21,14 @@ pub(crate) struct Entities(FeatureContext);
 impl Feature for Entities {
     fn new(context: &FeatureContext) -> Entities {
         Entities(context.clone())
+    }
+
+    fn metrics() -> &'static [Metric] {
+        metrics::METRICS
+    }
+
+    fn tasks(&self) -> Vec<BackgroundTask> {
+        vec![Box::pin(metrics::update_gauges(self.0.clone()))]
     }
 
     fn grpc_routes(&self, routes: Routes) -> Routes {

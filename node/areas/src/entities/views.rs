@@ -2,12 +2,15 @@
 
 use node_domain::State;
 use node_domain::areas::entities::{Alias, Entities, EntityId, Entry, Provider};
+use node_domain::areas::people::LoginProfile;
+use node_domain::identity::Attributes;
 use node_domain::mount_names::APPROLE;
 use proto::v1;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
 pub(super) struct Views<'a> {
+    state: &'a State,
     known: &'a Entities,
     /// The paths of auth mounts, by accessor.
     mounts: BTreeMap<String, String>,
@@ -16,11 +19,12 @@ pub(super) struct Views<'a> {
 impl Views<'_> {
     pub(super) fn of(state: &State) -> Views<'_> {
         let mounts = state.auth_mounts().into_iter().map(|mount| (mount.accessor(), mount.path)).collect();
-        Views { known: &state.areas().entities, mounts }
+        Views { state, known: &state.areas().entities, mounts }
     }
 
     pub(super) fn entity(&self, entry: &Entry) -> Option<v1::Entity> {
         let entity = entry.entity()?;
+        let logins = || self.known.aliases_of(entry.id).flat_map(|(_, alias)| &alias.principals);
         Some(v1::Entity {
             name: entity.name.clone(),
             id: uuid(entry.id),
@@ -34,6 +38,8 @@ impl Views<'_> {
             created_at_ms: entry.created.as_ms(),
             updated_at_ms: entry.updated.as_ms(),
             warnings: Vec::new(),
+            display_name: logins().find_map(|login| self.state.display_name(login.as_str())).unwrap_or_default(),
+            profiles: logins().filter_map(|login| self.state.areas().people.profile(login)).map(profile).collect(),
         })
     }
 
@@ -85,6 +91,22 @@ impl Views<'_> {
         let mut names: Vec<String> = ids.filter_map(|id| Some(self.known.entry(id)?.name().to_owned())).collect();
         names.sort();
         names
+    }
+}
+
+fn profile(LoginProfile { principal, provider, attributes, updated }: &LoginProfile) -> v1::LoginProfile {
+    let Attributes { name, username, email, email_verified, groups, factors, mfa } = attributes.clone();
+    v1::LoginProfile {
+        principal: principal.to_string(),
+        provider: provider.clone(),
+        name,
+        username,
+        email,
+        email_verified,
+        groups: groups.unwrap_or_default(),
+        factors,
+        mfa,
+        updated_at_ms: updated.as_ms(),
     }
 }
 

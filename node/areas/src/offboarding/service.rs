@@ -4,9 +4,13 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::offboarding::{Action, Item, ItemId, LISTED_ITEMS_MAX, OffboardingCommand, OwnerState};
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection};
+use node_domain::policy::Capability;
+use node_domain::state::FoundPerson;
+use node_domain::{Command, Rejection, State};
+use node_services::api::audit::coverage::Reach;
 use node_services::api::leavers::{remaining, visible_to};
-use node_services::request::{Call, Reply, ServiceContext, served};
+use node_services::api::people;
+use node_services::request::{Call, Caller, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 
@@ -22,10 +26,20 @@ served! {
 impl OffboardingService {
     async fn get(&self, call: Call<v1::GetOffboardingRequest>) -> Reply<v1::OffboardingInventory> {
         let (caller, message) = self.0.receive(call, Operation::OffboardRead);
-        let name = PrincipalName::parse(&message.name).map_err(Rejection::from);
-        let done = self.0.submit(&caller, &message, name.clone().map(|name| command(OffboardingCommand::Read { name }))).await?;
-        let (state, name) = (&done.view.state, name?);
-        let person = state.leaver(&name);
+        let names = self.names(&caller, &message.name).await;
+        let read = names.clone().map(|names| command(OffboardingCommand::Read { name: names.main }));
+        let done = self.0.submit(&caller, &message, read).await?;
+        let (state, Names { main, literal, is_known }) = (&done.view.state, names?);
+        if !is_known && !self.has_traces(state, &main, Reach::Archive).await {
+            return Err(FoundPerson::unknown(&message.name).into());
+        }
+        let (mut person, mut name) = (state.leaver(&main), main);
+        if let Some(literal) = literal
+            && self.has_traces(state, &literal, Reach::Disk).await
+        {
+            person.principals.insert(literal.clone());
+            name = literal;
+        }
         let (all, is_visible) = (state.inventory(&person), |item: &Item| visible_to(&caller, &done, item));
         let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(show).collect();
         let unknown = state.owned_objects().filter(|item| state.owner_of(&item.id).1 == OwnerState::Unknown && is_visible(item));
@@ -33,6 +47,7 @@ impl OffboardingService {
         Ok(v1::OffboardingInventory {
             name: message.name.clone(),
             principals: person.principals.iter().map(ToString::to_string).collect(),
+            display_name: person.principals.iter().find_map(|login| state.display_name(login.as_str())).unwrap_or_default(),
             omitted: (all.len() - items.len()) as u64,
             items,
             unknown_owner,
@@ -43,25 +58,98 @@ impl OffboardingService {
 
     async fn apply(&self, call: Call<v1::ApplyOffboardingRequest>) -> Reply<v1::ApplyOffboardingResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::OffboardApply);
-        let done = self.0.submit(&caller, &message, parse(&message).map(command)).await?;
+        let parsed = self.parse(&caller, &message).await;
+        let done = self.0.submit(&caller, &message, parsed.map(command)).await?;
         Ok(v1::ApplyOffboardingResponse { index: done.index })
     }
+
+    async fn parse(&self, caller: &Caller, message: &v1::ApplyOffboardingRequest) -> Result<OffboardingCommand, Rejection> {
+        let (Names { main, literal, .. }, item) = (self.names(caller, &message.name).await?, ItemId::parse(&message.item)?);
+        let has_item = |name: &PrincipalName| {
+            let view = self.0.view();
+            view.state.items_of_kind(&view.state.leaver(name), item.kind).iter().any(|listed| listed.id == item)
+        };
+        let name = literal.filter(|_| !has_item(&main)).filter(has_item).unwrap_or(main);
+        let action = match (message.action.as_str(), message.new_owner.as_str()) {
+            ("revoke", "") => Action::Revoke,
+            ("pause", "") => Action::Pause,
+            ("revoke" | "pause", _) => return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner")),
+            ("transfer", "") => return Err(Rejection::invalid("a transfer needs new_owner")),
+            ("transfer", owner) => {
+                self.check_may(caller, name.as_str()).await?;
+                Action::Transfer(people::resolve(&self.0, caller, |state| new_owner(state, owner)).await?)
+            }
+            _ => return Err(Rejection::invalid("the action must be one of revoke, pause, transfer")),
+        };
+        Ok(OffboardingCommand::Apply { name, item, action })
+    }
+
+    /// A caller learns whom a name means only with the permission on that name, or on the person's principal.
+    async fn names(&self, caller: &Caller, name: &str) -> Result<Names, Rejection> {
+        let found = match (people::resolve(&self.0, caller, |state| Names::of(state, name)).await, PrincipalName::parse(name)) {
+            (Err(Rejection::NotFound { .. }), Ok(main)) => Ok(Names { main, literal: None, is_known: false }),
+            (Ok(names), _) if names.main.as_str() != name => {
+                let permitted = self.check_may(caller, names.main.as_str()).await;
+                permitted.map(|()| names)
+            }
+            (found, _) => found,
+        };
+        match found {
+            Err(why) => self.check_may(caller, name).await.and(Err(why)),
+            found => found,
+        }
+    }
+
+    async fn check_may(&self, caller: &Caller, name: &str) -> Result<(), Rejection> {
+        self.0.check_may(caller, Capability::Identities, (None, name)).await
+    }
+
+    /// Whether a principal without a login has left an item or an audit record.
+    async fn has_traces(&self, state: &State, name: &PrincipalName, reach: Reach) -> bool {
+        !state.inventory(&state.leaver(name)).is_empty() || people::has_acted(&self.0, name, reach).await == Some(true)
+    }
+}
+
+/// The principals by which the rules find a person.
+#[derive(Clone)]
+struct Names {
+    /// `State::leaver` expands it to all their logins.
+    main: PrincipalName,
+    /// The name in the request, if `main` does not include it. A token or a deleted user may have it.
+    literal: Option<PrincipalName>,
+    /// False if the name is nobody's today.
+    is_known: bool,
+}
+
+impl Names {
+    fn of(state: &State, name: &str) -> Result<Names, Rejection> {
+        let (found, literal) = (state.person_named(name)?, PrincipalName::parse(name.trim()).ok());
+        let is_enough = |literal: &PrincipalName| {
+            let leaver = state.leaver(literal);
+            leaver.entity == found.entity && leaver.principals.is_superset(&found.principals)
+        };
+        if let Some(main) = literal.clone().filter(is_enough) {
+            return Ok(Names { main, literal: None, is_known: true });
+        }
+        let login = found.principals.iter().find(|login| Some(*login) != literal.as_ref()).cloned();
+        let entity = || PrincipalName::parse(state.areas().entities.entry(found.entity?)?.name()).ok();
+        let no_login = || Rejection::invalid(format!("{name} has never logged in: run `holdfast entity disable` instead"));
+        Ok(Names { main: login.or_else(entity).ok_or_else(no_login)?, literal, is_known: true })
+    }
+}
+
+/// Any login of a person can own an object for them.
+fn new_owner(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
+    if let Some(exact) = people::exact_login(state, name) {
+        return Ok(exact);
+    }
+    let logins = state.person_to_trust(name)?.principals;
+    let login = logins.iter().find(|login| state.can_log_in(login)).or(logins.first());
+    login.cloned().ok_or_else(|| Rejection::not_found("a login of", name))
 }
 
 fn command(command: OffboardingCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Offboarding(command)))
-}
-
-fn parse(message: &v1::ApplyOffboardingRequest) -> Result<OffboardingCommand, Rejection> {
-    let action = match (message.action.as_str(), message.new_owner.as_str()) {
-        ("revoke", "") => Action::Revoke,
-        ("pause", "") => Action::Pause,
-        ("revoke" | "pause", _) => return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner")),
-        ("transfer", "") => return Err(Rejection::invalid("a transfer needs new_owner")),
-        ("transfer", owner) => Action::Transfer(PrincipalName::parse(owner)?),
-        _ => return Err(Rejection::invalid("the action must be one of revoke, pause, transfer")),
-    };
-    Ok(OffboardingCommand::Apply { name: PrincipalName::parse(&message.name)?, item: ItemId::parse(&message.item)?, action })
 }
 
 fn show(item: &Item) -> v1::OffboardingItem {

@@ -11,8 +11,8 @@ use node_domain::quantity;
 use node_domain::review::{AccessReview, Holder, Requests};
 use node_domain::{Rejection, State};
 use node_services::api::audit::coverage::{self, Reach};
-use node_services::api::convert;
 use node_services::api::policy_rules::show_rule;
+use node_services::api::{convert, people};
 use node_services::request::{Call, Reply, ServiceContext};
 use proto::v1;
 use proto_record::leaf::{Leaf, Outcome};
@@ -27,7 +27,8 @@ const LISTED_MAX: usize = 1_000;
 #[derive(Clone)]
 struct Selection {
     policy: Option<PolicyName>,
-    principal: Option<PrincipalName>,
+    /// The name of a person, and the logins that it means.
+    person: Option<(String, people::Logins)>,
     within_ms: u64,
 }
 
@@ -37,7 +38,11 @@ impl PostureService {
         let selection = parse(&message);
         let command = selection.clone().map(|selection| posture(PostureCommand::ReviewAccess { policy: selection.policy }));
         let done = self.0.services().submit(&caller, &message, command).await?;
-        let (services, view, selection) = (self.0.context.services.clone(), done.view, selection?);
+        let (services, view, mut selection) = (self.0.context.services.clone(), done.view, selection?);
+        if !message.principal.is_empty() {
+            let logins = people::logins(&services, &caller, &view.state, &message.principal, Reach::Disk).await?;
+            selection.person = Some((message.principal.clone(), logins));
+        }
         let from_ms = view.state.stamp().as_ms().saturating_sub(selection.within_ms);
         let covered = coverage::of_period(&services, from_ms, 0, Reach::Disk).await?;
         let reviewed = self.0.scan(move || review(&services, &view.state, &selection)).await??;
@@ -51,7 +56,7 @@ fn parse(asked: &v1::ReviewAccessRequest) -> Result<Selection, Rejection> {
     }
     Ok(Selection {
         policy: convert::optional(&asked.policy, PolicyName::parse)?,
-        principal: convert::optional(&asked.principal, PrincipalName::parse)?,
+        person: None,
         within_ms: if asked.within_ms == 0 { PERIOD_MS_DEFAULT } else { asked.within_ms },
     })
 }
@@ -60,8 +65,9 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     let (mut review, since) = (AccessReview::new(state), Stamp(state.stamp().0.saturating_sub(selection.within_ms * 1000)));
     let counted_from = count(services, since, &mut review).map_err(|error| Refused::fault("read the journal", &error))?;
     let has_policy = |holder: &Holder, name: &PolicyName| holder.policies().any(|held| held == name);
-    let of_principal = |(name, _): &(&PrincipalName, &Holder)| selection.principal.as_ref().is_none_or(|wanted| wanted == *name);
-    if let Some(name) = selection.principal.as_ref().filter(|_| !review.holders().any(|holder| of_principal(&holder))) {
+    let of_principal =
+        |(name, _): &(&PrincipalName, &Holder)| selection.person.as_ref().is_none_or(|(_, logins)| logins.contains(*name));
+    if let Some((name, _)) = selection.person.as_ref().filter(|_| !review.holders().any(|holder| of_principal(&holder))) {
         return Err(Rejection::not_found("principal", name).into());
     }
     let of_policy =
@@ -71,7 +77,7 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     review.holders().flat_map(|(_, holder)| holder.policies()).for_each(|name| *holder_counts.entry(name).or_default() += 1);
     let policies = state.policies().map(|policy| &**policy.for_display()).filter(|policy| {
         selection.policy.as_ref().is_none_or(|name| *name == policy.name)
-            && (selection.principal.is_none() || holders.iter().any(|(_, holder)| has_policy(holder, &policy.name)))
+            && (selection.person.is_none() || holders.iter().any(|(_, holder)| has_policy(holder, &policy.name)))
     });
     let proposal = |policy: &Policy| {
         let (rules, holders) = (review.proposal(policy)?, holder_counts.get(&policy.name).copied().unwrap_or(0));
@@ -87,9 +93,20 @@ fn review(services: &ServiceContext, state: &State, selection: &Selection) -> Re
     let mut proposals: Vec<_> = policies.filter_map(proposal).collect();
     let omitted = (proposals.len().saturating_sub(LISTED_MAX) + holders.len().saturating_sub(LISTED_MAX)) as u64;
     proposals.truncate(LISTED_MAX);
-    let principals = holders.into_iter().take(LISTED_MAX).map(|(name, holder)| show(name, holder, selection)).collect();
+    let principals: Vec<v1::PrincipalAccess> =
+        holders.into_iter().take(LISTED_MAX).map(|(name, holder)| show(name, holder, selection)).collect();
     let (counted_from_ms, unattributed) = (counted_from.as_ms(), review.unattributed());
-    Ok(v1::AccessReview { principals, proposals, omitted, counted_from_ms, unattributed, index: 0, coverage: None })
+    let display_names = people::display_names(state, principals.iter().map(|access| &access.principal));
+    Ok(v1::AccessReview {
+        principals,
+        display_names,
+        proposals,
+        omitted,
+        counted_from_ms,
+        unattributed,
+        index: 0,
+        coverage: None,
+    })
 }
 
 /// Records the allowed requests since then, and returns the time from which this node has all of them.

@@ -13,7 +13,7 @@ mod service;
 mod timing;
 mod viewer;
 
-pub(crate) use timing::overdue_secrets;
+pub(crate) use timing::rotation_counts;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext, NodeParts};
 use node_domain::State;

@@ -3,7 +3,7 @@
 use node_domain::areas::posture::Stage;
 use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::policy::vault_settings::is_setting;
-use node_domain::rotation::{Home, Target};
+use node_domain::rotation::{Home, Target, When};
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
 use node_domain::{State, limits};
@@ -69,12 +69,27 @@ impl<'a> Timings<'a> {
     }
 }
 
-/// How many secrets of an environment are overdue for rotation. Canaries are never rotated.
-pub(crate) fn overdue_secrets(state: &State, home: &Environment, now: Stamp) -> usize {
-    let mut timings = Timings::new(state, &home.about.name, now);
+/// What a report says about the rotation of one environment's secrets.
+#[derive(Default)]
+pub(crate) struct RotationCounts {
+    pub(crate) overdue: usize,
+    /// Secrets in use about whose lifetime nobody has decided. A TTL of `0s` and the schedule `never` are decisions.
+    pub(crate) undated: usize,
+}
+
+/// Canaries are never rotated, and the settings of the Vault API are not secrets of users.
+pub(crate) fn rotation_counts(state: &State, home: &Environment, now: Stamp) -> RotationCounts {
+    let (mut timings, mut counts) = (Timings::new(state, &home.about.name, now), RotationCounts::default());
     let secrets = home
         .secrets
         .values()
         .filter(|secret| !is_setting(&home.about.name, &secret.path) && !state.areas().protection.is_canary(secret.id));
-    secrets.filter(|secret| timings.of(secret).is_overdue(now)).count()
+    for secret in secrets.filter(|secret| secret.live().is_some()) {
+        let timing = timings.of(secret);
+        let is_exempt = secret.about.ttl_ms.is_some()
+            || timings.rotation.schedule(secret).is_some_and(|schedule| schedule.when == When::Never);
+        counts.overdue += usize::from(timing.is_overdue(now));
+        counts.undated += usize::from(matches!(timing, Timing::Undated) && !is_exempt);
+    }
+    counts
 }

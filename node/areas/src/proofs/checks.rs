@@ -1,21 +1,22 @@
 //! The tests of a report that need the state, because counts of records cannot answer them. `ops/cli/report/controls.toml` refers to
 //! them by name. Their sentences name only what the journal shows to a caller who may audit it.
+//!
+//! Each starts from everything that its assertion is about. What it cannot judge goes into `not_covered`, so that it never passes unseen.
 
-use crate::posture::overdue_secrets;
-use node_domain::areas::Area;
+use super::leavers;
+use crate::posture::rotation_counts;
 use node_domain::areas::break_glass::Incident;
 use node_domain::guard::{Alert, AlertKind, Severity};
-use node_domain::identity::user_principal;
-use node_domain::ids::{IdentityName, Stamp};
+use node_domain::identity::Issuer;
+use node_domain::ids::Stamp;
 use node_domain::{State, limits};
-use node_services::api::leavers;
 use proto::v1;
 use proto_time::duration;
 use std::ops::Range;
 
+/// `SummarizeResponse.checks_version`.
+pub(super) const VERSION: u32 = 1;
 const FAILURES_MAX: usize = 20;
-/// Each needs a pass over all tokens.
-const LEAVERS_MAX: usize = 1_000;
 /// PCI DSS 8.3.4.
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
@@ -29,7 +30,7 @@ pub(super) fn run(state: &State, period: Range<Stamp>) -> Vec<v1::ControlCheck> 
         scope.alert_response(),
         scope.drill(),
         scope.lockout(),
-        scope.leavers(),
+        leavers::test(state),
         scope.rotation(),
     ]
 }
@@ -49,17 +50,17 @@ impl Scope<'_> {
 
     fn break_glass_reviews(&self) -> v1::ControlCheck {
         let is_full = self.state.areas().break_glass.incidents().count() >= limits::BREAK_GLASS_INCIDENTS_MAX;
-        let mut gap = is_full.then(|| "The cluster no longer keeps its oldest break-glass requests.".to_owned());
+        let mut gaps = Vec::from_iter(is_full.then(|| "The cluster no longer keeps its oldest break-glass requests.".to_owned()));
         let mut results = Vec::new();
         for grant in self.grants().filter(|one| one.review.as_ref().is_none_or(|review| review.at >= self.period.start)) {
             let review = format!("The review of break-glass request {} of {}", grant.id(), grant.request.requester);
             match (&grant.review, self.state.break_glass_review_due(grant, self.now)) {
                 (Some(done), due) => results.push(due.filter(|due| done.at > *due).map(|_| format!("{review} was late."))),
                 (None, Some(due)) if due <= self.now => results.push(Some(format!("{review} is overdue."))),
-                (None, _) => gap = Some(format!("{review} is open, and not due yet.")),
+                (None, _) => gaps.push(format!("{review} is open, and not due yet.")),
             }
         }
-        check("break-glass-reviews", results, gap)
+        check("break-glass-reviews", results, gaps)
     }
 
     fn break_glass_exposures(&self) -> v1::ControlCheck {
@@ -67,7 +68,18 @@ impl Scope<'_> {
             let open = self.state.open_exposures(grant);
             (open > 0).then(|| format!("Break-glass request {} exposed values that are still in use: {open}.", grant.id()))
         });
-        check("break-glass-exposures", results, None)
+        // The review of a root token ends the tracking of what it read.
+        let reviewed = self.grants().filter(|one| one.review.as_ref().is_some_and(|review| review.at >= self.period.start));
+        let gaps = reviewed.filter(|one| self.state.open_exposures(one) == 0).filter_map(|grant| {
+            let untracked = self.state.areas().break_glass.activity(grant.id())?.unresolved.len();
+            (untracked > 0).then(|| {
+                format!(
+                    "Root token request {} exposed values that had not been replaced when it was reviewed: {untracked}.",
+                    grant.id()
+                )
+            })
+        });
+        check("break-glass-exposures", results, gaps)
     }
 
     /// Tests each warning and critical alert of the period.
@@ -112,34 +124,37 @@ impl Scope<'_> {
         let failure = format!("A lockout lasts {length}. Change that with `holdfast user lockout --period 30m`.");
         let changed = lockout.changed().filter(|changed| *changed > self.period.start);
         let gap = changed.map(|_| format!("The setting became {length} during the period, and may have been shorter before."));
-        check("lockout", [(lockout.period_ms() < LOCKOUT_MS_MIN).then_some(failure)], gap)
-    }
-
-    fn leavers(&self) -> v1::ControlCheck {
-        let (identity, areas) = (self.state.identity(), self.state.areas());
-        let users = identity.users().map(|user| (user_principal(&user.name), user.disabled));
-        let disabled = users.filter(|(name, disabled)| *disabled || areas.entities.is_disabled(name)).map(|(name, _)| name);
-        let known = areas.credentials.rows().map(|history| history.user.clone());
-        let deleted = known.filter(|name| IdentityName::parse(name.as_str()).is_ok_and(|name| identity.user(&name).is_none()));
-        let names: Vec<_> = disabled.chain(deleted).collect();
-        let gap = (names.len() > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {} users were tested.", names.len()));
-        let remaining = names.iter().take(LEAVERS_MAX).map(|name| leavers::remaining(self.state, name, |_| false));
-        check("leavers", remaining.map(|text| text.map(|text| text + ".")), gap)
+        let of_providers =
+            self.state.identity().issuers().any(Issuer::is_interactive).then(|| {
+                "People also log in through OIDC or LDAP. The lockout of their identity provider is not tested.".to_owned()
+            });
+        check("lockout", [(lockout.period_ms() < LOCKOUT_MS_MIN).then_some(failure)], gap.into_iter().chain(of_providers))
     }
 
     fn rotation(&self) -> v1::ControlCheck {
-        let results = self.state.environments().map(|home| {
-            let overdue = overdue_secrets(self.state, home, self.now);
-            (overdue > 0).then(|| format!("Secrets in {} are overdue for rotation: {overdue}.", home.about.name))
+        let (mut results, mut undated) = (Vec::new(), Vec::new());
+        for home in self.state.environments() {
+            let (name, counts) = (&home.about.name, rotation_counts(self.state, home, self.now));
+            results
+                .push((counts.overdue > 0).then(|| format!("Secrets in {name} are overdue for rotation: {}.", counts.overdue)));
+            undated.extend((counts.undated > 0).then(|| format!("{} in {name}", counts.undated)));
+        }
+        let gap = (!undated.is_empty()).then(|| {
+            let undated = undated.join(", ");
+            format!("Secrets without a schedule or a due date cannot be judged: {undated}. `holdfast posture` lists them.")
         });
-        check("rotation", results, None)
+        check("rotation", results, gap)
     }
 }
 
 /// `results` has one entry for each tested item: why it failed, or `None`.
-fn check(name: &str, results: impl IntoIterator<Item = Option<String>>, not_covered: Option<String>) -> v1::ControlCheck {
-    let mut check =
-        v1::ControlCheck { name: name.to_owned(), not_covered: not_covered.unwrap_or_default(), ..Default::default() };
+pub(super) fn check(
+    name: &str,
+    results: impl IntoIterator<Item = Option<String>>,
+    gaps: impl IntoIterator<Item = String>,
+) -> v1::ControlCheck {
+    let not_covered = gaps.into_iter().take(FAILURES_MAX).collect::<Vec<_>>().join(" ");
+    let mut check = v1::ControlCheck { name: name.to_owned(), not_covered, ..Default::default() };
     for failure in results {
         check.examined += 1;
         check.failed += u64::from(failure.is_some());

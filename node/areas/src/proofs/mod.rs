@@ -7,6 +7,7 @@ mod checkpoints;
 mod checks;
 mod copies;
 mod health;
+mod leavers;
 mod metrics;
 mod prover;
 mod publisher;

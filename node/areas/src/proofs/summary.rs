@@ -4,6 +4,7 @@ use super::records::{Records, offloaded};
 use super::{checks, copies};
 use bytes::Bytes;
 use node_core::status::Refused;
+use node_domain::State;
 use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
 use node_domain::policy::ROOT;
@@ -46,12 +47,15 @@ pub(super) async fn page(
         counts = offloaded(move || counts.add(&leaves).map(|()| counts)).await?.map_err(|error| unreadable(&error))?;
     }
     let next_seq = if next < end && !counts.is_past { next } else { 0 };
-    let groups = counts.groups.into_iter().map(|((operation, outcome), group)| group.show(operation, outcome)).collect();
+    let view = services.view();
+    let groups =
+        counts.groups.into_iter().map(|((operation, outcome), group)| group.show(&view.state, operation, outcome)).collect();
     let mut page = v1::SummarizeResponse { groups, next_seq, oldest_seq, ..Default::default() };
     if request.from_seq == 0 {
         page.coverage =
             Some(coverage::of_period(services, request.from_ms, request.to_ms.saturating_sub(1), Reach::Archive).await?);
-        let (view, period) = (services.view(), Stamp(counts.period_us.start)..Stamp(to_us));
+        page.checks_version = checks::VERSION;
+        let period = Stamp(counts.period_us.start)..Stamp(to_us);
         (page.copies, page.checks) = offloaded(move || (copies::count(&view.state), checks::run(&view.state, period))).await?;
     }
     Ok(page)
@@ -125,8 +129,12 @@ impl Group {
         self.newest.push_back(leaf.seq);
     }
 
-    fn show(self, operation: u16, outcome: Outcome) -> v1::RecordGroup {
-        let mut actors: Vec<_> = self.actors.into_iter().map(|(actor, count)| v1::ActorCount { actor, count }).collect();
+    fn show(self, state: &State, operation: u16, outcome: Outcome) -> v1::RecordGroup {
+        let named = |(actor, count): (String, u64)| {
+            let actor_name = state.display_name(&actor).unwrap_or_default();
+            v1::ActorCount { actor, count, actor_name }
+        };
+        let mut actors: Vec<_> = self.actors.into_iter().map(named).collect();
         actors.sort_by(|one, other| one.actor.cmp(&other.actor));
         v1::RecordGroup {
             operation: Operation::from_number(operation).map_or("unknown", Operation::word).to_owned(),

@@ -1,10 +1,11 @@
 //! Listing and lifting protective measures.
 
 use super::service::{ProtectionService, protection};
-use node_domain::Rejection;
 use node_domain::areas::protection::{Measure, ProtectionCommand};
-use node_domain::ids::Stamp;
 use node_domain::operation::Operation;
+use node_domain::{Rejection, State};
+use node_services::api::audit::coverage::Reach;
+use node_services::api::people;
 use node_services::request::{Call, Reply};
 use proto::v1;
 
@@ -12,9 +13,19 @@ impl ProtectionService {
     pub(super) async fn list(&self, call: Call<v1::ListMeasuresRequest>) -> Reply<v1::ListMeasuresResponse> {
         let (caller, message) = self.0.receive(call, Operation::ProtectionList);
         let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
-        let (known, now) = (&done.view.state.areas().protection, done.view.state.stamp());
+        let state = &done.view.state;
+        let (known, now) = (&state.areas().protection, state.stamp());
+        let logins = match message.principal.as_str() {
+            "" => None,
+            name => Some(people::logins(&self.0, &caller, state, name, Reach::Disk).await?),
+        };
         let wanted = known.measures().rev().filter(|measure| message.include_ended || measure.is_active(now));
-        Ok(v1::ListMeasuresResponse { measures: wanted.map(|measure| show(measure, now)).collect(), index: done.index })
+        let wanted = wanted.filter(|measure| logins.as_ref().is_none_or(|logins| logins.contains(&measure.principal)));
+        Ok(v1::ListMeasuresResponse {
+            measures: wanted.map(|measure| show(measure, state)).collect(),
+            principals: logins.iter().flatten().map(ToString::to_string).collect(),
+            index: done.index,
+        })
     }
 
     pub(super) async fn lift(&self, call: Call<v1::LiftMeasureRequest>) -> Reply<v1::Measure> {
@@ -22,15 +33,15 @@ impl ProtectionService {
         let command = protection(ProtectionCommand::Lift { id: message.id, reason: message.reason.clone() });
         let done = self.0.submit(&caller, &message, Ok(command)).await?;
         let measure = done.view.state.areas().protection.measure(message.id);
-        Ok(show(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, done.view.state.stamp()))
+        Ok(show(measure.ok_or_else(|| Rejection::not_found("measure", message.id))?, &done.view.state))
     }
 }
 
-fn show(measure: &Measure, now: Stamp) -> v1::Measure {
+fn show(measure: &Measure, state: &State) -> v1::Measure {
     let lifted_by = measure.closure.as_ref().and_then(|closure| closure.lifted_by.as_ref());
-    let state = match lifted_by {
+    let phase = match lifted_by {
         Some(_) => "lifted",
-        None if measure.is_active(now) => "active",
+        None if measure.is_active(state.stamp()) => "active",
         None => "ended",
     };
     v1::Measure {
@@ -39,7 +50,8 @@ fn show(measure: &Measure, now: Stamp) -> v1::Measure {
         rule: measure.rule.word().to_owned(),
         principal: measure.principal.to_string(),
         environment: measure.environment.as_ref().map(ToString::to_string).unwrap_or_default(),
-        state: state.to_owned(),
+        state: phase.to_owned(),
+        display_name: people::display_name(state, measure.principal.as_str()),
         text: measure.text.clone(),
         alert: measure.alert,
         started_at_ms: measure.begins.as_ms(),

@@ -4,11 +4,12 @@ use super::service::{DetectionService, protection, words};
 use node_domain::areas::protection::{
     Action, Canary, ProtectionCommand, Rule, RuleChange, RuleKind, SILENCE_MS_DEFAULT, Silence,
 };
-use node_domain::ids::{EnvironmentName, SecretPath};
+use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::{Rejection, State};
-use node_services::api::convert;
-use node_services::request::{Call, Reply};
+use node_services::api::audit::coverage::Reach;
+use node_services::api::{convert, people};
+use node_services::request::{Call, Caller, Reply};
 use proto::v1;
 
 /// Every rule alerts, so this word in a list of actions adds nothing. Alone, it removes the others.
@@ -40,18 +41,39 @@ impl DetectionService {
 
     pub(super) async fn silence(&self, call: Call<v1::SilenceDetectionRequest>) -> Reply<v1::DetectionSilence> {
         let (caller, message) = self.services.receive_change(call, Operation::DetectionSilence);
-        let v1::SilenceDetectionRequest { principal, secrets, duration_ms, reason, .. } = message.clone();
-        let duration_ms = if duration_ms == 0 { SILENCE_MS_DEFAULT } else { duration_ms };
-        let command = RuleKind::parse(&message.rule)
-            .map(|rule| protection(ProtectionCommand::Silence { rule, principal, secrets, duration_ms, reason }));
+        let v1::SilenceDetectionRequest { principal: name, secrets, duration_ms, reason, .. } = &message;
+        let duration_ms = if *duration_ms == 0 { SILENCE_MS_DEFAULT } else { *duration_ms };
+        let principal = self.pattern_for(&caller, name).await;
+        let command = RuleKind::parse(&message.rule).and_then(|rule| {
+            let of = |principal: &String| {
+                let (principal, secrets, reason) = (principal.clone(), secrets.clone(), reason.clone());
+                protection(ProtectionCommand::Silence { rule, principal, secrets, duration_ms, reason })
+            };
+            principal.as_ref().map(of).map_err(|why| people::unless_denied(&self.services, &caller, &of(name), why.clone()))
+        });
         let done = self.services.submit(&caller, &message, command).await?;
+        let principal = principal?;
         // A retried request has a later record than its silence.
         let state = &done.view.state;
         let same = state.areas().protection.silences(state.stamp()).filter(|silence| {
             let target = (silence.rule.word(), &silence.principal, &silence.secrets);
-            silence.id <= done.index && target == (message.rule.as_str(), &message.principal, &message.secrets)
+            silence.id <= done.index && target == (message.rule.as_str(), &principal, &message.secrets)
         });
         Ok(show_silence(same.last().ok_or_else(|| Rejection::not_found("silence", done.index))?))
+    }
+
+    /// A pattern stays as it is, and so does the name of earlier tokens. Any other name becomes the login that it means.
+    async fn pattern_for(&self, caller: &Caller, name: &str) -> Result<String, Rejection> {
+        if name.is_empty() || name.contains(['*', '/']) {
+            return Ok(name.to_owned());
+        }
+        let found = people::resolve(&self.services, caller, |state| people::one_login(state, name)).await;
+        if let (Err(Rejection::NotFound { .. }), Ok(literal)) = (&found, PrincipalName::parse(name))
+            && people::has_acted(&self.services, &literal, Reach::Disk).await == Some(true)
+        {
+            return Ok(name.to_owned());
+        }
+        found.map(|login| login.to_string())
     }
 
     pub(super) async fn unsilence(&self, call: Call<v1::UnsilenceDetectionRequest>) -> Reply<v1::UnsilenceDetectionResponse> {

@@ -11,7 +11,8 @@ use storage::journal_index::Wanted;
 pub struct PastSearch {
     archive: Arc<Archive>,
     reader: Reader,
-    wanted: Wanted,
+    /// A record must fit one of these.
+    wanted: Vec<Wanted>,
     /// What was not looked at yet.
     rest: Range<u64>,
     stamps_us: Range<u64>,
@@ -22,7 +23,7 @@ impl PastSearch {
     /// A search among the records `range` of the store, of which only those count that have such stamps.
     pub fn new(
         archive: Arc<Archive>,
-        wanted: Wanted,
+        wanted: Vec<Wanted>,
         (range, stamps_us): (Range<u64>, Range<u64>),
         oldest_first: bool,
     ) -> PastSearch {
@@ -49,7 +50,7 @@ impl PastSearch {
                 let (segment, why) = (self.archive.segment(next)?, format!("audit record {} cannot be decoded", record.seq));
                 return Err(Unreached::Changed { segment, why });
             };
-            if self.stamps_us.contains(&leaf.stamp_us) && self.wanted.fits(&leaf) {
+            if self.stamps_us.contains(&leaf.stamp_us) && self.wanted.iter().any(|wanted| wanted.fits(&leaf)) {
                 found.push((record.seq, record.leaf.clone()));
             }
         }

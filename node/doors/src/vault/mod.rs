@@ -363,7 +363,7 @@ impl Vault {
         let view = self.door.view();
         let token = view.state.token(&credential?)?;
         let note = view.state.identity().token_note(&token.accessor)?;
-        note.is_bare.then(|| convert::show_token(token))
+        note.is_bare.then(|| convert::show_token(&view.state, token))
     }
 
     /// The caller's token, which looks itself up. Where this is its last use and so its end, clients are shown when it would have ended.

@@ -70,7 +70,8 @@ impl TokensService {
     async fn list(&self, call: Call<v1::ListTokensRequest>) -> Reply<v1::ListTokensResponse> {
         let (caller, message) = self.0.receive(call, Operation::TokenList);
         let done = self.0.submit(&caller, &message, Ok(Command::ListTokens)).await?;
-        let mut tokens: Vec<v1::Token> = done.view.state.tokens().map(convert::show_token).collect();
+        let mut tokens: Vec<v1::Token> =
+            done.view.state.tokens().map(|token| convert::show_token(&done.view.state, token)).collect();
         self.add_last_uses(&mut tokens).await;
         Ok(v1::ListTokensResponse { tokens })
     }
@@ -130,7 +131,7 @@ pub async fn make_token(
             "this request already created a token, which only the first response contained: revoke it and create a new one",
         )
     })?;
-    let details = convert::show_token(token);
+    let details = convert::show_token(&done.view.state, token);
     let (warnings, details) = (super::warnings::of_new_token(&message, &details), Some(details));
     let made =
         v1::CreateTokenResponse { token: text.to_string(), details: details.clone(), wrapped: None, warnings: warnings.clone() };
@@ -170,5 +171,5 @@ fn shown(done: &Done, accessor: Option<Accessor>) -> Reply<v1::Token> {
 
 fn with_identity_policies(done: &Done, token: &node_domain::token::Token) -> v1::Token {
     let identity_policies = done.view.state.policies_by_entity(token).iter().map(ToString::to_string).collect();
-    v1::Token { identity_policies, ..convert::show_token(token) }
+    v1::Token { identity_policies, ..convert::show_token(&done.view.state, token) }
 }

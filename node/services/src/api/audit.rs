@@ -13,6 +13,7 @@ mod search;
 pub use feed::{Feed, FeedRecord};
 pub use older::unreached;
 
+use crate::api::people;
 use crate::api::watch::{READ_RECORDS, unread};
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
@@ -169,7 +170,7 @@ async fn tail(
             let Some(last) = records.last() else { break };
             next = last.seq + 1;
             for record in &records {
-                if sender.send(Ok(shown(&record.leaf)?)).await.is_err() {
+                if sender.send(Ok(shown_with_name(&door, &record.leaf)?)).await.is_err() {
                     return Ok(());
                 }
             }
@@ -221,6 +222,12 @@ async fn export(
     Ok(())
 }
 
+/// The name is looked up now, so that records from before the person's profile have it too.
+fn shown_with_name(services: &ServiceContext, leaf: &Bytes) -> Reply<v1::AuditRecord> {
+    let record = shown(leaf)?;
+    Ok(v1::AuditRecord { actor_name: people::display_name(&services.view().state, &record.actor), ..record })
+}
+
 fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
     let leaf = Leaf::decode(leaf).map_err(|error| Refused::fault("read the journal", &error))?;
     let source = Source::parse(leaf.source);
@@ -228,6 +235,7 @@ fn shown(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         seq: leaf.seq,
         stamp_ms: leaf.stamp_us / 1000,
         actor: leaf.actor.to_owned(),
+        actor_name: String::new(),
         source: Source { program: "", ..source }.to_string(),
         program: source.program.to_owned(),
         epoch: leaf.epoch,

@@ -4,13 +4,13 @@ pub use super::fields::check_fields;
 use crate::request::Asked;
 use bytes::Bytes;
 use ipnet::IpNet;
-use node_domain::Rejection;
 use node_domain::areas::posture::{ExpirySettings, MaintenanceWindow};
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, SecretPath, Stamp};
 use node_domain::limits;
 use node_domain::secret::{AboutChange, Secret, SecretType, Version, VersionState};
 use node_domain::token::Token;
+use node_domain::{Rejection, State};
 use prost::Message;
 use proto::v1;
 use std::collections::BTreeMap;
@@ -283,8 +283,9 @@ pub(crate) fn environments(names: &[String]) -> Result<Vec<EnvironmentName>, Rej
     Ok(environments)
 }
 
-pub fn show_token(token: &Token) -> v1::Token {
+pub fn show_token(state: &State, token: &Token) -> v1::Token {
     v1::Token {
+        display_name: super::people::display_name(state, token.principal.as_str()),
         warnings: Vec::new(),
         accessor: token.accessor.to_string(),
         principal: token.principal.to_string(),

@@ -120,6 +120,7 @@ macro_rules! asked_about {
 }
 
 asked_about! {
+    v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER,
     v1::GetLockoutRequest: lockout::PATH, v1::SetLockoutRequest: lockout::PATH,
     v1::SetExpiryRequest: posture::EXPIRY_PATH, v1::PlanPdcaRequest: posture::CYCLES_FOLDER, v1::ListPdcaCyclesRequest: posture::CYCLES_FOLDER,
     v1::GetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH, v1::SetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH,

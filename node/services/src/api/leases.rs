@@ -4,11 +4,13 @@ mod allowed_roles;
 mod making;
 mod shown;
 
+use crate::api::audit::coverage::Reach;
 use crate::api::convert;
 use crate::api::cursor;
 use crate::api::listing::page_size;
+use crate::api::people;
 use crate::api::rotation::warnings;
-use crate::request::{Asked, Call, Done, Reply, ServiceContext, served};
+use crate::request::{Asked, Call, Caller, Done, Reply, ServiceContext, served};
 use node_domain::areas::AreaCommand;
 use node_domain::areas::leases::{CredsRole, LeasesCommand, Which, path_under};
 use node_domain::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, PrincipalName, Stamp};
@@ -107,22 +109,22 @@ served! {
 impl LeasesService {
     async fn list(&self, call: Call<v1::ListLeasesRequest>) -> Reply<v1::ListLeasesResponse> {
         let (caller, message) = self.0.receive(call, Operation::LeaseList);
-        let parse = || {
-            let environment = EnvironmentName::parse(&message.environment)?;
-            Ok::<_, Rejection>((environment, convert::optional(&message.principal, PrincipalName::parse)?))
-        };
-        let parsed = parse();
-        let command = parsed.clone().map(|(environment, _)| {
+        let parsed = convert::environment(&message.environment);
+        let command = parsed.clone().map(|environment| {
             let prefix = message.prefix.clone();
             leases(LeasesCommand::List { environment, prefix })
         });
         let done = self.0.submit(&caller, &message, command).await?;
-        let (environment, principal) = parsed?;
+        let environment = parsed?;
+        let logins = match message.principal.as_str() {
+            "" => None,
+            name => Some(people::logins(&self.0, &caller, &done.view.state, name, Reach::Disk).await?),
+        };
         let (state, token) = (&done.view.state, caller.token_of_answer(&done.view)?);
         let sight = state.sight(&caller.asking(&done.view, token), &environment);
         let after = cursor::decode(&message.cursor);
         let known = state.areas().leases.under(&environment, &message.prefix, &after);
-        let meant = known.filter(|lease| principal.as_ref().is_none_or(|principal| lease.principal == *principal));
+        let meant = known.filter(|lease| logins.as_ref().is_none_or(|logins| logins.contains(&lease.principal)));
         let visible = |lease: &node_domain::areas::leases::Lease| {
             lease.principal == token.principal || sight.shows(&path_under(lease.name.role()))
         };
@@ -156,16 +158,41 @@ impl LeasesService {
         let operation = if call.message.forget { Operation::LeaseForget } else { Operation::LeaseRevoke };
         let (mut caller, message) = self.0.receive_change(call, operation);
         let mut ended = v1::RevokeLeasesResponse::default();
-        for _ in 0..ROUNDS_MAX {
-            let done = self.0.submit(&caller, &message, which(&message)).await?;
-            let count = count_of(&done);
-            ended = v1::RevokeLeasesResponse { count: ended.count + count, index: done.index };
-            if count < node_domain::limits::LEASES_ENDED_MAX as u64 {
-                break;
+        for command in self.revocations(&caller, &message).await {
+            for _ in 0..ROUNDS_MAX {
+                let done = self.0.submit(&caller, &message, command.clone()).await?;
+                let count = count_of(&done);
+                ended = v1::RevokeLeasesResponse { count: ended.count + count, index: done.index };
+                caller = caller.again();
+                if count < node_domain::limits::LEASES_ENDED_MAX as u64 {
+                    break;
+                }
             }
-            caller = caller.again();
         }
         Ok(ended)
+    }
+
+    /// The commands of a request, at least one: for a person, one for each login that has leases.
+    async fn revocations(&self, caller: &Caller, message: &v1::RevokeLeasesRequest) -> Vec<Result<Command, Rejection>> {
+        let literal = match which(message, &message.principal) {
+            Ok(command) if !message.principal.is_empty() => command,
+            other => return vec![other],
+        };
+        if let Err(rejection) = self.0.check_known(caller).await {
+            return vec![Err(rejection)];
+        }
+        let view = self.0.catch_up(caller).await;
+        let logins = match people::logins(&self.0, caller, &view.state, &message.principal, Reach::Disk).await {
+            Ok(logins) => logins,
+            Err(why) => return vec![Err(people::unless_denied(&self.0, caller, &literal, why))],
+        };
+        let mut holders: Vec<&PrincipalName> =
+            logins.iter().filter(|login| view.state.areas().leases.owned_count(login) > 0).collect();
+        if holders.is_empty() {
+            // Callers need no permission for their own leases.
+            holders.extend(caller.token(&view).ok().and_then(|token| logins.get(&token.principal)));
+        }
+        if holders.is_empty() { vec![Ok(literal)] } else { holders.iter().map(|login| which(message, login.as_str())).collect() }
     }
 }
 
@@ -174,12 +201,12 @@ fn count_of(done: &Done) -> u64 {
 }
 
 /// Which leases somebody wants ended, or forgotten.
-fn which(message: &v1::RevokeLeasesRequest) -> Result<Command, Rejection> {
+fn which(message: &v1::RevokeLeasesRequest, principal: &str) -> Result<Command, Rejection> {
     let environment = EnvironmentName::parse(&message.environment)?;
-    let which = match (message.lease.as_str(), message.prefix.as_str(), message.principal.as_str()) {
+    let which = match (message.lease.as_str(), message.prefix.as_str(), principal) {
         (lease, "", "") if !lease.is_empty() => Which::One(LeaseName::parse(lease)?),
         ("", prefix, "") if !prefix.is_empty() => Which::Under(prefix.to_owned()),
-        ("", "", principal) if !principal.is_empty() => Which::Of(PrincipalName::parse(principal)?),
+        ("", "", principal) if !principal.is_empty() => Which::Of(people::as_principal(principal)?),
         _ => return Err(Rejection::invalid("name one lease, a prefix of leases, or a principal")),
     };
     Ok(leases(if message.forget {

@@ -1,13 +1,15 @@
 //! The services of policies and roles.
 
-use crate::api::{convert, policy_rules, simulation, warnings};
+use crate::api::audit::coverage::Reach;
+use crate::api::{convert, people, policy_rules, simulation, warnings};
 use crate::request::{Call, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
-use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
+use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
-use node_domain::policy::{Capability, Policy, Question, Whom};
+use node_domain::policy::{Capability, Explanation, Policy, Question, Whom};
 use node_domain::replay::Replay;
+use node_domain::token::Token;
 use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::net::IpAddr;
@@ -93,11 +95,22 @@ impl PoliciesService {
         let question = parsed?;
         let own = caller.token(&done.view)?.clone();
         let (view, request) = (done.view.clone(), caller.vault.clone());
+        let logins = match message.principal.as_str() {
+            "" => None,
+            name => Some(people::logins(&self.0, &caller, &done.view.state, name, Reach::Disk).await?),
+        };
         // Looking for the tokens of a principal looks at all of them.
-        let answered = tokio::task::spawn_blocking(move || question.answer_during(&view.state, &own, request.as_deref())).await;
+        let answer = move || match logins {
+            Some(logins) => answer_for_each(&view.state, &question, &own, logins, &message.principal),
+            None => question.answer_during(&view.state, &own, request.as_deref()),
+        };
+        let answered = tokio::task::spawn_blocking(answer).await;
         let answers = answered.map_err(|error| Refused::fault("test a policy", &error))??;
         let policies = done.view.state.policies_changed().0;
-        let judgements = answers.iter().map(|(token, explanation)| policy_rules::show_judgement(token, explanation)).collect();
+        let judgements = answers
+            .iter()
+            .map(|(token, explanation)| policy_rules::show_judgement(&done.view.state, token, explanation))
+            .collect();
         Ok(v1::TestPolicyResponse { judgements, policies })
     }
 
@@ -113,6 +126,20 @@ impl PoliciesService {
         // What was asked until now, without this very question.
         simulation::run(&self.0, replay, done.index.saturating_sub(1), message.last).await
     }
+}
+
+/// The answers for the active tokens of all logins of a person.
+fn answer_for_each(
+    state: &State,
+    question: &Question,
+    own: &Token,
+    logins: people::Logins,
+    name: &str,
+) -> Result<Vec<(Token, Explanation)>, Rejection> {
+    // The only error is that a login has no active token.
+    let of_login = |login| Question { whom: Whom::Principal(login), ..question.clone() }.answer(state, own).unwrap_or_default();
+    let answers: Vec<_> = logins.into_iter().flat_map(of_login).collect();
+    if answers.is_empty() { Err(Rejection::not_found("active token of", name)) } else { Ok(answers) }
 }
 
 /// The write, made conditional if the request expects a version.
@@ -141,7 +168,7 @@ fn parse_question(message: &v1::TestPolicyRequest) -> Result<Question, Rejection
     let holder = !message.policies.is_empty() || !message.roles.is_empty();
     let whom = match (message.principal.as_str(), message.accessor.as_str(), holder) {
         ("", "", false) => Whom::Oneself,
-        (principal, "", false) => Whom::Principal(PrincipalName::parse(principal)?),
+        (principal, "", false) => Whom::Principal(people::as_principal(principal)?),
         ("", accessor, false) => Whom::Token(Accessor::parse(accessor)?),
         ("", "", true) => {
             Whom::Holder { policies: convert::policies(&message.policies)?, roles: convert::roles(&message.roles)? }

@@ -1,12 +1,12 @@
 //! Rules of policies, with roles and verdicts, between the contract and the domain. Rules for values are `value_rules`.
 
-use crate::api::convert;
+use crate::api::{convert, people};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::{
     Capabilities, Conditions, Considered, Explanation, Ground, Hours, PathPattern, Policy, Role, Rule, Unmet,
 };
 use node_domain::token::Token;
-use node_domain::{Rejection, limits};
+use node_domain::{Rejection, State, limits};
 use proto::v1;
 
 /// Rules as they came in.
@@ -78,7 +78,7 @@ pub(crate) fn show_role(role: &Role) -> v1::Role {
 }
 
 /// What would come of a request, and every rule that is about it. A token that nobody holds has an accessor of zeros.
-pub(crate) fn show_judgement(token: &Token, explanation: &Explanation) -> v1::Judgement {
+pub(crate) fn show_judgement(state: &State, token: &Token, explanation: &Explanation) -> v1::Judgement {
     let verdict = &explanation.verdict;
     let nobody = token.accessor.0 == [0; 12];
     let decided = |ground: &Ground| {
@@ -88,6 +88,7 @@ pub(crate) fn show_judgement(token: &Token, explanation: &Explanation) -> v1::Ju
     v1::Judgement {
         accessor: if nobody { String::new() } else { token.accessor.to_string() },
         principal: if nobody { String::new() } else { token.principal.to_string() },
+        display_name: people::display_name(state, token.principal.as_str()),
         allowed: verdict.is_allowed(),
         why: verdict.why(token),
         decided_by: verdict.ground().map(decided),

@@ -1,6 +1,7 @@
 //! Replaying the newest records of this node's journal under a policy that is only proposed.
 
 use crate::api::audit::coverage;
+use crate::api::people;
 use crate::api::watch::READ_RECORDS;
 use crate::request::{Reply, ServiceContext};
 use node_core::status::Refused;
@@ -12,6 +13,7 @@ use proto::v1;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 use proto_record::source::Source;
+use std::collections::BTreeMap;
 use storage::journal::StoredRecord;
 
 /// Records that are replayed where nothing is said.
@@ -36,7 +38,9 @@ pub(crate) async fn run(door: &ServiceContext, mut replay: Replay, to_seq: u64, 
     }
     let last_read = next.saturating_sub(1);
     let covered = coverage::of_records(door, first_wanted, last_read).await?;
-    Ok(show(&replay, from_seq, last_read, covered))
+    let shown = show(&replay, from_seq, last_read, covered);
+    let display_names = people::display_names(&door.view().state, shown.changes.iter().map(|change| &change.actor));
+    Ok(v1::SimulatePolicyResponse { display_names, ..shown })
 }
 
 fn replay_all(mut replay: Replay, records: &[StoredRecord]) -> Result<Replay, Refused> {
@@ -83,5 +87,6 @@ fn show(replay: &Replay, from_seq: u64, to_seq: u64, covered: v1::Coverage) -> v
         differ_from_record: counts.differ_from_record,
         not_listed: counts.not_listed,
         coverage: Some(covered),
+        display_names: BTreeMap::new(),
     }
 }

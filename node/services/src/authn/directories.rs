@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// Setting of a mount: case counts in names of people and groups.
 pub const CASE: &str = "case_sensitive_names";
+/// Setting of a user's entry: the groups that the mount itself lists for them, separated by commas.
+pub const OWN_GROUPS: &str = "groups";
 /// What finds people where clients of Vault say nothing else, or an empty text.
 pub const PEOPLE_FILTER: &str = "({{.UserAttr}}={{.Username}})";
 /// The role that everybody has whom a directory knows, behind how the names of all its roles begin.

@@ -198,7 +198,7 @@ pub fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value
 }
 
 /// Whether a claim is what it has to be. A list of texts, as JSON, stands for any one of them.
-fn fits(found: &Value, wanted: &str) -> bool {
+pub(super) fn fits(found: &Value, wanted: &str) -> bool {
     match patterns(wanted) {
         Some(patterns) => texts(found).iter().any(|text| patterns.iter().any(|pattern| glob::fits(pattern, text))),
         None => alternatives(wanted).iter().any(|wanted| is(found, wanted)),

@@ -1,7 +1,11 @@
 //! Which algorithms, which CAs and how much clock skew an issuer accepts. Clients of Vault set these on the mount and on the role.
 
+use super::claims::bound;
+use super::jwt::{claim, fits};
 use jsonwebtoken::Algorithm;
+use node_domain::state::AuthMount;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// The algorithms that a mount can name. Each has a public key: `none` and those with a shared secret are never accepted.
 pub(super) const SUPPORTED: [Algorithm; 9] = [
@@ -30,6 +34,10 @@ pub struct JwtRules {
     pub(super) before_start_seconds: u64,
     /// The only CAs that are trusted for the issuer's servers. Empty: those of the node.
     pub(crate) ca_pem: String,
+    /// Claims with the values that prove a second factor. One match is enough.
+    mfa_claims: BTreeMap<String, String>,
+    /// The claims that `claim_mappings` names.
+    mapped_claims: Vec<String>,
 }
 
 impl Default for JwtRules {
@@ -39,6 +47,8 @@ impl Default for JwtRules {
             after_expiry_seconds: LEEWAY_SECONDS,
             before_start_seconds: LEEWAY_SECONDS,
             ca_pem: String::new(),
+            mfa_claims: BTreeMap::new(),
+            mapped_claims: Vec::new(),
         }
     }
 }
@@ -60,7 +70,42 @@ impl JwtRules {
             after_expiry_seconds: narrowed("expiration_leeway"),
             before_start_seconds: narrowed("not_before_leeway"),
             ca_pem: ca_pem(mount).to_owned(),
+            mfa_claims: mfa_claims(role).unwrap_or_default(),
+            mapped_claims: role.get("claim_mappings").map(mapped_claims).unwrap_or_default(),
         }
+    }
+
+    /// Whether these verified claims prove a second factor.
+    pub(crate) fn proves_mfa(&self, claims: &Map<String, Value>) -> bool {
+        self.mfa_claims.iter().any(|(name, wanted)| claim(claims, name).is_some_and(|found| fits(found, wanted)))
+    }
+
+    /// The claims that the role reads, besides those that it binds.
+    pub(crate) fn read_claims(&self) -> impl Iterator<Item = &str> {
+        self.mfa_claims.keys().chain(&self.mapped_claims).map(String::as_str)
+    }
+}
+
+/// The claims that prove a second factor, by the settings of a role.
+///
+/// # Errors
+/// If the setting is not an object of strings or lists of strings.
+pub fn mfa_claims(role: &Map<String, Value>) -> Result<BTreeMap<String, String>, String> {
+    let setting = role.get(AuthMount::MFA_CLAIMS).filter(|setting| **setting != "").unwrap_or(&Value::Null);
+    bound(setting)
+        .map_err(|_| r#"mfa_claims must be an object of claims and their values, such as {"amr": ["mfa", "hwk"]}"#.to_owned())
+}
+
+/// The keys of `claim_mappings`. Vault's CLI sends the map as JSON text or as `claim=key` pairs.
+fn mapped_claims(mappings: &Value) -> Vec<String> {
+    match mappings {
+        Value::Object(mappings) => mappings.keys().cloned().collect(),
+        Value::Array(pairs) => pairs.iter().flat_map(mapped_claims).collect(),
+        Value::String(text) => match serde_json::from_str::<Map<String, Value>>(text) {
+            Ok(mappings) => mappings.keys().cloned().collect(),
+            Err(_) => text.split(',').filter_map(|pair| Some(pair.split_once('=')?.0.trim().to_owned())).collect(),
+        },
+        _ => Vec::new(),
     }
 }
 

@@ -4,12 +4,14 @@ use super::finding::{Finding, Kind, between};
 use super::{Inputs, Survey};
 use crate::access::holders::{self, Holder, Source};
 use node_domain::State;
+use node_domain::areas::entities::ENTITIES_FOLDER;
 use node_domain::areas::posture::limits::DAY_MS;
 use node_domain::areas::posture::{Action, Target};
 use node_domain::guard::Severity;
 use node_domain::identity::{User, user_principal};
 use node_domain::ids::Stamp;
 use node_domain::policy::{Capability, PathPattern, Policy, Rule};
+use node_domain::state::Duplicate;
 use std::collections::BTreeMap;
 
 /// A token or secret id that stays valid for longer is long-lived. It is Vault's default maximum TTL.
@@ -23,7 +25,12 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             check_token(inputs, &holder, survey);
         }
     }
-    let of_users = section(inputs, &[Kind::SharedApprover, Kind::NoSecondFactor], ("users", Capability::Identities), survey);
+    let of_users = section(
+        inputs,
+        &[Kind::SharedApprover, Kind::LikelyDuplicate, Kind::NoSecondFactor],
+        ("users", Capability::Identities),
+        survey,
+    );
     let of_logins = section(inputs, &[Kind::RootLogin, Kind::LongLivedSecretId], ("logins", Capability::Identities), survey);
     if of_users || of_logins {
         // A suspension ends by itself.
@@ -34,6 +41,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             .chain(logins.iter().filter_map(root_login))
             .chain(logins.iter().flat_map(|holder| long_lived_secret_ids(state, holder, viewer.now)));
         survey.findings.extend(findings.filter(|found| may(Capability::Identities, &found.subject)));
+        let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
+        survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
     if section(inputs, &[Kind::WidePolicy], ("policies", Capability::Policies), survey) {
         let visible = state
@@ -163,6 +172,11 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
         findings.extend(users.into_iter().map(|user| shared_approver(user, Severity::Note, detail.clone())));
     }
     findings
+}
+
+fn likely_duplicate(state: &State, Duplicate { logins: [one, other], reason }: &Duplicate) -> Finding {
+    let detail = format!("{} and {} are probably one person, but are not linked: {reason}", state.label(one), state.label(other));
+    Finding::new(Kind::LikelyDuplicate, Severity::Warning, one.as_str(), detail, "holdfast entity duplicates".to_owned())
 }
 
 fn shared_approver(user: &User, severity: Severity, detail: String) -> Finding {

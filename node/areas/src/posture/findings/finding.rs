@@ -22,13 +22,14 @@ pub(in crate::posture) enum Kind {
     NoDrill,
     WidePolicy,
     SharedApprover,
+    LikelyDuplicate,
     NoSecondFactor,
     LongLivedToken,
     LongLivedSecretId,
     UnusedToken,
 }
 
-const WORDS: [(Kind, &str); 18] = [
+const WORDS: [(Kind, &str); 19] = [
     (Kind::Exposed, "exposed"),
     (Kind::RotationStuck, "rotation-stuck"),
     (Kind::Overdue, "overdue"),
@@ -43,6 +44,7 @@ const WORDS: [(Kind, &str); 18] = [
     (Kind::NoDrill, "no-drill"),
     (Kind::WidePolicy, "wide-policy"),
     (Kind::SharedApprover, "shared-approver"),
+    (Kind::LikelyDuplicate, "likely-duplicate"),
     (Kind::NoSecondFactor, "no-second-factor"),
     (Kind::LongLivedToken, "long-lived-token"),
     (Kind::LongLivedSecretId, "long-lived-secret-id"),

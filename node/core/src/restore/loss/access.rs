@@ -39,6 +39,11 @@ impl Revocations<'_> {
             | E::MachineDeleted { .. }
             | E::CertRoleDeleted { .. }
             | E::IssuerDeleted { .. } => true,
+            E::TotpRequirementSet { name, required } => {
+                // Lifting it only undoes an earlier record that was applied again.
+                let was_required = restored.user(name)?.requires_totp;
+                *required || !was_required
+            }
             E::UserEnabled { name } => !restored.user(name)?.disabled,
             E::SecretIdRevoked { machine, accessor } => current.secret_id_by_accessor(machine, *accessor).is_some(),
             E::SecretIdUsed { machine, accessor, left: Some(left) } => {

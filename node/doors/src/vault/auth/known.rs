@@ -41,7 +41,9 @@ pub(super) async fn meet(vault: &Vault, mount: &Mount<'_>, token: &v1::Token, na
 /// As `meet`, for somebody by his name in the journal.
 pub(super) async fn meet_as(vault: &Vault, mount: &Mount<'_>, principal: PrincipalName, name: &str) -> Result<(), Refusal> {
     let view = vault.door.view();
-    if name.is_empty() || view.state.members().level() < ENTITIES_LEVEL {
+    // A login with a profile was tied to its entity by its own decision.
+    if name.is_empty() || view.state.members().level() < ENTITIES_LEVEL || view.state.areas().people.profile(&principal).is_some()
+    {
         return Ok(());
     }
     let entities = &view.state.areas().entities;

@@ -5,7 +5,7 @@ use crate::vault::Vault;
 use crate::vault::answer::{Answer, Refusal};
 use crate::vault::auth::{SHELF, is_kind};
 use crate::vault::call::{Call, Verb};
-use crate::vault::mounts::{LEASE_SECONDS, add_remembered, described};
+use crate::vault::mounts::{LEASE_SECONDS, VISIBILITY, add_remembered, described};
 use crate::vault::paths::to_holdfast;
 use crate::vault::shelf::{Entry, HOME, entry};
 use node_domain::mount_names::{names_overlap, start_of_names};
@@ -33,6 +33,16 @@ pub(super) fn all(vault: &Vault, call: &Call) -> Value {
         (format!("{}/", path.strip_prefix(&start).unwrap_or(&path)), shown)
     });
     all.collect::<Map<_, _>>().into()
+}
+
+/// The auth methods that a login page may offer to a client without a token: those tuned with `listing_visibility=unauth`.
+pub(super) fn public(vault: &Vault) -> Value {
+    let listed = vault.logins().into_iter().filter(|(_, about)| about.get(VISIBILITY).is_some_and(|word| word == "unauth"));
+    let shown = listed.map(|(path, about)| {
+        let text = |name: &str| about.get(name).cloned().unwrap_or_default();
+        (format!("{path}/"), json!({ "type": text("type"), "description": text("description"), "options": null }))
+    });
+    shown.collect::<Map<_, _>>().into()
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {

@@ -74,6 +74,10 @@ fn cubbyhole() -> Value {
 
 /// What the command line asks before each `kv` command: where a path is mounted, and which version that is.
 pub(super) async fn seen(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
+    // An answer within a namespace would tell an unauthenticated client that the environment exists.
+    if path.is_empty() && call.verb == Verb::Read && call.namespace.is_none() && call.introduction().0.is_none() {
+        return Ok(Answer::data(json!({ "secret": {}, "auth": super::auths::public(vault) })));
+    }
     vault.recognize(call).await?;
     if path.is_empty() {
         return Ok(Answer::data(json!({ "secret": all(vault, call), "auth": super::auths::all(vault, call) })));

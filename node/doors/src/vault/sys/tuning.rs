@@ -22,9 +22,8 @@ pub(super) fn tuned(call: &Call, mut about: Entry) -> Result<Entry, Refusal> {
     call.uses_within("config", &[&used[..], of_auth, &REMEMBERED_LISTS, &REMEMBERED_FLAGS].concat());
     let is_kv = !is_auth && about.get("type").and_then(|kind| engine(kind)).is_none();
     tune_options(&call, &mut about, is_kv)?;
-    for name in
-        REMEMBERED_LISTS.into_iter().chain(REMEMBERED_FLAGS).chain([NO_CACHE, VISIBILITY]).filter(|name| call.asks_for(name))
-    {
+    let unused = REMEMBERED_LISTS.into_iter().chain(REMEMBERED_FLAGS).chain([NO_CACHE]).chain((!is_auth).then_some(VISIBILITY));
+    for name in unused.filter(|name| call.asks_for(name)) {
         call.warn(format!("{name} is stored but has no effect"));
     }
     if call.field("user_lockout_config").is_some_and(|config| config != Value::Object(Map::new())) {

@@ -3,14 +3,14 @@
 use super::AuditService;
 use super::coverage::{self, Reach};
 use super::moves::{self, Scope};
-use crate::api::convert;
 use crate::api::watch::unread;
+use crate::api::{convert, people};
 use crate::request::{Call, Reply};
 use node_core::engine::Engine;
 use node_core::journal_index::{self, Unanswered};
 use node_core::status::Refused;
 use node_domain::folder::Folder;
-use node_domain::ids::{EnvironmentName, PrincipalName, Revision, Stamp};
+use node_domain::ids::{EnvironmentName, Revision, Stamp};
 use node_domain::members::READERS_LEVEL;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
@@ -43,11 +43,13 @@ impl AuditService {
         let refused = journal_index::refused_at(door, (&environment, &path), since).await.map_err(unanswered)?;
         let reader = |reader: journal_index::Reader| v1::SecretReader {
             principal: reader.principal.to_string(),
+            display_name: people::display_name(&done.view.state, reader.principal.as_str()),
             version: reader.version,
             count: reader.count,
             last_at_ms: reader.last.as_ms(),
         };
         let refused = refused.into_iter().map(|(principal, times)| v1::RefusedReader {
+            display_name: people::display_name(&done.view.state, &principal),
             principal,
             count: times.count,
             last_at_ms: Stamp(times.last_us).as_ms(),
@@ -66,25 +68,30 @@ impl AuditService {
     pub(super) async fn seen(&self, call: Call<v1::SeenRequest>) -> Reply<v1::SeenResponse> {
         let operation = self.known(Operation::AuditSeen);
         let (caller, message) = self.0.receive(call, operation);
-        let principal = PrincipalName::parse(&message.principal).map_err(Rejection::from);
-        let command = principal.clone().map(|principal| Self::command(caller.operation, principal.as_str()));
-        let done = self.0.submit(&caller, &message, command).await?;
-        let principal = principal?;
+        let done = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
+        let state = &done.view.state;
+        let logins = people::logins(&self.0, &caller, state, &message.principal, Reach::Archive).await?;
         let (since, counted_from_ms) = since(&self.0, message.from_ms);
-        let coverage = Some(coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?);
-        let seen = journal_index::seen_by(&self.0, &principal, since).await.map_err(unanswered)?;
-        let shown = |seen: journal_index::Seen| {
-            let now = done.view.state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
-            v1::SeenSecret {
-                environment: seen.environment.to_string(),
-                path: now.map_or(&seen.path, |now| &now.path).to_string(),
-                secret_id: seen.secret.0,
-                version: seen.version,
-                count: seen.count,
-                last_at_ms: seen.last.as_ms(),
+        let mut covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
+        people::duplicate_gaps(state, &logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+        let mut secrets = Vec::new();
+        for login in &logins {
+            for seen in journal_index::seen_by(&self.0, login, since).await.map_err(unanswered)? {
+                let now = state.environment(&seen.environment).ok().and_then(|home| home.secret_by_id(seen.secret));
+                secrets.push(v1::SeenSecret {
+                    environment: seen.environment.to_string(),
+                    path: now.map_or(&seen.path, |now| &now.path).to_string(),
+                    secret_id: seen.secret.0,
+                    version: seen.version,
+                    count: seen.count,
+                    last_at_ms: seen.last.as_ms(),
+                    principal: login.to_string(),
+                });
             }
-        };
-        Ok(v1::SeenResponse { secrets: seen.into_iter().map(shown).collect(), counted_from_ms, coverage })
+        }
+        let principals: Vec<String> = logins.iter().map(ToString::to_string).collect();
+        let display_names = people::display_names(state, &principals);
+        Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names })
     }
 
     pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {

@@ -1,5 +1,6 @@
 //! What a query asks for.
 
+use crate::api::people::Logins;
 use node_core::archive::{Archive, PastSearch};
 use node_core::status::Refused;
 use node_domain::ids::Accessor;
@@ -17,7 +18,8 @@ const OUTCOMES: [Outcome; 4] = [Outcome::Done, Outcome::Denied, Outcome::Refused
 /// A query, parsed.
 pub(super) struct Filter {
     asked: v1::QueryRequest,
-    wanted: Wanted,
+    /// One for each actor.
+    wanted: Vec<Wanted>,
     pub(super) limit: usize,
 }
 
@@ -50,7 +52,13 @@ impl Filter {
             0 => LIMIT_DEFAULT,
             limit => limit as usize,
         };
-        Ok(Filter { asked, wanted, limit })
+        Ok(Filter { asked, wanted: vec![wanted], limit })
+    }
+
+    /// Replaces the actor by the logins that its name means. An entity without a login matches nothing.
+    pub(super) fn set_actors(&mut self, logins: &Logins) {
+        let Some(wanted) = self.wanted.first().filter(|_| !logins.is_empty()).cloned() else { return };
+        self.wanted = logins.iter().map(|login| Wanted { actor: Some(login.to_string()), ..wanted.clone() }).collect();
     }
 
     /// Whether the oldest records come first.
@@ -67,7 +75,9 @@ impl Filter {
     pub(super) fn matches(&self, leaf: &Leaf<'_>) -> bool {
         let v1::QueryRequest { from_ms, to_ms, from_seq, to_seq, .. } = self.asked;
         let is_within = |value: u64, from: u64, to: u64| value >= from && (to == 0 || value <= to);
-        is_within(leaf.seq, from_seq, to_seq) && is_within(leaf.stamp_us / 1000, from_ms, to_ms) && self.wanted.fits(leaf)
+        is_within(leaf.seq, from_seq, to_seq)
+            && is_within(leaf.stamp_us / 1000, from_ms, to_ms)
+            && self.wanted.iter().any(|wanted| wanted.fits(leaf))
     }
 
     /// Begins to look among the records up to `head`: those on this node's disk, and those before them in the backup store.
@@ -83,7 +93,7 @@ impl Filter {
         let last = if to_seq == 0 { head } else { to_seq.min(head) };
         // All of the last millisecond counts.
         let end = (last + 1).min(if to_ms == 0 { u64::MAX } else { since(to_ms.saturating_add(1))? });
-        let search = Search::new(index, self.wanted.clone(), start..end, oldest_first);
+        let search = Search::any_of(index, self.wanted.clone(), start..end, oldest_first);
         let stamps_us =
             from_ms.saturating_mul(1000)..if to_ms == 0 { u64::MAX } else { to_ms.saturating_add(1).saturating_mul(1000) };
         let past = from_seq.max(archive.first_seq())..search.held_from().min(last + 1);

@@ -57,7 +57,7 @@ pub(super) async fn add(services: &ServiceContext, coverage: &mut v1::Coverage, 
     if archive.holding(archive.newest()).is_some_and(|segment| segment.stamp.0 >= stamps_us.end) {
         coverage.notes.push("archived records after the period were not searched for moves to this path".to_owned());
     }
-    let mut search = PastSearch::new(services.archive.clone(), wanted, (archived, stamps_us), false);
+    let mut search = PastSearch::new(services.archive.clone(), vec![wanted], (archived, stamps_us), false);
     while let Some(records) = search.next(READ_RECORDS).await.map_err(|why| unreached(&why))? {
         if !scope.add_all(coverage, &records)? {
             break;

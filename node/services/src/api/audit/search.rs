@@ -4,22 +4,26 @@ use super::coverage::{self, Reach};
 use super::filter::{Filter, subject};
 use super::moves::{self, Scope};
 use super::older::unreached;
-use super::{AuditService, Records, check_answer_allowed, offloaded, shown, stream};
+use super::{AuditService, Records, check_answer_allowed, offloaded, shown_with_name, stream};
+use crate::api::people;
 use crate::api::watch::READ_RECORDS;
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext};
 use bytes::Bytes;
 use node_core::archive::{PastSearch, UnrestoredSearch};
+use node_domain::Rejection;
 use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
 use storage::journal_index::Search;
 use tokio::sync::mpsc;
 
+/// The actor of a request without a valid token.
+const UNAUTHENTICATED: &str = "-";
+
 impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
-        let (request, asked) = self.admit_search(call).await?;
-        let filter = Filter::parse(asked)?;
+        let (request, _, filter) = self.admit_search(call).await?;
         Ok(stream(|sender| async move {
             let (left, wrap) = (filter.limit, std::convert::identity);
             Answer { request, left, looks_ahead: false, omitted: None, sender, wrap }.send_all(filter).await
@@ -27,12 +31,13 @@ impl AuditService {
     }
 
     pub(super) async fn search(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditSearchEvent>> {
-        let (request, asked) = self.admit_search(call).await?;
-        let filter = Filter::parse(asked.clone())?;
+        let (mut request, asked, filter) = self.admit_search(call).await?;
+        let duplicates = std::mem::take(&mut request.duplicates);
         Ok(stream(|sender| async move {
             let (services, limit) = (request.services.clone(), filter.limit);
             // First, because records that are fetched during the search may not be in its answer.
             let mut covered = coverage::of_query(&services, &asked, request.head).await?;
+            duplicates.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
             let mut answer = Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
             answer.send_all(filter).await?;
@@ -50,12 +55,23 @@ impl AuditService {
         }))
     }
 
-    async fn admit_search(&self, call: Call<v1::QueryRequest>) -> Reply<(Request, v1::QueryRequest)> {
+    async fn admit_search(&self, call: Call<v1::QueryRequest>) -> Reply<(Request, v1::QueryRequest, Filter)> {
         let (caller, message) = self.0.receive(call, Operation::AuditQuery);
         let open = self.0.streams.open(&self.0.view(), &caller);
         let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
         let done = self.0.submit(&caller, &message, command).await?;
-        Ok((Request { services: self.0.clone(), caller, head: done.index, _open: open? }, message))
+        let (mut filter, mut duplicates) = (Filter::parse(message.clone())?, Vec::new());
+        if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
+            let state = &done.view.state;
+            let logins = match people::logins(&self.0, &caller, state, &message.actor, Reach::Archive).await {
+                // The restored cluster knows nothing of those who came after its restore point.
+                Err(Rejection::NotFound { .. }) if message.unrestored => people::Logins::new(),
+                logins => logins?,
+            };
+            filter.set_actors(&logins);
+            duplicates = people::duplicate_gaps(state, &logins);
+        }
+        Ok((Request { services: self.0.clone(), caller, head: done.index, duplicates, _open: open? }, message, filter))
     }
 }
 
@@ -65,6 +81,8 @@ struct Request {
     caller: Caller,
     /// Its own record, the last one that it searches.
     head: u64,
+    /// The likely duplicates of its actor.
+    duplicates: Vec<v1::CoverageGap>,
     _open: OpenStream,
 }
 
@@ -137,7 +155,7 @@ impl<T> Answer<T> {
 
     async fn send(&mut self, records: &[(u64, Bytes)], archived: bool) -> Reply<()> {
         for (_, leaf) in records {
-            let record = v1::AuditRecord { archived, ..shown(leaf)? };
+            let record = v1::AuditRecord { archived, ..shown_with_name(&self.request.services, leaf)? };
             if self.left == 0 {
                 self.omitted = Some(record);
                 break;

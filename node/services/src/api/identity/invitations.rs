@@ -3,7 +3,7 @@
 //! A lookup stores nothing. It returns a new TOTP secret twice: for the authenticator, and encrypted for the request that accepts the
 //! invitation. So someone who opened the link earlier does not know the secret that is enrolled.
 
-use super::{grants, identity, without_token};
+use super::{grants, identity, users, without_token};
 use crate::api::{leavers, warnings};
 use crate::authn::codes;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
@@ -57,6 +57,14 @@ impl InvitationsService {
             {
                 caller.warn(warning);
             }
+            users::check_duplicates(&caller, &done, &name);
+        }
+        let invited = done.view.state.identity().invitation(&hash).map(|(_, user)| user);
+        if let Some(User { name, .. }) = invited.filter(|user| message.reset_totp && !user.requires_totp) {
+            caller.warn(format!(
+                "{name} can now log in with a password alone. To make this invitation enrol a second factor, run `holdfast user grant \
+                 {name} --require-totp`"
+            ));
         }
         Ok(v1::Invitation {
             url: self.0.http.link(&format!("invite?token={}", token.as_str())).unwrap_or_default(),

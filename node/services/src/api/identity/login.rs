@@ -1,20 +1,24 @@
 //! Logging in. What was shown is checked here, against this node's view; the decision checks that the view still stood.
 
 mod browsers;
+mod checked;
 mod directories;
 mod groups;
 mod kubernetes;
 mod settings;
+mod statement;
 
 pub use browsers::ShownCode;
 pub use directories::ShownToDirectory;
 
 use super::without_token;
 use crate::api::convert;
+use crate::authn::jwt_rules::JwtRules;
 use crate::authn::key_sets::{self, NotNow};
 use crate::authn::kubernetes::{Failure, check_not_stale};
 use crate::authn::{certificate, codes, jwt};
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
+use checked::Checked;
 use node_core::engine::sealing::new_token;
 use node_core::status::Refused;
 use node_domain::Rejection;
@@ -27,6 +31,7 @@ use zeroize::Zeroizing;
 
 /// How often a login is checked again because its user or issuer was changed meanwhile, or is news to this node.
 const TRIES: usize = 3;
+const NO_KEYS: &str = "the identity provider's keys cannot be fetched right now";
 
 /// The service of logging in, behind the door.
 pub struct LoginService(pub Arc<ServiceContext>);
@@ -79,7 +84,7 @@ impl LoginService {
         let token = done.view.state.token_by_accessor(&Accessor::of(&drawn.hash));
         let token =
             token.ok_or_else(|| Refused::unauthenticated("the token of this login was revoked meanwhile: log in again"))?;
-        Ok(Ok(v1::LoginResponse { token: drawn.text.to_string(), details: Some(convert::show_token(token)) }))
+        Ok(Ok(v1::LoginResponse { token: drawn.text.to_string(), details: Some(convert::show_token(&done.view.state, token)) }))
     }
 
     async fn check_password(
@@ -104,23 +109,31 @@ impl LoginService {
         Ok(LoginCommand::Password(PasswordLogin { user: name.clone(), credential, password_fits, factor, token }))
     }
 
-    /// What is to be decided, and what the caller is told instead of a refusal if the token may be valid.
     async fn check_jwt(
         &self,
         message: &v1::LoginJwtRequest,
         name: &IdentityName,
         caller: &Caller,
         token: TokenHash,
-    ) -> Result<(LoginCommand, Option<Refused>), Rejection> {
+    ) -> Result<Checked, Rejection> {
         caller.admitted()?;
         let view = self.0.view();
         let Some(issuer) = view.state.identity().issuer(name) else {
             // The leader may know it: then it says so, and this node looks again.
             let (subject, id, expires) = (String::new(), String::new(), node_domain::ids::Stamp(u64::MAX));
-            return Ok((LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version: 0, subject, id, expires, token }), None));
+            return Ok(Checked::plain(LoginCommand::Jwt(JwtLogin {
+                issuer: name.clone(),
+                version: 0,
+                subject,
+                id,
+                expires,
+                token,
+            })));
         };
         let (issuer_name, version) = (name.clone(), issuer.version);
-        let refused = |cause| LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
+        let refused = |cause, why: &str, instead| {
+            Checked::refused(&view.state, LoginCommand::JwtRefused { issuer: name.clone(), version, cause }, why, instead)
+        };
         let verified = match self.0.as_written(&view, issuer).await {
             Ok(issuer) => match self.0.kubernetes_cluster(&view, &issuer).await? {
                 Some(cluster) if !issuer.is_of_browser() => {
@@ -129,10 +142,11 @@ impl LoginService {
                         Err(Failure::Invalid(wrong)) => Err(Flaw::Wrong(wrong)),
                         Err(Failure::Unavailable) => {
                             let why = "the Kubernetes API cannot review the token now; try again. The node's log has the cause";
-                            return Ok((refused(FailedBy::Keys), Some(Refused::unavailable(why))));
+                            return Ok(refused(FailedBy::Keys, why, Some(Refused::unavailable(why))));
                         }
                         Err(Failure::Misconfigured(why)) => {
-                            return Ok((refused(FailedBy::Keys), Some(Refused::permission_denied(why))));
+                            let why = why.to_string();
+                            return Ok(refused(FailedBy::Keys, &why, Some(Refused::permission_denied(why.clone()))));
                         }
                     }
                 }
@@ -140,22 +154,22 @@ impl LoginService {
             },
             Err(why) => Err(Flaw::Wrong((FailedBy::Claims, why))),
         };
+        let claims = jwt::said(&message.jwt);
+        let rules = if view.state.proves_mfa(issuer) { self.0.jwt_rules(issuer).await } else { Ok(JwtRules::default()) };
         let verified = verified.and_then(|verified| {
-            groups::reported(&view.state, name, &jwt::said(&message.jwt))?;
-            Ok(verified)
+            let groups = groups::reported(&view.state, issuer, &claims, false)?;
+            Ok((verified, statement::of_claims(&view.state, (issuer, &rules?), &claims, groups)))
         });
         Ok(match verified {
-            Ok(jwt::Verified { subject, id, expires }) => {
-                (LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token }), None)
+            Ok((jwt::Verified { subject, id, expires }, stated)) => {
+                let login = LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token });
+                Checked::accepted(&view.state, login, stated)
             }
             Err(Flaw::Wrong((cause, why))) => {
                 tracing::info!(issuer = %name, why, "a JWT login was rejected");
-                (refused(cause), None)
+                refused(cause, &why, None)
             }
-            Err(Flaw::LacksKeys) => (
-                refused(FailedBy::Keys),
-                Some(Refused::unavailable("the identity provider's keys cannot be fetched right now: try again")),
-            ),
+            Err(Flaw::LacksKeys) => refused(FailedBy::Keys, NO_KEYS, Some(Refused::unavailable(format!("{NO_KEYS}: try again")))),
         })
     }
 
@@ -262,15 +276,17 @@ impl LoginService {
                 Ok(name) => self.check_jwt(&message, &name, &caller, drawn.hash).await,
                 Err(bad) => Err(bad.into()),
             };
-            let instead = looked.as_ref().ok().and_then(|(_, instead)| instead.clone());
-            let command = looked.map(|(command, _)| command);
+            let (command, pending, instead) = match looked {
+                Ok(Checked { command, pending, instead }) => (Ok(command), pending, instead),
+                Err(rejection) => (Err(rejection), None, None),
+            };
             match self.log_in(&caller, &message, command, &drawn).await? {
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
                 // For the journal it is a refusal as any other; who logs in may come again.
                 Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
                 outcome => {
-                    let (login, issuer) = (outcome?, IdentityName::parse(&message.issuer).map_err(Rejection::from)?);
-                    self.0.sync_claimed_groups(&login, &issuer, &jwt::said(&message.jwt)).await?;
+                    let login = outcome?;
+                    self.0.apply_pending(&login, pending).await?;
                     return Ok(login);
                 }
             }

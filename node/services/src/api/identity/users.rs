@@ -6,15 +6,18 @@ use crate::authn::codes;
 use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use node_core::status::Refused;
 use node_domain::Rejection;
+use node_domain::areas::offboarding::{Item, ItemId, ItemKind};
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpWish, User, UserWish, Wrapped};
 use node_domain::ids::{IdentityName, PrincipalName};
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, PEOPLE_LEVEL};
 use node_domain::policy::Capability;
 use proto::v1;
 use std::sync::Arc;
 
 /// How often a code or a password is checked again because the user was changed meanwhile, or is news to this node.
 const TRIES: usize = 3;
+/// The most warnings about the likely duplicates of one new user.
+const DUPLICATES_NAMED_MAX: usize = 3;
 
 /// The service of users, behind the door.
 pub(crate) struct UsersService(pub(crate) Arc<ServiceContext>);
@@ -43,6 +46,24 @@ impl UsersService {
         let leaver = PrincipalName::parse(&message.name).ok().filter(|_| is_leaving);
         let has_remaining = leaver.is_some_and(|name| leavers::remaining(&done.view.state, &name, |_| false).is_some());
         Ok(v1::UserResponse { index: done.index, has_remaining })
+    }
+
+    async fn set_totp_requirement(&self, call: Call<v1::UserRequest>, required: bool) -> Reply<v1::User> {
+        let (caller, message) = self.0.receive_change(call, Operation::UserRequireTotp);
+        let is_known = self.0.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor").await;
+        let name = is_known.and_then(|()| IdentityName::parse(&message.name).map_err(Rejection::from));
+        let command = name.map(|name| identity(IdentityCommand::RequireTotp { name, required }));
+        let done = self.0.submit(&caller, &message, command).await?;
+        let changed = user(&done, &message.name)?;
+        // An invitation makes them enrol.
+        if changed.requires_totp && changed.totp.is_none() && open_invitation(&done, changed).is_none() {
+            let name = &changed.name;
+            caller.warn(format!(
+                "{name} has no second factor, and cannot log in again without one. Send an invitation that enrols one (`holdfast user \
+                 reset {name} --totp`), or have them run `holdfast user totp enrol {name}` while they are still logged in"
+            ));
+        }
+        Ok(show(&done, changed))
     }
 
     async fn password_change(&self, caller: &Caller, message: &v1::SetPasswordRequest) -> Result<IdentityCommand, Rejection> {
@@ -94,6 +115,25 @@ fn check_can_log_in(caller: &Caller, done: &Done, name: &str) {
     }
 }
 
+/// Warns if a new user is probably someone who has another login. That is named only to a caller who may see it.
+pub(super) fn check_duplicates(caller: &Caller, done: &Done, name: &PrincipalName) {
+    let state = &done.view.state;
+    for duplicate in state.duplicates_of(&state.leaver(name).principals).into_iter().take(DUPLICATES_NAMED_MAX) {
+        let other = &duplicate.logins[1];
+        let id = ItemId::global(ItemKind::Duplicate, other);
+        let item = Item { id, subject: other.to_string(), is_active: true, detail: String::new() };
+        let whom = if leavers::visible_to(caller, done, &item) {
+            format!("{} ({})", state.label(other), duplicate.reason)
+        } else {
+            "another login".to_owned()
+        };
+        caller.warn(format!(
+            "{name} is probably the same person as {whom}, so the two cannot approve for each other. Run `holdfast entity duplicates` \
+             to link or separate them"
+        ));
+    }
+}
+
 fn open_invitation<'a>(done: &'a Done, user: &User) -> Option<&'a Wrapped> {
     let state = &done.view.state;
     state.identity().wrapped(user.invitation()?).filter(|link| state.stamp() < link.expires && !user.disabled)
@@ -132,6 +172,8 @@ served! {
         enrol_totp(v1::UserRequest) -> v1::EnrolTotpResponse;
         confirm_totp(v1::ConfirmTotpRequest) -> v1::UserResponse;
         remove_totp(v1::UserRequest) -> v1::UserResponse;
+        require_totp(v1::UserRequest) -> v1::User;
+        lift_totp_requirement(v1::UserRequest) -> v1::User;
     }
 }
 
@@ -155,7 +197,9 @@ impl UsersService {
         let done = self.0.submit(&caller, &message, command).await?;
         check_can_log_in(&caller, &done, &message.name);
         warnings::check_grants(&caller, message.grants.as_ref());
-        let warnings = leavers::inherited(was_linked, &done.view.state, &name?, |item| leavers::visible_to(&caller, &done, item));
+        let name = name?;
+        check_duplicates(&caller, &done, &name);
+        let warnings = leavers::inherited(was_linked, &done.view.state, &name, |item| leavers::visible_to(&caller, &done, item));
         Ok(v1::User { warnings, ..show(&done, user(&done, &message.name)?) })
     }
 
@@ -265,5 +309,13 @@ impl UsersService {
 
     async fn remove_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::UserResponse> {
         self.change(call, Operation::UserTotpRemove, |name| IdentityCommand::RemoveTotp { name }).await
+    }
+
+    async fn require_totp(&self, call: Call<v1::UserRequest>) -> Reply<v1::User> {
+        self.set_totp_requirement(call, true).await
+    }
+
+    async fn lift_totp_requirement(&self, call: Call<v1::UserRequest>) -> Reply<v1::User> {
+        self.set_totp_requirement(call, false).await
     }
 }

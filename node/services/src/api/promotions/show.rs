@@ -1,5 +1,6 @@
 //! A promotion as the contract shows it.
 
+use crate::api::people;
 use crate::api::rotation::warnings;
 use node_domain::State;
 use node_domain::guard::{Difference, Promotion, PromotionItem, PromotionState};
@@ -16,15 +17,18 @@ pub(super) fn promotion((state, asking): (&State, Option<&Asking<'_>>), plan: &P
         PromotionState::Open | PromotionState::Cancelled => (String::new(), &[]),
     };
     let new_version = |at: usize| written.get(at).copied().unwrap_or(0);
+    let (requested_by, approved_by) =
+        (plan.requested_by.to_string(), Vec::from_iter(plan.approved_by.iter().map(ToString::to_string)));
     v1::Promotion {
+        display_names: people::display_names(state, approved_by.iter().chain([&requested_by])),
         id: plan.id,
         from: plan.from.to_string(),
         to: plan.to.to_string(),
         items: plan.items.iter().enumerate().map(|(at, each)| item((state, asking), plan, each, new_version(at))).collect(),
-        requested_by: plan.requested_by.to_string(),
+        requested_by,
         created_at_ms: plan.created.as_ms(),
         expires_at_ms: plan.expires().as_ms(),
-        approved_by: plan.approved_by.iter().map(ToString::to_string).collect(),
+        approved_by,
         approvals_needed: needed,
         state: plan.word(needed, state.stamp()).to_owned(),
         reason,

@@ -44,7 +44,7 @@ pub(super) async fn mark(
     let (first, end) = (then.revision().min(view.state.revision()).0 + 1, view.state.revision().0 + 1);
     let mut search = Search::new(door.index.clone(), wanted.clone(), first..end, true);
     let archived = first.max(door.archive.first_seq())..search.held_from().min(end);
-    let mut past = PastSearch::new(door.archive.clone(), wanted, (archived, 0..u64::MAX), true);
+    let mut past = PastSearch::new(door.archive.clone(), vec![wanted], (archived, 0..u64::MAX), true);
     while let Some(records) = past.next(RECORDS_AT_ONCE).await.map_err(|why| Refused::unavailable(why.to_string()))? {
         mark_recorded(&records, &mut pruned)?;
     }

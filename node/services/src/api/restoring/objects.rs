@@ -111,6 +111,7 @@ fn of_area(row: &AreaRow) -> Reported {
         AreaRow::Archive(_)
         | AreaRow::Proofs(_)
         | AreaRow::Credentials(_)
+        | AreaRow::People(_)
         | AreaRow::Stores(StoresRow::Copy(..))
         | AreaRow::Pipelines(PipelinesRow::Run(_))
         | AreaRow::AuditStreams(AuditStreamsRow::CursorRecords(..))

@@ -1,7 +1,7 @@
 //! Emergency rotations that wait for approvals.
 
 use super::{RotationsService, answered, rotation};
-use crate::api::convert;
+use crate::api::{convert, people};
 use crate::request::{Asked, Call, Caller, Done, Reply};
 use node_domain::ids::EnvironmentName;
 use node_domain::operation::Operation;
@@ -68,15 +68,18 @@ pub(super) fn seen(done: &Done, asking: &Asking<'_>, environment: &EnvironmentNa
 fn show(done: &Done, environment: &EnvironmentName, emergency: &Emergency) -> v1::Emergency {
     let state = &done.view.state;
     let approved_by = state.approvals_of_emergency(environment, emergency, state.stamp()).counting;
+    let (asked_by, approved_by) =
+        (emergency.asked_by.to_string(), Vec::from_iter(approved_by.into_iter().map(ToString::to_string)));
     v1::Emergency {
+        display_names: people::display_names(state, approved_by.iter().chain([&asked_by])),
         id: emergency.id,
         environment: environment.to_string(),
         paths: emergency.paths.iter().map(ToString::to_string).collect(),
         reason: emergency.reason.clone(),
-        asked_by: emergency.asked_by.to_string(),
+        asked_by,
         asked_at_ms: emergency.asked.as_ms(),
         expires_at_ms: emergency.expires().as_ms(),
-        approved_by: approved_by.into_iter().map(ToString::to_string).collect(),
+        approved_by,
         approvals: state.rotation().of(environment).approvals,
     }
 }

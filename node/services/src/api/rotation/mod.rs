@@ -11,14 +11,14 @@ pub use connections::ConnectionsService;
 pub(crate) use schedules::SchedulesService;
 
 use crate::api::audit::coverage::{self, Reach};
-use crate::api::convert;
+use crate::api::{convert, people};
 use crate::request::{Call, Caller, Done, Reply, ServiceContext, served};
 use crate::rotation::waits_for;
 use copies::Reads;
 use node_core::journal_index;
 use node_core::status::Refused;
 use node_domain::decide::{Trigger, ValueAt};
-use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
+use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
 use node_domain::operation::{GENERATORS_LEVEL, Operation};
 use node_domain::policy::{Asking, Capability};
 use node_domain::rotation::{Phase, RotationCommand};
@@ -52,10 +52,9 @@ impl RotationsService {
             convert::check_count("paths", message.paths.len(), limits::ROTATE_NOW_MAX)?;
             let paths = message.paths.iter().map(|path| convert::path(path)).collect::<Result<BTreeSet<_>, _>>()?;
             let kind = convert::optional(&message.r#type, SecretType::parse)?;
-            let reader = convert::optional(&message.seen_by, PrincipalName::parse)?;
-            Ok::<_, Rejection>((environment, paths, kind, reader))
+            Ok::<_, Rejection>((environment, paths, kind))
         };
-        let (environment, mut paths, kind, reader) = match parse().await {
+        let (environment, mut paths, kind) = match parse().await {
             Ok(parsed) => parsed,
             Err(rejection) => return Ok((Err(rejection), None)),
         };
@@ -65,10 +64,7 @@ impl RotationsService {
                 Err(rejection) => return Ok((Err(rejection), None)),
             }
         }
-        let reads = match reader {
-            Some(reader) => Some(self.seen_by(caller, message, &reader).await?),
-            None => None,
-        };
+        let reads = if message.seen_by.is_empty() { None } else { Some(self.seen_by(caller, message).await?) };
         if let Some(Reads { asked, seen, .. }) = &reads {
             let home = asked.view.state.environment(&environment)?;
             let here = seen.iter().filter(|seen| seen.environment == environment);
@@ -102,15 +98,21 @@ impl RotationsService {
         Ok(paths.collect())
     }
 
-    /// What a principal has read. That is a question to the journal, and stands there as one.
-    async fn seen_by(&self, caller: &Caller, message: &v1::RotateNowRequest, reader: &PrincipalName) -> Result<Reads, Refused> {
+    /// What a person has read. That is a question to the journal, and stands there as one.
+    async fn seen_by(&self, caller: &Caller, message: &v1::RotateNowRequest) -> Result<Reads, Refused> {
+        let reader: String = message.seen_by.chars().take(limits::QUOTE_BYTES_MAX).collect();
         let caller = caller.again().doing(Operation::AuditQuery);
         let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
         let asked = self.0.submit(&caller, message, Ok(command)).await?;
         let since = Stamp(message.from_ms.saturating_mul(1000));
-        let seen = journal_index::seen_by(&self.0.engine, reader, since).await;
-        let seen = seen.map_err(|why| Refused::unavailable(why.to_string()))?;
-        let covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
+        let logins = people::logins(&self.0, &caller, &asked.view.state, &message.seen_by, Reach::Archive).await?;
+        let mut seen = Vec::new();
+        for login in &logins {
+            let of_login = journal_index::seen_by(&self.0.engine, login, since).await;
+            seen.extend(of_login.map_err(|why| Refused::unavailable(why.to_string()))?);
+        }
+        let mut covered = coverage::of_period(&self.0, message.from_ms, 0, Reach::Disk).await?;
+        covered.gaps.extend(people::duplicate_gaps(&asked.view.state, &logins));
         let gaps = covered.gaps.iter().map(|gap| format!("{reader} may have read more: {}", gap.text)).collect();
         Ok(Reads { asked, seen, gaps })
     }

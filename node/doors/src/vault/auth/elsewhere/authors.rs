@@ -6,8 +6,9 @@
 //!
 //! A proof is for one version of what is kept. No number of a version comes back, so nobody can bring back a word that its author has replaced.
 
-use super::{ROLES, Role};
-use crate::vault::auth::ROOT;
+use super::{ROLES, Role, issuers};
+use crate::vault::auth::{DEFAULT, ROOT, has_browsers};
+use crate::vault::call::Call;
 use node_domain::ids::PrincipalName;
 use node_domain::token::Token;
 use node_services::api::identity;
@@ -28,6 +29,19 @@ impl Role<'_> {
         let gives_nothing = given.policies.is_empty() && given.roles.is_empty();
         (gives_nothing || view.state.could_let_in(&caller, self.call.acl().cloned(), &given))
             .then(|| self.proof_of(&caller.principal, said, self.version() + 1))
+    }
+
+    /// Whether a browser role that names no policy grants none, instead of the native policy `default`. Someone may add rules to that policy, so
+    /// only a caller who may grant it puts it into a role. A role that grants no policy stays so, and its author can still edit it.
+    pub(super) fn omits_default(&self, said: &Call, named: &v1::Grants) -> bool {
+        let is_of_browser = has_browsers(self.mount.kind) && issuers::is_of_browser(self.mount.kind, said).unwrap_or(false);
+        let Some(caller) = self.caller().filter(|_| is_of_browser && named.policies.is_empty()) else { return false };
+        if self.given().is_some_and(|given| given.policies.is_empty() && given.roles.is_empty()) {
+            return true;
+        }
+        let (view, default) = (self.vault.door.view(), v1::Grants { policies: vec![DEFAULT.to_owned()], ..named.clone() });
+        let holds = identity::grants(Some(&default)).is_ok_and(|default| view.state.could_let_in(&caller, None, &default));
+        !(holds || view.state.gives_root(&caller) || self.vault.acl_sudo(self.call).is_some())
     }
 
     /// Whether the caller could give everything.

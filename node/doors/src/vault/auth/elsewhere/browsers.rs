@@ -16,11 +16,12 @@ use node_services::api::identity::{LoginService, ShownCode};
 use node_services::authn::browsers::{Begun, Code, FOUND, client, may_return, nonce};
 use proto::v1;
 use serde_json::{Value, json};
+use tonic::Status;
 use zeroize::Zeroizing;
 
 /// How the refusal of somebody begins who comes back. Clients look for these words.
 const FAILED: &str = "OpenBao login failed.";
-/// What everybody is told whom his issuer does not let in.
+/// How the refusal of a code begins.
 const NOT_BY_CODE: &str = "OpenBao login failed. Error exchanging oidc code, or its claims are not those of the role.";
 /// What issuers say who let nobody in (RFC 6749).
 const ERRORS: [&str; 7] = [
@@ -143,7 +144,11 @@ async fn end(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Answer, Re
         since: (max_age > 0).then(|| begun.at.saturating_sub(max_age)),
     };
     let entered = LoginService(vault.door.clone()).browser(vault.asked_by(call, "", shown)).await;
-    let entered = entered.map_err(|refused| not_logged_in(refused.into(), NOT_BY_CODE))?;
+    let entered = entered.map_err(|refused| {
+        let status = Status::from(refused);
+        let words = format!("{NOT_BY_CODE} Cause: {}.", status.message());
+        not_logged_in(status, &words)
+    })?;
     logins::let_in(vault, call, entered.login, &entered.claims, &begun.role).await
 }
 

@@ -5,7 +5,7 @@
 
 mod settings;
 
-use super::{MOUNTS, PROOF, ROLES, Role, naming, secrets};
+use super::{MOUNTS, PROOF, ROLES, Role, second_factor, secrets};
 use crate::vault::answer::{Answer, Refusal, done_or};
 use crate::vault::auth::grants::named_policies;
 use crate::vault::auth::known::meet;
@@ -22,16 +22,15 @@ use node_domain::mount_names::{short_start, start_of_names};
 use node_domain::operation::{DIRECTORIES_LEVEL, Operation};
 use node_domain::{Command, Rejection};
 use node_services::api::identity::{LoginService, ShownToDirectory, grants};
-use node_services::authn::directories::{CASE, EVERYBODY, compared, role_name};
+use node_services::authn::directories::{CASE, EVERYBODY, OWN_GROUPS, compared, role_name};
 use proto::v1;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use tonic::Code;
 use zeroize::Zeroizing;
 
-/// Texts in the entry of a group or a person: the name as it was written, and the groups that somebody has here.
+/// Text in the entry of a group or a person: the name as it was written.
 const NAME: &str = "name";
-const OWN_GROUPS: &str = "groups";
 /// Says in what is kept of a group or a person that whoever wrote it could give everything.
 const BY_ROOT: &str = "by_root";
 /// What everybody is told whom the directory does not let in. Clients look for these words.
@@ -176,6 +175,7 @@ impl Desk<'_> {
         // It is kept before it is in force: nobody gets anything by a role that is not listed.
         self.vault.shelve(self.call, ROLES, &kept_at, about, &Value::Object(text).to_string()).await?;
         self.put(area, name, role, &given).await?;
+        second_factor::warn_if_needed(self.vault, self.call, &given.policies, second_factor::NOT_BY_LDAP);
         Ok(Answer::done(if area == "groups" { self.renew_people_in(name, &before).await? } else { Vec::new() }))
     }
 
@@ -332,28 +332,25 @@ impl Desk<'_> {
             start: self.start(),
             settings: format!("{MOUNTS}/{}", to_holdfast(mount.path)),
             secret: secrets::path_of(mount),
+            users: format!("{ROLES}/{}/users", to_holdfast(mount.path)),
             name: name.to_owned(),
             password: Zeroizing::new(password),
         };
         let known = LoginService(vault.door.clone()).directory(vault.asked_by(call, "", shown)).await;
         let known = known.map_err(|refused| not_logged_in(refused.into(), NOT_BOUND))?;
         let token = known.login.details.unwrap_or_default();
-        // No directory gives anybody the name of somebody who comes by an issuer.
-        let known_as = if naming::is_of_journal(&known.known_as) { &token.principal } else { &known.known_as };
-        // Directories find people in any case. So an alias that differs from his name in nothing else is his.
-        let view = vault.door.view();
-        let written = view.state.areas().entities.login(false, &mount.accessor(), known_as).filter(|_| !self.has_case());
-        meet(vault, mount, &token, written.map_or(known_as, |(_, alias)| &alias.name)).await?;
-        if view.state.areas().entities.has_group_aliases() {
-            // As in Vault, the groups that the mount itself lists for the user also match aliases.
-            let user = self.role("users", &known.name).ok().and_then(|(_, kept_at)| vault.shelved(ROLES, &kept_at));
-            let local = user.and_then(|mut user| user.remove(OWN_GROUPS)).unwrap_or_default();
-            let groups = known.groups.iter().cloned().chain(local.split_terminator(',').map(str::to_owned));
+        if let Some(stated) = known.pending {
+            let known_as = stated.alias_name.as_ref().unwrap_or(&token.principal);
+            // Directories find people in any case. So an alias that differs from his name in nothing else is his.
+            let view = vault.door.view();
+            let written = view.state.areas().entities.login(false, &mount.accessor(), known_as).filter(|_| stated.ignores_case);
+            meet(vault, mount, &token, written.map_or(known_as, |(_, alias)| &alias.name)).await?;
+            let groups = stated.attributes.groups.into_iter().flatten().chain(stated.local_groups);
             vault.door.sync_groups(&token, None, Some(groups.collect())).await?;
         }
         let mut answer = granted(vault, &known.login.token, &token, json!({ "username": known.name }), call.now);
         if let Answer::Enveloped(envelope) = &mut answer
-            && known.groups.is_empty()
+            && !known.has_groups
         {
             envelope.warnings.push("no LDAP groups found; only policies from locally-defined groups available".to_owned());
         }

@@ -45,7 +45,7 @@ pub(super) fn keys(mount: &Call) -> Result<Option<v1::issuer::Keys>, Refusal> {
 }
 
 /// Whether a role is for logins in a browser.
-fn is_of_browser(kind: &str, role: &Call) -> Result<bool, Refusal> {
+pub(super) fn is_of_browser(kind: &str, role: &Call) -> Result<bool, Refusal> {
     if kind == "kubernetes" {
         return Ok(false);
     }

@@ -18,6 +18,7 @@ mod responses;
 mod role_names;
 mod role_settings;
 mod schema;
+mod second_factor;
 mod secrets;
 
 pub(super) use directories::principal_of;
@@ -124,7 +125,9 @@ impl Role<'_> {
     /// the caller may write them.
     async fn wanted(&self, said: &Call) -> Result<v1::Grants, Refusal> {
         let mut grants = grants_of_role(said)?;
-        await_policies(self.vault, self.call, &mut grants.policies).await?;
+        if !self.omits_default(said, &grants) {
+            await_policies(self.vault, self.call, &mut grants.policies).await?;
+        }
         Ok(grants)
     }
 
@@ -286,6 +289,9 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
         _ => naming::warning(&named_by).filter(|_| naming::has_aliases(vault, role.mount)),
     };
     let wanted = role.wanted(&whole).await?;
+    if has_browsers(role.mount.kind) {
+        limits.extend(second_factor::of_role(vault, call, &said, &wanted.policies).await?);
+    }
     let proof = role.proof(&said, &wanted).unwrap_or_default();
     let mut about = entry([("kind", role.mount.kind.to_owned()), (naming::NAMED_BY, named_by), (PROOF, proof)]);
     about.extend(limits);

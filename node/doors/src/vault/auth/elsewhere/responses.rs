@@ -91,7 +91,7 @@ pub(super) fn shown_role(kind: &str, mut said: Map<String, Value>) -> Map<String
         .filter(|(name, _)| !name.starts_with("token_") && !["policies", "ttl", "max_ttl", "period"].contains(&name.as_str()))
     {
         let value = match value.as_str() {
-            Some(text) if name == "bound_claims" => serde_json::from_str(text).unwrap_or(value),
+            Some(text) if ["bound_claims", "mfa_claims"].contains(&name.as_str()) => serde_json::from_str(text).unwrap_or(value),
             _ => value,
         };
         shown.insert(name, value);

@@ -20,7 +20,7 @@ const CERTIFICATE_ROLE: &str = "allowed_common_names allowed_dns_sans allowed_em
 const KUBERNETES_ROLE: &str = "alias_name_source audience bound_service_account_names bound_service_account_namespace_selector \
     bound_service_account_namespaces";
 const JWT_ROLE: &str = "allowed_redirect_uris bound_audiences bound_claims bound_claims_type bound_subject callback_mode \
-    claim_mappings clock_skew_leeway expiration_leeway groups_claim max_age not_before_leeway oauth2_metadata oidc_scopes \
+    claim_mappings clock_skew_leeway expiration_leeway groups_claim max_age mfa_claims not_before_leeway oauth2_metadata oidc_scopes \
     role_type user_claim user_claim_json_pointer";
 const KUBERNETES_MOUNT: &str =
     "disable_iss_validation disable_local_ca_jwt issuer kubernetes_ca_cert kubernetes_host pem_keys token_reviewer_jwt";

@@ -1,17 +1,19 @@
 //! Logging in in a browser: somebody brings a code, for which his issuer says who he is.
 
-use super::{Flaw, LoginService, TRIES, groups};
-use crate::authn::browsers::{self, Client, Code, FOUND, Traded};
+use super::{Checked, Flaw, LoginService, NO_KEYS, TRIES, groups, statement};
+use crate::authn::browsers::{self, Client, Code, Exchange, FOUND, Traded};
 use crate::authn::jwt;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE, OF_BROWSER};
+use node_domain::identity::{FailedBy, Issuer, IssuerKeys, JwtLogin, LoginCommand, NONCE, OF_BROWSER, Statement};
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::Operation;
 use proto::v1;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
+
+const NOT_ADMITTED: &str = "Holdfast does not admit this account. An administrator finds the cause in the audit log";
 
 /// A code that somebody brings back from his issuer.
 pub struct ShownCode {
@@ -41,10 +43,10 @@ pub struct Entered {
 /// What an issuer has given for a code.
 enum Brought {
     Token(Client, Traded),
-    /// It does not know the code.
-    Nothing,
-    /// It cannot be asked now, so the code may be right.
-    NoAnswer,
+    /// Why it gave no token.
+    Refusal(String),
+    /// Why it cannot be asked now. The code may be right.
+    NoAnswer(String),
 }
 
 impl LoginService {
@@ -57,51 +59,57 @@ impl LoginService {
         let mut tries = TRIES;
         loop {
             tries -= 1;
-            let (command, claims, is_away) = match &brought {
+            let (command, pending, instead, claims) = match &brought {
                 Ok(brought) => {
-                    let (command, claims, is_away) = self.judged(&shown, brought, drawn.hash).await;
-                    (Ok(command), claims, is_away)
+                    let (Checked { command, pending, instead }, claims) = self.judged(&shown, brought, drawn.hash).await;
+                    (Ok(command), pending, instead, claims)
                 }
-                Err(rejection) => (Err(rejection.clone()), Map::new(), false),
+                Err(rejection) => (Err(rejection.clone()), None, None, Map::new()),
             };
             // An issuer may answer later than a call's deadline. So the record has its own.
             match self.log_in(&caller.again(), &shown, command, &drawn).await? {
                 // The role has changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(Rejection::NotLoggedIn(_)) if is_away => {
-                    return Err(Refused::unavailable("the identity provider is not reachable: start the login again"));
-                }
+                Err(Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| Refused::unauthenticated(NOT_ADMITTED))),
                 outcome => {
                     let login = outcome?;
                     self.0.authn.browsers.let_in(caller.ask.address);
-                    self.0.sync_claimed_groups(&login, &shown.role, &claims).await?;
+                    self.0.apply_pending(&login, pending).await?;
                     return Ok(Entered { login, claims });
                 }
             }
         }
     }
 
-    /// What is to be decided, what the issuer says of him, and whether it cannot be asked now.
-    async fn judged(&self, shown: &ShownCode, brought: &Brought, token: TokenHash) -> (LoginCommand, Map<String, Value>, bool) {
+    /// What is to be decided, and the verified claims. The user is told why a login fails: only the provider's own users get this far.
+    async fn judged(&self, shown: &ShownCode, brought: &Brought, token: TokenHash) -> (Checked, Map<String, Value>) {
         let view = self.0.view();
         let issuer = view.state.identity().issuer(&shown.role).filter(|issuer| issuer.is_of_browser());
-        let (name, version) = (shown.role.clone(), issuer.map_or(0, |issuer| issuer.version));
+        let (name, version) = (&shown.role, issuer.map_or(0, |issuer| issuer.version));
+        let refused = |cause, why: &str, told| {
+            let login = LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
+            (Checked::refused(&view.state, login, why, Some(told)), Map::new())
+        };
+        let unreachable = |why| {
+            refused(FailedBy::Keys, why, Refused::unavailable("the identity provider is not reachable: start the login again"))
+        };
         let wrong = |cause, why: &str| Err(Flaw::Wrong((cause, why.to_owned())));
         let known = match (issuer, brought) {
             (None, _) => wrong(FailedBy::Unknown, "this role does not allow browser logins"),
-            (_, Brought::Nothing) => wrong(FailedBy::Secret, "the identity provider rejected the authorization code"),
-            (_, Brought::NoAnswer) => Err(Flaw::LacksKeys),
+            (_, Brought::Refusal(why)) => wrong(FailedBy::Secret, why),
+            (_, Brought::NoAnswer(why)) => return unreachable(why.as_str()),
             (Some(issuer), Brought::Token(client, traded)) => self.known(issuer, shown, (client, traded)).await,
         };
         match known {
-            Ok((jwt::Verified { subject, id, expires }, claims)) => {
-                (LoginCommand::Jwt(JwtLogin { issuer: name, version, subject, id, expires, token }), claims, false)
+            Ok((jwt::Verified { subject, id, expires }, stated, claims)) => {
+                let login = LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version, subject, id, expires, token });
+                (Checked::accepted(&view.state, login, stated), claims)
             }
             Err(Flaw::Wrong((cause, why))) => {
                 tracing::info!(issuer = %name, why, "an OIDC browser login was rejected");
-                (LoginCommand::JwtRefused { issuer: name, version, cause }, Map::new(), false)
+                refused(cause, &why, Refused::unauthenticated(why.clone()))
             }
-            Err(Flaw::LacksKeys) => (LoginCommand::JwtRefused { issuer: name, version, cause: FailedBy::Keys }, Map::new(), true),
+            Err(Flaw::LacksKeys) => unreachable(NO_KEYS),
         }
     }
 
@@ -111,7 +119,7 @@ impl LoginService {
         issuer: &Issuer,
         shown: &ShownCode,
         (client, traded): (&Client, &Traded),
-    ) -> Result<(jwt::Verified, Map<String, Value>), Flaw> {
+    ) -> Result<(jwt::Verified, Statement, Map<String, Value>), Flaw> {
         let (authn, key) = (&self.0.authn, jwt::key_id(&traded.jwt)?);
         let IssuerKeys::Url(keys) = &issuer.keys else {
             return Err(Flaw::Wrong((FailedBy::Keys, "no JWKS URL is configured".to_owned())));
@@ -122,14 +130,21 @@ impl LoginService {
         browsers::check(&claims, &shown.nonce, &client.id, shown.since)?;
         let view = self.0.view();
         let names = issuer.bound_claims.keys().map(String::as_str).chain([shown.named_by.as_str()]);
-        let names = names.chain(view.state.identity().groups_claim(&issuer.name));
+        let names = names.chain(view.state.identity().groups_claim(&issuer.name)).chain(rules.read_claims()).chain(["email"]);
         let wanted: Vec<&str> = names.filter(|name| !name.is_empty()).collect();
-        browsers::complete(&authn.key_sets, client, traded, &mut claims, &wanted).await;
+        let is_whole = browsers::complete(&authn.key_sets, client, traded, &mut claims, &wanted).await;
         // That it is the one of this login was checked above.
         claims.insert(NONCE.to_owned(), OF_BROWSER.into());
         let verified = jwt::fitting(issuer, &claims, expires)?;
-        groups::reported(&view.state, &issuer.name, &claims)?;
-        Ok((verified, claims))
+        // Without it, the user would get around what is set for their name.
+        if !shown.named_by.is_empty() && jwt::claim(&claims, &shown.named_by).is_none_or(Value::is_null) {
+            let advice =
+                if is_whole { "check the role's user_claim and oidc_scopes" } else { "the provider's userinfo has failed" };
+            return Err(Flaw::Wrong((FailedBy::Claims, format!("the user claim {} is missing: {advice}", shown.named_by))));
+        }
+        let groups = groups::reported(&view.state, issuer, &claims, is_whole)?;
+        let stated = statement::of_claims(&view.state, (issuer, &rules), &claims, groups);
+        Ok((verified, stated, claims))
     }
 }
 
@@ -148,11 +163,11 @@ impl ServiceContext {
         let client = Client { places, ca_pem, id, secret: Zeroizing::new(secret.unwrap_or_default()) };
         let traded = self.authn.browsers.trade(&self.authn.key_sets, &client, &shown.code, caller.ask.address).await?;
         Ok(match traded {
-            Ok(Some(traded)) => Brought::Token(client, traded),
-            Ok(None) => Brought::Nothing,
+            Ok(Exchange::Tokens(traded)) => Brought::Token(client, traded),
+            Ok(Exchange::Refused(why)) => Brought::Refusal(why),
             Err(cause) => {
                 tracing::warn!(issuer = %shown.role, cause, "the authorization code could not be exchanged with the identity provider");
-                Brought::NoAnswer
+                Brought::NoAnswer(cause)
             }
         })
     }

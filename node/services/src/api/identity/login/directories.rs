@@ -1,16 +1,21 @@
 //! Logging in with a password that a directory (LDAP) knows.
 
-use super::{Drawn, LoginService, TRIES};
-use crate::authn::directories::{CASE, EVERYBODY, compared, directory, roles_of};
+use super::{Checked, Drawn, LoginService, TRIES, statement};
+use crate::authn::directories::{CASE, EVERYBODY, OWN_GROUPS, compared, directory, role_name, roles_of};
+use crate::authn::user_claim::is_of_journal;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext};
+use node_adapters::ldap::Person;
+use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::Rejection;
-use node_domain::identity::{DirectoryLogin, FailedBy, IssuerKeys, JwtLogin, LoginCommand};
+use node_domain::identity::{Attributes, DirectoryLogin, FailedBy, IssuerKeys, JwtLogin, LoginCommand, Statement};
 use node_domain::ids::IdentityName;
 use node_domain::operation::{Operation, RECOVERY_LEVEL};
 use node_domain::policy::vault_settings::{BARE, TOKEN_USES};
+use node_domain::vault_paths::to_holdfast;
 use proto::v1;
 use serde_json::{Map, Value};
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// How long it counts that a directory has taken a password, in milliseconds. The login follows at once.
@@ -27,6 +32,8 @@ pub struct ShownToDirectory {
     /// Where the settings of the mount are kept, and the password of `binddn`.
     pub settings: String,
     pub secret: String,
+    /// The folder of the mount's own entries for users.
+    pub users: String,
     /// Who he says he is.
     pub name: String,
     pub password: Zeroizing<String>,
@@ -47,20 +54,17 @@ pub struct Known {
     pub login: v1::LoginResponse,
     /// His name, which nobody else has there.
     pub name: String,
-    /// The name by which aliases know him.
-    pub known_as: String,
-    /// The user's groups there.
-    pub groups: Vec<String>,
+    /// Whether the directory lists the user in a group.
+    pub has_groups: bool,
+    /// What the directory stated, if the login's decision could not apply it yet.
+    pub pending: Option<Statement>,
 }
 
 /// What the directory has said of somebody.
 #[derive(Default)]
 struct Said {
     name: String,
-    known_as: String,
-    groups: Vec<String>,
-    /// Whether it said nothing, so that the password may be right.
-    is_away: bool,
+    has_groups: bool,
 }
 
 impl LoginService {
@@ -71,28 +75,23 @@ impl LoginService {
         let mut tries = TRIES;
         loop {
             tries -= 1;
-            let (command, said) = match self.0.look_up(&shown, &caller, &drawn).await {
-                Ok((command, said)) => (Ok(command), said),
-                Err(rejection) => (Err(rejection), Said::default()),
+            let (command, pending, instead, said) = match self.0.look_up(&shown, &caller, &drawn).await {
+                Ok((Checked { command, pending, instead }, said)) => (Ok(command), pending, instead, said),
+                Err(rejection) => (Err(rejection), None, None, Said::default()),
             };
             // A directory may answer later than a call's deadline, such as when the first of its servers is away. So the record has its own.
             match self.log_in(&caller.again(), &shown, command, &drawn).await? {
                 // Its settings have changed meanwhile.
                 Err(Rejection::Conflict { .. }) if tries > 0 => {}
-                Err(Rejection::NotLoggedIn(_)) if said.is_away => {
-                    return Err(Refused::unavailable("the LDAP server is not reachable: try again"));
-                }
-                outcome => {
-                    let (login, Said { name, known_as, groups, .. }) = (outcome?, said);
-                    return Ok(Known { login, name, known_as, groups });
-                }
+                Err(rejection @ Rejection::NotLoggedIn(_)) => return Err(instead.unwrap_or_else(|| rejection.into())),
+                outcome => return Ok(Known { login: outcome?, name: said.name, has_groups: said.has_groups, pending }),
             }
         }
     }
 }
 
 impl ServiceContext {
-    async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(LoginCommand, Said), Rejection> {
+    async fn look_up(&self, shown: &ShownToDirectory, caller: &Caller, drawn: &Drawn) -> Result<(Checked, Said), Rejection> {
         caller.admitted()?;
         let (view, issuer) = (self.view(), IdentityName::parse(&format!("{}{EVERYBODY}", shown.start))?);
         let known = view.state.identity().issuer(&issuer);
@@ -107,7 +106,7 @@ impl ServiceContext {
         };
         // Roles of `team/ldap` and of `team.ldap` have the same names. The directory of one says nothing of the people of the other.
         if known.is_some_and(|known| known.keys != IssuerKeys::of_directory(&shown.mount)) {
-            return Ok((refused(FailedBy::Keys), Said::default()));
+            return Ok((Checked::plain(refused(FailedBy::Keys)), Said::default()));
         }
         let settings: Map<String, Value> =
             settings.get("text").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
@@ -132,14 +131,40 @@ impl ServiceContext {
                     uses,
                     is_bare: custom.contains_key(BARE),
                 };
-                let known_as = if is_called_so { person.name } else { person.alias };
-                (LoginCommand::Directory(Box::new(login)), Said { name, known_as, groups, is_away: false })
+                let said = Said { name, has_groups: !groups.is_empty() };
+                let local_groups = self.local_groups(&view, shown, &said.name).await?;
+                let stated = Statement { ignores_case: !has_case, local_groups, ..stated(person, groups, is_called_so) };
+                (Checked::accepted(&view.state, LoginCommand::Directory(Box::new(login)), stated), said)
             }
-            Ok(None) => (refused(FailedBy::Secret), Said::default()),
+            Ok(None) => (Checked::plain(refused(FailedBy::Secret)), Said::default()),
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
-                (refused(FailedBy::Keys), Said { is_away: true, ..Said::default() })
+                let told = Refused::unavailable("the LDAP server is not reachable: try again");
+                (Checked::refused(&view.state, refused(FailedBy::Keys), &fault.to_string(), Some(told)), Said::default())
             }
         })
     }
+
+    /// The groups that the mount itself lists for a user. As in Vault, they also match group aliases.
+    async fn local_groups(&self, view: &Arc<View>, shown: &ShownToDirectory, name: &str) -> Result<Vec<String>, Rejection> {
+        let start = format!("{}users.", shown.start);
+        let Some(role) = role_name(&start, name) else { return Ok(Vec::new()) };
+        let path = format!("{}/{}", shown.users, to_holdfast(&role.as_str()[start.len()..]));
+        let listed = self.opened_setting(view, &path).await?.and_then(|(mut settings, _)| settings.remove(OWN_GROUPS));
+        Ok(listed.unwrap_or_default().split_terminator(',').map(str::to_owned).collect())
+    }
+}
+
+/// `is_alias_username` is the mount's `username_as_alias`.
+fn stated(person: Person, groups: Vec<String>, is_alias_username: bool) -> Statement {
+    // No directory gives anybody the name of somebody who comes by an issuer.
+    let alias_name = Some(if is_alias_username { person.name.clone() } else { person.alias }).filter(|name| !is_of_journal(name));
+    let attributes = Attributes {
+        name: person.full_name,
+        username: person.name,
+        email: person.email,
+        groups: Some(groups),
+        ..Attributes::default()
+    };
+    Statement { attributes, alias_name, ids: statement::new_ids(), ..Statement::default() }
 }

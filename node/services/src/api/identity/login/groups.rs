@@ -1,14 +1,13 @@
-//! Updates a user's external groups after a login, before the token is returned.
+//! Reads a user's groups from their claims. Before `PEOPLE_LEVEL`, it also updates their external groups, after the login's own decision.
 
 use crate::authn::jwt::{Wrong, claim};
-use crate::authn::user_claim::{alias_name, is_of_journal};
 use crate::request::ServiceContext;
 use node_core::status::Refused;
 use node_domain::areas::AreaUpkeep;
 use node_domain::areas::entities::{EntitiesUpkeep, EntityId, GroupSync};
 use node_domain::command::Upkeep;
-use node_domain::identity::FailedBy;
-use node_domain::ids::{Accessor, IdentityName, PrincipalName};
+use node_domain::identity::{FailedBy, Issuer, Statement};
+use node_domain::ids::{Accessor, PrincipalName};
 use node_domain::limits::{ENTITY_NAME_BYTES_MAX, LOGIN_GROUPS_MAX};
 use node_domain::operation::ACL_LEVEL;
 use node_domain::{Command, Rejection, State};
@@ -22,14 +21,26 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const OVERAGE: &str = "was replaced by a link because the user is in too many groups (Entra ID's group overage): have the provider \
                        send only the groups that are assigned to the application";
 
-/// The groups that a verified token lists. `None` if its issuer has no groups claim.
-pub(super) fn reported(state: &State, issuer: &IdentityName, claims: &Map<String, Value>) -> Result<Option<Vec<String>>, Wrong> {
-    let read = |name: &str| {
-        let is_overage = claims.get("_claim_names").is_some_and(|names| names.get(name).is_some());
-        parse(claim(claims, name))
-            .map_err(|why| (FailedBy::Claims, format!("the groups claim {name} {}", if is_overage { OVERAGE } else { why })))
-    };
-    state.identity().groups_claim(issuer).map(read).transpose()
+/// The groups that a verified token lists. `None` if its issuer has no groups claim, or the claim is missing and `may_be_missing`: Keycloak and
+/// Entra ID leave it out for a user without groups.
+pub(super) fn reported(
+    state: &State,
+    issuer: &Issuer,
+    claims: &Map<String, Value>,
+    may_be_missing: bool,
+) -> Result<Option<Vec<String>>, Wrong> {
+    let Some(name) = state.identity().groups_claim(&issuer.name) else { return Ok(None) };
+    let is_overage =
+        claims.get("_claim_names").is_some_and(|names| names.get(name).is_some()) || claims.contains_key("hasgroups");
+    let found = claim(claims, name).filter(|value| !value.is_null());
+    if found.is_none() && may_be_missing && !is_overage && state.may_omit_groups(issuer) {
+        return Ok(None);
+    }
+    let explain = |why| (FailedBy::Claims, format!("the groups claim {name} {}", if is_overage { OVERAGE } else { why }));
+    let mut groups = parse(found).map_err(explain)?;
+    // No alias has a longer name.
+    groups.retain(|name| name.len() <= ENTITY_NAME_BYTES_MAX);
+    Ok(Some(groups))
 }
 
 /// A missing claim is an error, as in Vault. Providers leave it out for users with very many groups, one of which may deny something.
@@ -46,22 +57,10 @@ fn parse(value: Option<&Value>) -> Result<Vec<String>, &'static str> {
 }
 
 impl ServiceContext {
-    /// Updates the external groups of a user who has logged in with these verified claims.
-    pub(super) async fn sync_claimed_groups(
-        &self,
-        login: &v1::LoginResponse,
-        issuer: &IdentityName,
-        claims: &Map<String, Value>,
-    ) -> Result<(), Refused> {
-        let view = self.view();
-        let Some(token) = login.details.as_ref().filter(|_| view.state.areas().entities.has_group_aliases()) else {
-            return Ok(());
-        };
-        let changed = |_| Refused::unauthenticated("the issuer was changed during this login: log in again");
-        let groups = reported(&view.state, issuer, claims).map_err(changed)?;
-        let user_claim = view.state.identity().issuer(issuer).and_then(|issuer| view.state.user_claim(issuer));
-        let name = user_claim.and_then(|claim| alias_name(claim, claims)).filter(|name| !is_of_journal(name));
-        self.sync_groups(token, name, groups).await
+    /// Updates the external groups after a login whose command could not carry the provider's statement.
+    pub(super) async fn apply_pending(&self, login: &v1::LoginResponse, pending: Option<Statement>) -> Result<(), Refused> {
+        let (Some(token), Some(stated)) = (&login.details, pending) else { return Ok(()) };
+        self.sync_groups(token, stated.alias_name, stated.attributes.groups).await
     }
 
     /// Makes the user of a new token a member of exactly those external groups of their provider whose aliases are in `groups`.

@@ -1,0 +1,107 @@
+//! Finds the entities and logins that a request means by the names of people. What is not found is left for the rules to refuse.
+
+use node_domain::areas::entities::{ENTITIES_FOLDER, GROUPS_FOLDER};
+use node_domain::ids::PrincipalName;
+use node_domain::policy::Capability;
+use node_domain::state::NameMatch;
+use node_domain::{Rejection, State, limits};
+use node_services::api::people;
+use node_services::request::{Caller, ServiceContext};
+
+/// What a command does to the entity that it names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    /// It can gain a login or a permission, so a name that users choose themselves is not enough.
+    Gain,
+    Other,
+}
+
+/// The names of one request.
+pub(super) struct Names<'a> {
+    pub(super) services: &'a ServiceContext,
+    pub(super) caller: &'a Caller,
+}
+
+impl Names<'_> {
+    /// The name of the entity that `name` means, if the caller may know it. Otherwise `name`.
+    pub(super) async fn entity(&self, name: &str, effect: Effect) -> Result<String, Rejection> {
+        if self.is_entity(name) {
+            return Ok(name.to_owned());
+        }
+        match people::resolve(self.services, self.caller, |state| entity_name(state, name, effect)).await {
+            Ok(found) => {
+                let may_know = self.is_own(&found) || self.check_may(ENTITIES_FOLDER, &found).await.is_ok();
+                Ok(if may_know { found } else { name.to_owned() })
+            }
+            Err(Rejection::NotFound { .. }) => Ok(name.to_owned()),
+            Err(why) => self.check_may(ENTITIES_FOLDER, name).await.and(Err(why)),
+        }
+    }
+
+    /// The entities that become members of a group.
+    pub(super) async fn members(&self, group: &str, names: &[String]) -> Result<Vec<String>, Rejection> {
+        self.entities((GROUPS_FOLDER, group), names).await
+    }
+
+    /// The entities that are merged into `target`.
+    pub(super) async fn sources(&self, target: &str, names: &[String]) -> Result<Vec<String>, Rejection> {
+        self.entities((ENTITIES_FOLDER, target), names).await
+    }
+
+    /// The login that is linked to an entity, or unlinked from it.
+    pub(super) async fn login(&self, entity: &str, name: &str) -> Result<PrincipalName, Rejection> {
+        if let Some(exact) = people::exact_login(&self.services.view().state, name) {
+            return Ok(exact);
+        }
+        self.check_may(ENTITIES_FOLDER, entity).await?;
+        match (
+            people::resolve(self.services, self.caller, |state| people::one_login(state, name)).await,
+            PrincipalName::parse(name),
+        ) {
+            (Err(Rejection::NotFound { .. }), Ok(literal)) => Ok(literal),
+            (found, _) => found,
+        }
+    }
+
+    async fn entities(&self, (folder, target): (&str, &str), names: &[String]) -> Result<Vec<String>, Rejection> {
+        let mut found = names.to_vec();
+        if names.len() > limits::GROUP_MEMBERS_MAX || names.iter().all(|name| self.is_entity(name)) {
+            return Ok(found);
+        }
+        // Each name is compared with all people.
+        self.check_may(folder, target).await?;
+        for name in &mut found {
+            *name = self.entity(name, Effect::Gain).await?;
+            if !self.is_entity(name) {
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    fn is_entity(&self, name: &str) -> bool {
+        self.services.view().state.areas().entities.named(false, name).is_some()
+    }
+
+    fn is_own(&self, entity: &str) -> bool {
+        let view = self.services.view();
+        self.caller.token(&view).ok().and_then(|token| view.state.entity_of(token)).is_some_and(|(_, own)| own.name == entity)
+    }
+
+    async fn check_may(&self, folder: &str, name: &str) -> Result<(), Rejection> {
+        let subject = format!("{folder}{name}");
+        self.services.check_may(self.caller, Capability::Identities, (None, &subject)).await
+    }
+}
+
+fn entity_name(state: &State, name: &str, effect: Effect) -> Result<String, Rejection> {
+    let missing = || Rejection::not_found("entity", name);
+    let found = state.find_entity(name)?.ok_or_else(missing)?;
+    let entity = found.entity.and_then(|id| state.areas().entities.entry(id)).ok_or_else(missing)?.name();
+    if effect == Effect::Gain && found.matched == NameMatch::SelfAsserted {
+        return Err(Rejection::invalid(format!(
+            "users can choose the name {name:?} themselves: name this person by a verified email address, or as {entity}"
+        )));
+    }
+    Ok(entity.to_owned())
+}

@@ -1,0 +1,180 @@
+//! Names of people in requests and answers. `State::find_person` says whom a name means; this adds what only the audit log knows.
+//!
+//! An error about a name tells who exists. So a handler resolves after its command was allowed, or else checks the permission before it
+//! submits the error for the record.
+
+use crate::api::audit::coverage::Reach;
+use crate::api::audit::offloaded;
+use crate::request::{Caller, ServiceContext};
+use node_core::archive::PastSearch;
+use node_domain::ids::PrincipalName;
+use node_domain::state::{Duplicate, FoundPerson, NameMatch};
+use node_domain::{Command, Rejection, State};
+use proto::v1;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use storage::journal_index::{Search, Wanted};
+use tokio::time::Instant;
+
+/// How long the archive is searched for a name. It has no index, and a mistyped name must not read years of records.
+const ARCHIVE_SEARCH_MAX: Duration = Duration::from_secs(3);
+
+/// The principals that a name means.
+pub type Logins = BTreeSet<PrincipalName>;
+
+/// How to show a principal that logs in through an identity provider. Empty for all others.
+pub fn display_name(state: &State, principal: &str) -> String {
+    state.display_name(principal).unwrap_or_default()
+}
+
+/// The display names of those principals that have one.
+pub fn display_names<'a>(state: &State, principals: impl IntoIterator<Item = &'a String>) -> BTreeMap<String, String> {
+    principals.into_iter().filter_map(|principal| Some((principal.clone(), state.display_name(principal)?))).collect()
+}
+
+/// Whom a question about the past means: the logins of the person, and the name itself, which may have been a deleted user's or a token's.
+///
+/// # Errors
+/// If the name is ambiguous or unknown, and no record within `reach` has it as its actor.
+pub async fn logins(
+    services: &ServiceContext,
+    caller: &Caller,
+    state: &State,
+    name: &str,
+    reach: Reach,
+) -> Result<Logins, Rejection> {
+    if name.trim().is_empty() {
+        return Err(Rejection::invalid("name a person or a principal"));
+    }
+    let literal = PrincipalName::parse(name.trim()).ok();
+    let why = match state.person_named(name) {
+        Ok(found) if found.matched != NameMatch::Unseen => return Ok(found.principals.into_iter().chain(literal).collect()),
+        Ok(_) => FoundPerson::unknown(name),
+        Err(why) => why,
+    };
+    let Some(literal) = literal else { return Err(why) };
+    let has_leases = state.areas().leases.owned_count(&literal) > 0;
+    let is_recorded = if has_leases { Some(true) } else { has_acted(services, &literal, reach).await };
+    match (is_recorded, matches!(why, Rejection::NotFound { .. })) {
+        (Some(true), true) => {}
+        (Some(true), false) => caller.warn(format!("this answer is only about the former principal {literal}. Today, {why}")),
+        (None, true) => {
+            caller.warn(format!("nobody has the name {literal} today, and not all older records were searched for it"))
+        }
+        (Some(false) | None, _) => return Err(why),
+    }
+    Ok(Logins::from([literal]))
+}
+
+/// Whether a record within `reach` has this actor. `None` if not all of them could be searched.
+pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, reach: Reach) -> Option<bool> {
+    let wanted = Wanted { actor: Some(principal.to_string()), ..Wanted::default() };
+    let (index, on_disk) = (services.index.clone(), wanted.clone());
+    let held = offloaded(move || {
+        let mut search = Search::new(index, on_disk, 1..u64::MAX, false);
+        while let Some(found) = search.next(1)? {
+            if !found.is_empty() {
+                return Ok((true, search.held_from()));
+            }
+        }
+        Ok((false, search.held_from()))
+    });
+    let (is_held, held_from) = held.await.ok()?;
+    if is_held || reach == Reach::Disk {
+        return Some(is_held);
+    }
+    let archived = services.archive.first_seq()..held_from;
+    let mut search = PastSearch::new(services.archive.clone(), vec![wanted], (archived, 0..u64::MAX), false);
+    let until = Instant::now() + ARCHIVE_SEARCH_MAX;
+    while let Some(found) = search.next(1).await.ok()? {
+        if !found.is_empty() {
+            return Some(true);
+        }
+        if Instant::now() > until {
+            return None;
+        }
+    }
+    Some(false)
+}
+
+/// Why an answer about these logins may not be about the whole person: one gap for each likely duplicate.
+pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
+    let others = state.duplicates_of(logins).into_iter().filter(|duplicate| !logins.contains(&duplicate.logins[1]));
+    let gap = |Duplicate { logins: [_, other], reason }: Duplicate| {
+        let text = format!(
+            "{} is probably the same person ({reason}), and is not included; ask about {other} too, and decide with \
+             `holdfast entity duplicates`",
+            state.label(&other)
+        );
+        v1::CoverageGap { kind: "duplicate".to_owned(), text, ..Default::default() }
+    };
+    others.map(gap).collect()
+}
+
+/// Resolves the names of a command before it is submitted. A node that fails catches up first: the person may just have logged in.
+///
+/// # Errors
+/// Those of `find`, or that the caller has no valid token.
+pub async fn resolve<T>(
+    services: &ServiceContext,
+    caller: &Caller,
+    find: impl Fn(&State) -> Result<T, Rejection>,
+) -> Result<T, Rejection> {
+    services.check_known(caller).await?;
+    if let Ok(found) = find(&services.view().state) {
+        return Ok(found);
+    }
+    let view = services.catch_up(caller).await;
+    find(&view.state)
+}
+
+/// The error about a name, unless the caller would be denied `command` anyway: then that denial.
+pub fn unless_denied(services: &ServiceContext, caller: &Caller, command: &Command, why: Rejection) -> Rejection {
+    services.foresee(caller, command).filter(Rejection::is_denial).unwrap_or(why)
+}
+
+/// A name as a principal, for a command that only records it or is only checked. Characters that no principal has become `_`.
+///
+/// # Errors
+/// None in practice: the result is always a valid principal.
+pub fn as_principal(name: &str) -> Result<PrincipalName, Rejection> {
+    let plain =
+        name.trim().chars().map(|letter| if letter.is_ascii_alphanumeric() || "-.@".contains(letter) { letter } else { '_' });
+    let marked: String = "person:".chars().chain(plain).take(node_domain::limits::NAME_BYTES_MAX).collect();
+    Ok(PrincipalName::parse(name.trim()).or_else(|_| PrincipalName::parse(&marked))?)
+}
+
+/// The name itself, if it needs no resolving: it is a user, or a principal with a slash.
+pub fn exact_login(state: &State, name: &str) -> Option<PrincipalName> {
+    PrincipalName::parse(name).ok().filter(|principal| name.contains('/') || state.identity().login_source(principal).is_some())
+}
+
+/// The one login that a name means, for a command that gives it a permission or a duty.
+///
+/// # Errors
+/// As `State::person_to_trust`, and if the name does not tell the person's logins apart.
+pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
+    if let Some(exact) = exact_login(state, name) {
+        return Ok(exact);
+    }
+    let (all, wanted) = (state.person_named(name)?.principals, name.trim().to_lowercase());
+    if let Some(literal) = all.iter().find(|login| login.as_str() == name) {
+        return Ok(literal.clone());
+    }
+    state.person_to_trust(name)?;
+    let is_shown_so = |login: &&PrincipalName| {
+        let shown = state.label(login).to_lowercase();
+        all.len() == 1 || shown == wanted || shown.starts_with(&format!("{wanted} ("))
+    };
+    match all.iter().filter(is_shown_so).collect::<Vec<_>>().as_slice() {
+        [only] => Ok((*only).clone()),
+        _ if all.is_empty() => Err(Rejection::not_found("a login of", name)),
+        _ => Err(several_logins(name, &all)),
+    }
+}
+
+/// The error for a name that must mean one login.
+pub fn several_logins<'a>(name: &str, logins: impl IntoIterator<Item = &'a PrincipalName>) -> Rejection {
+    let listed: Vec<&str> = logins.into_iter().map(PrincipalName::as_str).collect();
+    Rejection::invalid(format!("{name} has several logins: name one of {}", listed.join(", ")))
+}
