@@ -64,6 +64,10 @@ BUILT_IN_CONTROLS = {
     "d04b17ef5b2b7fd8a8de6367079a447bf2febdec3488687ecc3fd5a4f8c9b38f",  # hipaa, format 2
     "797fcacc04b6ed05057f911da0333588004042c61bb653676997fb10454975de",  # pci, format 2
     "a6bf4cbd1c4175647a95494faeca0d12e834f6eda2fb8309d9870ae7e5589581",  # gdpr, format 2
+    "0f108c0a450da8b200de1f2adfbf99c28292f372e0d16f0023755a60f9da7728",  # soc2, format 2
+    "3690df028b836471a95d619b6b48bdaed3c4700011afc8284e9913c4020541f4",  # hipaa, format 2
+    "4337cb7caace4e895e293c2d6b7b27a12cb95e0a92797e705be489252cca30ed",  # pci, format 2
+    "709ed76d61a4d2d75fb61daf5916d9569caba29570cdf85ad7c150cf3e61b665",  # gdpr, format 2
 }
 
 

@@ -25,14 +25,24 @@ const CAUSES: [(&str, &str); 7] = [
     ("the journal has no checkpoint yet", "run `holdfast audit checkpoint` without --latest to sign the first one"),
 ];
 
+const UNKNOWN_PERSON: &str = "check the name with `holdfast user list` and `holdfast entity list`; people with single sign-on or LDAP are \
+                              known after their first login";
+
 /// The failure of `holdfast NOUN …`: where nothing better is known, the advice is about that. `token` says what helps with the token.
 pub(crate) fn given(failure: Failure, noun: &str, token: impl FnOnce() -> String) -> Failure {
+    if failure.exit == Exit::NotFound && failure.why().starts_with("person ") {
+        return failure.next(UNKNOWN_PERSON);
+    }
     let is_restricted = RESTRICTIONS.iter().any(|words| failure.why().contains(*words));
     let cause = CAUSES.into_iter().find(|cause| failure.why().contains(cause.0));
     if let (Exit::Conflict | Exit::NotFound, Some((_, advice))) = (failure.exit, cause) {
         return failure.or_next(|_| advice.to_owned());
     }
+    let is_untrusted = failure.why().contains("the server's certificate is not signed by");
     failure.or_next(|exit| match exit {
+        Exit::Unavailable if is_untrusted => {
+            "check the address, and give the certificate of the server's CA with --ca-file or HOLDFAST_CA_FILE".to_owned()
+        }
         Exit::Denied if is_restricted => {
             "another policy does not help: ask an administrator, who sees the cause with `holdfast alert list`".to_owned()
         }
@@ -101,6 +111,12 @@ mod tests {
         }
         assert!(after(Exit::NotAuthenticated, "token").contains("holdfast login"));
         assert!(!after(Exit::NotAuthenticated, "login").contains("HOLDFAST_TOKEN"));
+    }
+
+    #[test]
+    fn an_unknown_person_gets_the_same_advice_from_every_command() {
+        let failure = Failure::new(Exit::NotFound, "cannot list it", "person anna does not exist").next("run `holdfast ls`");
+        assert!(given(failure, "lease", String::new).to_string().contains("holdfast entity list"));
     }
 
     #[test]

@@ -4,6 +4,7 @@ pub(crate) mod coverage;
 pub(crate) mod document;
 pub(crate) mod mask;
 pub(crate) mod page;
+pub(crate) mod people;
 pub(crate) mod report_file;
 pub(crate) mod spreadsheet;
 pub(crate) mod table;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     exit::{Doing, Failure},
-    output::{mask::harmless, table, time},
+    output::{mask::harmless, people, table, time},
     settings::Session,
 };
 
@@ -24,12 +24,12 @@ impl Approvals {
         let answer = session.client().await?.approvals().list(v1::ListApprovalsRequest { actionable_only: self.mine }).await;
         let answer = answer.doing(|| "list the approvals".to_owned())?;
         let items: Vec<_> = answer.items.iter().map(document).collect();
-        session.out.show(&json!({ "items": items, "index": answer.index }), |out| {
+        session.out.show(&people::with_names(json!({ "items": items, "index": answer.index }), &answer.display_names), |out| {
             if answer.items.is_empty() {
                 return writeln!(out, "nothing is waiting for approval or review");
             }
             let titles = ["KIND", "ID", "REQUESTER", "APPROVALS", "DEADLINE", "REQUEST", "REASON"];
-            table::rows(out, &titles, answer.items.iter().map(row))?;
+            table::rows(out, &titles, answer.items.iter().map(|item| row(item, &answer.display_names)))?;
             let mut actionable = answer.items.iter().filter(|item| item.actionable).peekable();
             if actionable.peek().is_some() {
                 writeln!(out, "\nWaiting for you:")?;
@@ -42,7 +42,7 @@ impl Approvals {
     }
 }
 
-fn row(item: &v1::ApprovalItem) -> [String; 7] {
+fn row(item: &v1::ApprovalItem, names: &people::Names) -> [String; 7] {
     let approvals = match item.approvals_needed {
         0 => "-".to_owned(),
         needed => format!("{} of {needed}", item.approved_by.len()),
@@ -51,7 +51,7 @@ fn row(item: &v1::ApprovalItem) -> [String; 7] {
     [
         item.kind.clone(),
         item.id.to_string(),
-        item.requester.clone(),
+        people::one(names, &item.requester),
         approvals,
         deadline,
         item.summary.clone(),

@@ -16,7 +16,7 @@ use serde_json::json;
 use crate::{
     exit::{Doing, Failure},
     numbers,
-    output::{self, table, time},
+    output::{self, people, table, time},
     settings::Session,
 };
 
@@ -163,7 +163,7 @@ async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequ
                 time::local(request.requested_at_ms),
                 kind,
                 profile,
-                requester,
+                people::one(&request.display_names, &requester),
                 status::state(request),
                 reason,
             ]

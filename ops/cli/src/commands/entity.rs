@@ -1,5 +1,7 @@
 //! `holdfast entity`.
 
+mod duplicates;
+
 use clap::Subcommand;
 use proto_client::v1;
 use serde_json::{Value, json};
@@ -9,7 +11,7 @@ use tonic::Code;
 use super::issuer::claim as pair;
 use crate::{
     exit::{Doing, Failure},
-    output::{table, time},
+    output::{people, table, time},
     settings::Session,
 };
 
@@ -28,10 +30,10 @@ pub(crate) enum Command {
         #[arg(long = "meta", value_name = "NAME=VALUE", value_parser = pair)]
         metadata: Vec<(String, String)>,
     },
-    /// Show an entity with its logins, groups and policies.
-    #[command(after_help = "Examples:\n  holdfast entity get ana")]
+    /// Show an entity with its logins, groups and policies, and what identity providers stated about the person.
+    #[command(after_help = "Examples:\n  holdfast entity get ana\n  holdfast entity get ana@example.org")]
     Get {
-        /// The name.
+        /// The name, or a name of one of its logins.
         name: String,
     },
     /// List entities.
@@ -45,7 +47,7 @@ pub(crate) enum Command {
     Link {
         /// The name of the entity.
         name: String,
-        /// The login, as the journal names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME.
+        /// The login, as the journal names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME; or by its email address or LDAP name.
         principal: String,
     },
     /// Remove a login from an entity.
@@ -64,6 +66,19 @@ pub(crate) enum Command {
         /// The entities that are deleted.
         #[arg(required = true)]
         sources: Vec<String>,
+    },
+    /// List logins that probably belong to one person, with the commands that link or separate them.
+    #[command(
+        after_help = "Examples:\n  holdfast entity duplicates\n\nUntil someone decides, they cannot approve for each other."
+    )]
+    Duplicates,
+    /// Record that two likely duplicates are different people. Neither of them can decide that.
+    #[command(after_help = "Examples:\n  holdfast entity distinct ana jwt/idp/00u1a2b3")]
+    Distinct {
+        /// One of them, by a principal or another name.
+        first: String,
+        /// The other.
+        second: String,
     },
     /// Refuse all logins and tokens of an entity.
     #[command(after_help = "Examples:\n  holdfast entity disable ana")]
@@ -92,6 +107,8 @@ impl Command {
         let (entity, sentence) = match self {
             Command::Get { name } => return show(session, &get(session, &name).await?),
             Command::List { prefix } => return list(session, prefix.unwrap_or_default()).await,
+            Command::Duplicates => return duplicates::list(session).await,
+            Command::Distinct { first, second } => return duplicates::mark_distinct(session, first, second).await,
             Command::Delete { name } => {
                 let done = entities.delete(v1::EntityRequest { name: name.clone() }).await;
                 let index = done.doing(|| format!("delete the entity {name}"))?.index;
@@ -134,7 +151,12 @@ async fn put(
 ) -> Result<v1::Entity, Failure> {
     let (client, doing) = (session.client().await?, || format!("write the entity {name}"));
     let before = match client.entities().get(v1::EntityRequest { name: name.to_owned() }).await {
-        Err(error) if error.code == Code::NotFound => v1::Entity::default(),
+        // Only an entity's own name replaces it. Any other name, also an ambiguous one, creates an entity.
+        Err(error) if [Code::NotFound, Code::InvalidArgument].contains(&error.code) => v1::Entity::default(),
+        Ok(other) if other.name.to_lowercase() != name.to_lowercase() => {
+            session.out.warn(&format!("{name} is also a name of the entity {}, which stays as it is", other.name));
+            v1::Entity::default()
+        }
         found => found.doing(doing)?,
     };
     let (disabled, if_version) = (before.disabled, Some(before.version));
@@ -146,8 +168,8 @@ async fn put(
 }
 
 async fn set_disabled(session: &Session, name: &str, disabled: bool) -> Result<v1::Entity, Failure> {
-    let v1::Entity { policies, metadata, version, .. } = get(session, name).await?;
-    let request = v1::PutEntityRequest { name: name.to_owned(), policies, disabled, metadata, if_version: Some(version) };
+    let v1::Entity { name: own_name, policies, metadata, version, .. } = get(session, name).await?;
+    let request = v1::PutEntityRequest { name: own_name, policies, disabled, metadata, if_version: Some(version) };
     session.client().await?.entities().put(request).await.doing(|| format!("write the entity {name}"))
 }
 
@@ -157,6 +179,7 @@ fn show(session: &Session, entity: &v1::Entity) -> Result<(), Failure> {
             out,
             [
                 ("entity", format!("{} v{}", entity.name, entity.version)),
+                ("person", entity.display_name.clone()),
                 ("id", entity.id.clone()),
                 ("state", state(entity)),
                 ("logins", logins(entity)),
@@ -166,8 +189,27 @@ fn show(session: &Session, entity: &v1::Entity) -> Result<(), Failure> {
                 ("metadata", pairs(&entity.metadata)),
                 ("updated", time::local(entity.updated_at_ms)),
             ],
-        )
+        )?;
+        entity.profiles.iter().try_for_each(|profile| {
+            writeln!(out)?;
+            table::facts(out, profile_facts(profile))
+        })
     })
+}
+
+fn profile_facts(profile: &v1::LoginProfile) -> [(&'static str, String); 9] {
+    let remark = if profile.email_verified == Some(false) && !profile.email.is_empty() { " (not verified)" } else { "" };
+    [
+        ("login", profile.principal.clone()),
+        ("provider", profile.provider.clone()),
+        ("name", profile.name.clone()),
+        ("username", profile.username.clone()),
+        ("email", format!("{}{remark}", profile.email)),
+        ("provider groups", profile.groups.join(", ")),
+        ("factors", profile.factors.join(", ")),
+        ("second factor", if profile.mfa { "yes" } else { "no" }.to_owned()),
+        ("last changed", time::local(profile.updated_at_ms)),
+    ]
 }
 
 async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
@@ -183,9 +225,10 @@ async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
     }
     session.out.show(&json!({ "entities": entities.iter().map(document).collect::<Vec<_>>() }), |out| {
         let row = |entity: &v1::Entity| {
-            [entity.name.clone(), state(entity), logins(entity), entity.groups.join(","), entity.effective_policies.join(",")]
+            let (groups, policies) = (entity.groups.join(","), entity.effective_policies.join(","));
+            [entity.name.clone(), entity.display_name.clone(), state(entity), logins(entity), groups, policies]
         };
-        table::rows(out, &["NAME", "STATE", "LOGINS", "GROUPS", "POLICIES"], entities.iter().map(row))
+        table::rows(out, &["NAME", "PERSON", "STATE", "LOGINS", "GROUPS", "POLICIES"], entities.iter().map(row))
     })
 }
 
@@ -209,7 +252,21 @@ pub(super) fn pairs(metadata: &BTreeMap<String, String>) -> String {
 
 fn document(entity: &v1::Entity) -> Value {
     let alias = |alias: &v1::EntityAlias| json!({ "id": alias.id, "mount": alias.mount, "name": alias.name, "principals": alias.principals });
-    json!({
+    let profile = |profile: &v1::LoginProfile| {
+        json!({
+            "principal": profile.principal,
+            "provider": profile.provider,
+            "name": profile.name,
+            "username": profile.username,
+            "email": profile.email,
+            "email_verified": profile.email_verified,
+            "groups": profile.groups,
+            "factors": profile.factors,
+            "mfa": profile.mfa,
+            "updated": time::utc(profile.updated_at_ms),
+        })
+    };
+    let document = json!({
         "name": entity.name,
         "id": entity.id,
         "disabled": entity.disabled,
@@ -217,8 +274,10 @@ fn document(entity: &v1::Entity) -> Value {
         "effective_policies": entity.effective_policies,
         "groups": entity.groups,
         "aliases": entity.aliases.iter().map(alias).collect::<Vec<_>>(),
+        "profiles": entity.profiles.iter().map(profile).collect::<Vec<_>>(),
         "metadata": entity.metadata,
         "version": entity.version,
         "updated": time::utc(entity.updated_at_ms),
-    })
+    });
+    people::with_name(document, &entity.display_name)
 }

@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 
 use crate::output::time;
 
+const TTL_DEFAULT: &str = "8h";
+
 /// What the token of a login may, and how long it lasts.
 #[derive(Args, Debug)]
 pub(crate) struct Given {
@@ -16,7 +18,7 @@ pub(crate) struct Given {
     #[arg(long = "role", value_name = "ROLE", value_delimiter = ',')]
     roles: Vec<String>,
     /// Lifetime of a login's token, and of each renewal.
-    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = "8h")]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms, default_value = TTL_DEFAULT)]
     ttl: u64,
     /// Maximum lifetime, renewals included; without it, the token cannot be renewed.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
@@ -27,6 +29,14 @@ pub(crate) struct Given {
     /// Environments in which the token is valid (default: all that its policies allow).
     #[arg(long = "bind-env", value_name = "NAME", value_delimiter = ',')]
     environments: Vec<String>,
+}
+
+/// What a command line without any of the flags gives.
+impl Default for Given {
+    fn default() -> Given {
+        let ttl = time::parse_bound_ms(TTL_DEFAULT).expect("the default is a duration");
+        Given { policies: Vec::new(), roles: Vec::new(), ttl, max_ttl: None, networks: Vec::new(), environments: Vec::new() }
+    }
 }
 
 impl From<Given> for v1::Grants {

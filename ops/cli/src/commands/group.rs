@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use proto_client::v1;
 use serde_json::{Value, json};
+use tonic::Code;
 
 use super::{entity::pairs, issuer::claim as pair};
 use crate::{
@@ -56,7 +57,7 @@ pub(crate) struct Put {
     /// Policies for the tokens of its members (default: none).
     #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
     policies: Vec<String>,
-    /// An entity that is a member.
+    /// An entity that is a member, by its name or the person's email address.
     #[arg(long = "member", value_name = "ENTITY", conflicts_with = "alias")]
     members: Vec<String>,
     /// A group whose members are also members of this one.
@@ -80,7 +81,7 @@ pub(crate) struct Put {
 pub(crate) struct Members {
     /// The name of the group.
     name: String,
-    /// The names of the entities.
+    /// The entities, by their names or the email addresses of the people.
     #[arg(required = true)]
     entities: Vec<String>,
 }
@@ -97,7 +98,7 @@ impl Command {
                 put(session, request).await
             }
             Command::Remove(Members { name, entities }) => {
-                put(session, without(editable(session, &name).await?, &entities)?).await
+                put(session, without(session, editable(session, &name).await?, &entities).await?).await
             }
             Command::Delete { name } => {
                 let done = session.client().await?.groups().delete(v1::GroupRequest { name: name.clone() }).await;
@@ -138,9 +139,17 @@ async fn editable(session: &Session, name: &str) -> Result<v1::PutGroupRequest, 
     Ok(v1::PutGroupRequest { name, policies, metadata, members, subgroups, if_version: Some(version), ..Default::default() })
 }
 
-fn without(mut group: v1::PutGroupRequest, entities: &[String]) -> Result<v1::PutGroupRequest, Failure> {
+async fn without(session: &Session, mut group: v1::PutGroupRequest, entities: &[String]) -> Result<v1::PutGroupRequest, Failure> {
     for entity in entities {
-        let Some(at) = group.members.iter().position(|member| member.to_lowercase() == entity.to_lowercase()) else {
+        let position = |name: &str| group.members.iter().position(|member| member.to_lowercase() == name.to_lowercase());
+        let mut found = position(entity);
+        if found.is_none() {
+            found = match session.client().await?.entities().get(v1::EntityRequest { name: entity.clone() }).await {
+                Err(error) if [Code::NotFound, Code::PermissionDenied].contains(&error.code) => None,
+                named => position(&named.doing(|| format!("remove {entity}"))?.name),
+            };
+        }
+        let Some(at) = found else {
             let (what, advice) = (format!("cannot remove {entity}"), format!("run `holdfast group get {}`", group.name));
             return Err(Failure::usage(what, "it is not a direct member of the group", advice));
         };

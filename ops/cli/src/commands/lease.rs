@@ -40,7 +40,7 @@ pub(crate) enum Command {
         /// Only leases whose names start with this prefix; `orders-db/` selects one role.
         #[arg(default_value = "", hide_default_value = true)]
         prefix: String,
-        /// Only the leases of this principal.
+        /// Only the leases of this person or principal.
         #[arg(long, value_name = "PRINCIPAL")]
         principal: Option<String>,
     },
@@ -69,7 +69,7 @@ pub(crate) struct Revoke {
     /// Revoke all leases whose names start with this prefix.
     #[arg(long, group = "which", value_parser = NonEmptyStringValueParser::new())]
     prefix: Option<String>,
-    /// Revoke all leases of this principal.
+    /// Revoke all leases of this person or principal.
     #[arg(long, group = "which", value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     principal: Option<String>,
     /// Force-remove the leases without removing their users, for a database that no longer exists.

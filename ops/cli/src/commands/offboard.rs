@@ -9,6 +9,7 @@ use proto_client::{Client, v1};
 use super::confirm;
 use crate::{
     exit::{Doing, Exit, Failure},
+    output::{mask::harmless, people},
     settings::Session,
 };
 use reads::Reads;
@@ -17,15 +18,16 @@ use report::{Report, Step};
 const EXAMPLES: &str = "\
 Examples:
   holdfast offboard ana
-  holdfast offboard ana --revoke --pause
+  holdfast offboard ana@example.org --revoke --pause
   holdfast offboard ana --transfer-to ben --only route:production:team --only store:production:team
   holdfast offboard ana --rotate
 
-Without a flag, nothing is changed. All environments are covered. The exit code is 9 if something that was asked for was not done.";
+Without a flag, nothing is changed. All environments are covered. The exit code is 9 if something that was asked for was not done,
+and 3 if nobody has the name.";
 
 /// Kinds of items through which a person could learn a new value.
-const GIVES_ACCESS: [&str; 9] =
-    ["user", "login", "tokens", "orphan-token", "secret-id", "pipeline", "route", "store", "connection"];
+const GIVES_ACCESS: [&str; 10] =
+    ["user", "login", "duplicate", "tokens", "orphan-token", "secret-id", "pipeline", "route", "store", "connection"];
 /// Kinds of items whose revocation removes other items.
 const CASCADING: [&str; 3] = ["user", "entity", "tokens"];
 
@@ -33,7 +35,7 @@ const CASCADING: [&str; 3] = ["user", "entity", "tokens"];
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Offboard {
-    /// A user, another principal such as jwt/idp/00u1a2b3, or an entity.
+    /// A person, by user name, email address, full name or entity, or a principal such as jwt/idp/00u1a2b3.
     name: String,
     /// Disable their user and entity, and revoke the tokens, wrappings and secret ids that they hold or issued.
     #[arg(long)]
@@ -41,7 +43,7 @@ pub(crate) struct Offboard {
     /// Pause their routes, stores, connections and pipelines.
     #[arg(long)]
     pause: bool,
-    /// Make this principal the owner of their routes, stores, connections, schedules and pipelines.
+    /// Make this person or principal the owner of their routes, stores, connections, schedules and pipelines.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     transfer_to: Option<String>,
     /// Then rotate the secrets that they have read, unless they could still get the new values.
@@ -69,7 +71,13 @@ impl Offboard {
                 let done = self.apply(&client, &inventory, kind).await;
                 if !done.is_empty() {
                     steps.extend(done);
-                    inventory = self.inventory(&client).await?;
+                    inventory = match self.inventory(&client).await {
+                        // Nothing is left of a name that only unused tokens had.
+                        Err(failure) if failure.exit == Exit::NotFound => {
+                            v1::OffboardingInventory { items: Vec::new(), ..inventory }
+                        }
+                        listed => listed?,
+                    };
                 }
             }
             steps.extend(self.out_of_reach(&inventory));
@@ -132,7 +140,11 @@ impl Offboard {
         let mut lines: Vec<String> =
             self.plan(inventory).iter().map(|(action, item)| format!("  {action} {}", item.id)).collect();
         lines.extend(self.rotate.then(|| "  rotate the secrets that they have read".to_owned()));
-        format!("{}\nThis is the plan for {}, in all environments.", lines.join("\n"), self.name)
+        format!(
+            "{}\nThis is the plan for {}, in all environments.",
+            lines.join("\n"),
+            harmless(&people::label(&self.name, &inventory.display_name))
+        )
     }
 
     /// Handles the items of one cascading kind, or all others. One failure must not leave the other credentials valid.
@@ -165,6 +177,11 @@ impl Offboard {
             inventory.items.iter().filter(|item| self.revoke && item.kind == "login" && item.active && self.is_selected(item));
         let why = "it can still log in: link it to an entity with `holdfast entity link`, and run this again";
         let mut steps: Vec<Step> = logins.map(|item| Step::failed("revoke", &item.id, why)).collect();
+        // Only --except leaves a duplicate out: with --only, the person would seem to be out while they can still log in.
+        let duplicates = inventory.items.iter().filter(|item| self.revoke && item.kind == "duplicate" && item.active);
+        let why =
+            "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --except";
+        steps.extend(duplicates.filter(|item| !is_among(item, &self.except)).map(|item| Step::failed("revoke", &item.id, why)));
         if inventory.omitted > 0 && self.only.is_empty() {
             let why = "ask someone who may manage them";
             steps.extend(self.actions().into_iter().map(|action| Step::failed(action, "items that are not listed", why)));

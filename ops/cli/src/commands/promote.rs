@@ -10,7 +10,7 @@ use crate::{
     commands::{folder, within},
     exit::{Doing, Failure},
     numbers,
-    output::{table, time},
+    output::{people, table, time},
     settings::Session,
 };
 
@@ -143,7 +143,8 @@ async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(),
             let way = format!("{} → {}", plan.from, plan.to);
             let secrets = plan.items.len().to_string();
             let created = time::local(plan.created_at_ms);
-            [plan.id.to_string(), plan.state.clone(), way, secrets, plan.requested_by.clone(), approvals(plan), created]
+            let requester = people::one(&plan.display_names, &plan.requested_by);
+            [plan.id.to_string(), plan.state.clone(), way, secrets, requester, approvals(plan), created]
         };
         let titles = ["ID", "STATE", "WAY", "SECRETS", "REQUESTED BY", "APPROVALS", "CREATED"];
         table::rows(out, &titles, answer.promotions.iter().map(row))
@@ -151,7 +152,11 @@ async fn list(session: &Session, client: &Client, open_only: bool) -> Result<(),
 }
 
 fn approvals(plan: &v1::Promotion) -> String {
-    let by = if plan.approved_by.is_empty() { String::new() } else { format!(" ({})", plan.approved_by.join(", ")) };
+    let by = if plan.approved_by.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", people::list(&plan.display_names, &plan.approved_by))
+    };
     format!("{} of {}{by}", plan.approved_by.len(), plan.approvals_needed)
 }
 
@@ -162,7 +167,7 @@ fn people(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
             ("promotion", plan.id.to_string()),
             ("state", plan.state.clone()),
             ("way", format!("{} → {}", plan.from, plan.to)),
-            ("requested by", plan.requested_by.clone()),
+            ("requested by", people::one(&plan.display_names, &plan.requested_by)),
             ("approvals", approvals(plan)),
             ("reason", plan.reason.clone()),
             ("expires", time::local(plan.expires_at_ms)),
@@ -205,7 +210,7 @@ fn document(plan: &v1::Promotion) -> Value {
             "new_version": item.new_version,
         })
     };
-    json!({
+    let document = json!({
         "id": plan.id,
         "state": plan.state,
         "from": plan.from,
@@ -218,5 +223,6 @@ fn document(plan: &v1::Promotion) -> Value {
         "created": time::utc(plan.created_at_ms),
         "expires": time::utc(plan.expires_at_ms),
         "index": plan.index,
-    })
+    });
+    people::with_names(document, &plan.display_names)
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     exit::{Doing, Exit, Failure},
     numbers,
-    output::{table, time},
+    output::{people, table, time},
     settings::Session,
 };
 
@@ -34,7 +34,7 @@ pub(crate) enum Command {
         /// The id of the measure.
         #[arg(value_parser = numbers::id, required_unless_present = "principal", conflicts_with = "principal")]
         id: Option<u64>,
-        /// Lift every active measure that this principal has caused.
+        /// Lift every active measure that this person or principal has caused.
         #[arg(long, value_name = "NAME")]
         principal: Option<String>,
         /// Why, for the audit log.
@@ -52,13 +52,13 @@ impl Command {
     }
 }
 
-async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>, Failure> {
-    let listed = client.protection().list(v1::ListMeasuresRequest { include_ended }).await;
-    Ok(listed.doing(|| "list the protective measures".to_owned())?.measures)
+async fn fetch(client: &Client, include_ended: bool, principal: &str) -> Result<v1::ListMeasuresResponse, Failure> {
+    let listed = client.protection().list(v1::ListMeasuresRequest { include_ended, principal: principal.to_owned() }).await;
+    listed.doing(|| "list the protective measures".to_owned())
 }
 
 async fn list(session: &Session, all: bool) -> Result<(), Failure> {
-    let measures = fetch(&session.client().await?, all).await?;
+    let measures = fetch(&session.client().await?, all, "").await?.measures;
     let row = |measure: &v1::Measure| {
         let action = match measure.action.as_str() {
             "seal" => format!("seal {}", measure.environment),
@@ -68,7 +68,8 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
         };
         let state = if measure.lifted_by.is_empty() { measure.state.clone() } else { format!("lifted by {}", measure.lifted_by) };
         let (id, ends, alert) = (measure.id.to_string(), time::relative(measure.ends_at_ms), measure.alert.to_string());
-        [id, action, measure.principal.clone(), measure.rule.clone(), state, ends, alert, measure.text.clone()]
+        let principal = people::label(&measure.principal, &measure.display_name);
+        [id, action, principal, measure.rule.clone(), state, ends, alert, measure.text.clone()]
     };
     let titles = ["ID", "MEASURE", "PRINCIPAL", "RULE", "STATE", "ENDS", "ALERT", "FINDING"];
     session.out.show(&documents(&measures), |out| table::rows(out, &titles, measures.iter().map(row)))
@@ -77,9 +78,10 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
 async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, reason: String) -> Result<(), Failure> {
     let (client, mut ids) = (session.client().await?, Vec::from_iter(id));
     if let Some(principal) = principal {
-        ids.extend(
-            fetch(&client, false).await?.iter().filter(|measure| measure.principal == principal).map(|measure| measure.id),
-        );
+        let listed = fetch(&client, false, &principal).await?;
+        // A node of an earlier release lists everyone's measures.
+        let is_meant = |measure: &&v1::Measure| measure.principal == principal || listed.principals.contains(&measure.principal);
+        ids.extend(listed.measures.iter().filter(is_meant).map(|measure| measure.id));
         if ids.is_empty() {
             let failure = Failure::new(Exit::NotFound, "nothing was lifted", format!("{principal} has no active measure"));
             return Err(failure.next("run `holdfast protect list` to see the active measures"));
@@ -97,7 +99,7 @@ async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, rea
 fn documents(measures: &[v1::Measure]) -> Value {
     let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     let document = |measure: &v1::Measure| {
-        json!({
+        let document = json!({
             "id": measure.id,
             "action": measure.action,
             "rule": measure.rule,
@@ -112,7 +114,8 @@ fn documents(measures: &[v1::Measure]) -> Value {
             "reads_per_minute": measure.reads_per_minute,
             "rotated": measure.rotated,
             "not_rotated": measure.not_rotated,
-        })
+        });
+        people::with_name(document, &measure.display_name)
     };
     json!({ "measures": measures.iter().map(document).collect::<Vec<_>>() })
 }

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use crate::{
     accessor,
     exit::{Doing, Failure},
-    output::{Format, table, time},
+    output::{Format, people, table, time},
     settings::Session,
 };
 
@@ -189,7 +189,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             let (created, expires) = (time::local(token.created_at_ms), time::end(token.expires_at_ms));
             [
                 token.accessor.clone(),
-                token.principal.clone(),
+                people::label(&token.principal, &token.display_name),
                 token.policies.join(","),
                 token.roles.join(","),
                 created,
@@ -279,6 +279,7 @@ fn facts(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
         [
             ("accessor", token.accessor.clone()),
             ("principal", token.principal.clone()),
+            ("person", token.display_name.clone()),
             ("policies", token.policies.join(", ")),
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
@@ -307,7 +308,7 @@ pub(crate) fn last_used(at_ms: u64) -> String {
 }
 
 pub(crate) fn document(token: &v1::Token) -> Value {
-    json!({
+    let document = json!({
         "accessor": token.accessor,
         "principal": token.principal,
         "policies": token.policies,
@@ -325,7 +326,8 @@ pub(crate) fn document(token: &v1::Token) -> Value {
         "parent": token.parent,
         "ended": time::has_passed(token.expires_at_ms),
         "last_used": time::utc(token.last_used_at_ms),
-    })
+    });
+    people::with_name(document, &token.display_name)
 }
 
 #[cfg(test)]

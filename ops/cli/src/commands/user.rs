@@ -1,5 +1,6 @@
 //! `holdfast user`.
 
+mod grant;
 mod invitation;
 
 use std::io::Write;
@@ -50,16 +51,7 @@ pub(crate) enum Command {
         /// The name.
         name: String,
     },
-    /// Replace the policies and limits of the user's logins, and revoke their tokens.
-    #[command(after_help = "Examples:
-  holdfast user grant ana --policy developer,on-call --ttl 8h --max-ttl 24h
-  holdfast user grant bob --role operator --bind-cidr 10.0.0.0/8")]
-    Grant {
-        /// The name.
-        name: String,
-        #[command(flatten)]
-        grants: grants::Given,
-    },
+    Grant(grant::Grant),
     /// Disable a user, revoke their tokens and wrappings, and name what remains.
     #[command(after_help = "Examples:\n  holdfast user disable ana")]
     Disable {
@@ -161,12 +153,7 @@ impl Command {
                 let user = session.client().await?.users().get(request).await.doing(|| format!("show user {name}"))?;
                 session.out.show(&document(&user), |out| facts(out, &user))
             }
-            Command::Grant { name, grants } => {
-                let request = v1::SetGrantsRequest { name: name.clone(), grants: Some(grants.into()) };
-                let client = session.client().await?;
-                let user = client.users().set_grants(request).await.doing(|| format!("set grants of {name}"))?;
-                session.out.done(&document(&user), &format!("changed the grants of user {name}; their tokens were revoked"))
-            }
+            Command::Grant(command) => command.run(session).await,
             Command::Password { name, current, password_file } => password(session, name, current, password_file).await,
             Command::Totp(command) => command.run(session).await,
             command => command.change(session).await,
@@ -257,7 +244,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
 
 fn second_factor(user: &v1::User) -> &'static str {
     match (user.has_totp, user.requires_totp) {
-        (true, _) => "yes",
+        (true, true) => "yes, required",
+        (true, false) => "yes",
         (false, true) => "missing",
         (false, false) => "no",
     }
@@ -319,7 +307,10 @@ impl Totp {
                     .done(&json!({ "name": name, "index": done.index }), &format!("two-factor login is enabled for {name}"))
             }
             Totp::Remove { name } => {
-                super::confirm(session, &format!("{name} will then log in with the password alone."))?;
+                super::confirm(
+                    session,
+                    &format!("{name} will then log in with the password alone, unless a second factor is required."),
+                )?;
                 let request = v1::UserRequest { name: name.clone() };
                 let done = client.users().remove_totp(request).await.doing(|| format!("remove the second factor of {name}"))?;
                 session.out.done(&json!({ "name": name, "index": done.index }), &format!("{name} has no second factor"))

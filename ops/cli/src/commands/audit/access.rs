@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::{
     commands::located,
     exit::{Doing, Exit, Failure},
-    output::{coverage, table, time},
+    output::{coverage, people, table, time},
     settings::Session,
 };
 
@@ -30,7 +30,7 @@ struct Filter {
     /// Only these kinds: user, machine, cert-role, issuer, entity, group, pipeline, break-glass, route, session, token.
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
-    /// Only entries with this name, such as ana or machine/ci.
+    /// Only entries with this name or of this person, such as ana@example.org or machine/ci.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
 }
@@ -144,8 +144,8 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
         };
         for (what, source) in lines {
             let (from, until) = (time::local(entry.from_ms), time::local(entry.to_ms));
-            let cells =
-                [entry.kind.clone(), entry.name.clone(), what, source, entry.conditions.join("; "), remarks(entry), from, until];
+            let name = people::label(&entry.name, &entry.display_name);
+            let cells = [entry.kind.clone(), name, what, source, entry.conditions.join("; "), remarks(entry), from, until];
             rows.push(cells[..titles.len()].to_vec());
         }
     }
@@ -177,7 +177,7 @@ fn secret_ids(entry: &v1::AccessEntry) -> Option<u32> {
 }
 
 pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
-    json!({
+    let document = json!({
         "kind": entry.kind,
         "name": entry.name,
         "accessor": entry.accessor,
@@ -197,7 +197,8 @@ pub(crate) fn entry_document(entry: &v1::AccessEntry) -> Value {
         "secret_ids": secret_ids(entry),
         "from": time::utc(entry.from_ms),
         "to": time::utc(entry.to_ms),
-    })
+    });
+    people::with_name(document, &entry.display_name)
 }
 
 pub(crate) fn rule_document(rule: &v1::AccessRule) -> Value {

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{
     commands::{folder, located},
     exit::{Doing, Failure},
-    output::{coverage, table, time},
+    output::{coverage, people, table, time},
     settings::Session,
 };
 
@@ -39,9 +39,15 @@ impl Readers {
         let answer = client.audit().readers(request.clone()).await.doing(|| format!("list who has read {}", self.path))?;
         let reader = |reader: &v1::SecretReader| {
             let last = time::utc(reader.last_at_ms);
-            json!({ "principal": reader.principal, "version": reader.version, "count": reader.count, "last": last })
+            let document =
+                json!({ "principal": reader.principal, "version": reader.version, "count": reader.count, "last": last });
+            people::with_name(document, &reader.display_name)
         };
-        let refused = |refused: &v1::RefusedReader| json!({ "principal": refused.principal, "count": refused.count, "last": time::utc(refused.last_at_ms) });
+        let refused = |refused: &v1::RefusedReader| {
+            let document =
+                json!({ "principal": refused.principal, "count": refused.count, "last": time::utc(refused.last_at_ms) });
+            people::with_name(document, &refused.display_name)
+        };
         let document = json!({
             "environment": request.environment,
             "path": request.path,
@@ -54,16 +60,23 @@ impl Readers {
             "coverage": coverage::document(answer.coverage.as_ref()),
         });
         session.out.show(&document, |out| {
-            let read = answer
-                .readers
-                .iter()
-                .map(|reader| (&reader.principal, format!("v{}", reader.version), reader.count, reader.last_at_ms));
-            let refused = answer
-                .refused
-                .iter()
-                .map(|refused| (&refused.principal, "refused".to_owned(), refused.count, refused.last_at_ms));
-            let row =
-                |(who, what, count, last): (&String, String, u64, u64)| [who.clone(), what, count.to_string(), time::local(last)];
+            let read = answer.readers.iter().map(|reader| {
+                (
+                    people::label(&reader.principal, &reader.display_name),
+                    format!("v{}", reader.version),
+                    reader.count,
+                    reader.last_at_ms,
+                )
+            });
+            let refused = answer.refused.iter().map(|refused| {
+                (
+                    people::label(&refused.principal, &refused.display_name),
+                    "refused".to_owned(),
+                    refused.count,
+                    refused.last_at_ms,
+                )
+            });
+            let row = |(who, what, count, last): (String, String, u64, u64)| [who, what, count.to_string(), time::local(last)];
             table::rows(out, &["WHO", "READ", "TIMES", "LAST"], read.chain(refused).map(row))
         })?;
         coverage::note(&session.out, answer.coverage.as_ref());
@@ -78,9 +91,10 @@ impl Readers {
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast audit seen ana --since 7d
+  holdfast audit seen ana@example.org
   holdfast audit seen machine/ci -o json")]
 pub(crate) struct Seen {
-    /// The principal as the journal records it, such as ana or machine/ci.
+    /// A person, by user name, email address or full name, or a principal such as machine/ci.
     principal: String,
     #[command(flatten)]
     since: Since,
@@ -90,7 +104,7 @@ impl Seen {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::SeenRequest { principal: self.principal.clone(), from_ms: self.since.since.unwrap_or(0) };
         let answer = session.client().await?.audit().seen(request).await;
-        let v1::SeenResponse { secrets, counted_from_ms, coverage: covered } =
+        let v1::SeenResponse { secrets, counted_from_ms, coverage: covered, principals, display_names } =
             answer.doing(|| format!("list what {} has read", self.principal))?;
         let document = |seen: &v1::SeenSecret| {
             json!({
@@ -100,16 +114,23 @@ impl Seen {
                 "version": seen.version,
                 "count": seen.count,
                 "last": time::utc(seen.last_at_ms),
+                "principal": seen.principal,
             })
         };
         let documents: Vec<_> = secrets.iter().map(document).collect();
         let (counted_from, stated) = (time::utc(counted_from_ms), coverage::document(covered.as_ref()));
-        session.out.show(&json!({ "secrets": documents, "counted_from": counted_from, "coverage": stated }), |out| {
+        let whole = json!({ "secrets": documents, "principals": principals, "counted_from": counted_from, "coverage": stated });
+        session.out.show(&people::with_names(whole, &display_names), |out| {
+            let has_other_login = secrets.iter().any(|seen| !seen.principal.is_empty() && seen.principal != self.principal);
+            let titles = &["ENVIRONMENT", "PATH", "VERSION", "TIMES", "LAST", "READ AS"][..if has_other_login { 6 } else { 5 }];
             let row = |seen: &v1::SeenSecret| {
-                let version = format!("v{}", seen.version);
-                [seen.environment.clone(), seen.path.clone(), version, seen.count.to_string(), time::local(seen.last_at_ms)]
+                let (version, last) = (format!("v{}", seen.version), time::local(seen.last_at_ms));
+                let login = people::one(&display_names, &seen.principal);
+                [seen.environment.clone(), seen.path.clone(), version, seen.count.to_string(), last, login]
+                    .into_iter()
+                    .take(titles.len())
             };
-            table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "TIMES", "LAST"], secrets.iter().map(row))
+            table::rows(out, titles, secrets.iter().map(row))
         })?;
         coverage::note(&session.out, covered.as_ref());
         if secrets.is_empty() && coverage::is_complete(covered.as_ref()) {

@@ -15,7 +15,7 @@ use crate::{
     following::{resume, until_broken},
     journal::{hex, unhex},
     numbers::with_version,
-    output::{coverage, mask::harmless, table, time},
+    output::{coverage, mask::harmless, people, table, time},
     settings::Session,
 };
 
@@ -85,7 +85,7 @@ impl Tail {
   holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab
   holdfast audit query --since 30d --limit 1000000 --oldest-first --format csv > month.csv")]
 pub(crate) struct Query {
-    /// Only requests made by this principal.
+    /// Only requests made by this person or principal.
     #[arg(long, default_value = "", hide_default_value = true)]
     actor: String,
     /// Only this path, token, policy or member; a trailing / or * matches a prefix.
@@ -297,7 +297,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
     [
         record.seq.to_string(),
         time::local(record.stamp_ms),
-        record.actor.clone(),
+        people::label(&record.actor, &record.actor_name),
         record.operation.clone(),
         record.outcome.clone(),
         record.environment.clone(),
@@ -340,6 +340,9 @@ pub(in crate::commands) fn document(record: &v1::AuditRecord, with_detail: bool)
     }
     if !record.program.is_empty() {
         document["program"] = record.program.as_str().into();
+    }
+    if !record.actor_name.is_empty() {
+        document["actor_name"] = record.actor_name.as_str().into();
     }
     if record.archived {
         document["archived"] = true.into();

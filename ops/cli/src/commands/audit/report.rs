@@ -6,6 +6,7 @@
 mod catalog;
 mod counts;
 pub(super) mod folder;
+mod identities;
 mod model;
 pub(super) mod recount;
 mod render;
@@ -32,6 +33,7 @@ use catalog::Catalog;
 use counts::Counts;
 use folder::Folder;
 use render::Templates;
+use stated::Names;
 
 /// Proofs in one call. Each may need a file from the archive, so few fit into a deadline.
 const PROOFS_PER_CALL: usize = 8;
@@ -98,9 +100,10 @@ impl Report {
         let checkpoint = checkpoint::create(session, &client).await?;
         let (from_ms, to_ms) = (self.since.unwrap_or(0), self.until.unwrap_or(0));
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
-        let (counts, summary) = Counts::fetch(session, &client, request).await?;
+        let mut names = Names::new();
+        let (counts, summary) = Counts::fetch(session, &client, request, &mut names).await?;
         let end_ms = if to_ms < checkpoint.signed_at_ms { to_ms.saturating_sub(1) } else { 0 };
-        let mut stated = stated::fetch(session, &summary, end_ms).await?;
+        let mut stated = stated::fetch(session, &summary, end_ms, &mut names).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
         if let Some(until) = self.until {
@@ -117,7 +120,8 @@ impl Report {
         stated["keys_fingerprint"] = keys.fingerprint.into();
         let sources =
             model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, stated: &stated };
-        let report = sources.report();
+        let mut report = sources.report();
+        report["names"] = stated::names_in(&report, &names);
         folder.add(folder::CHECKPOINT, checkpoint.text.clone());
         folder.add(folder::KEYS, keys.text);
         templates.render(&report)?.into_iter().for_each(|(name, text)| folder.add(name, text));

@@ -14,7 +14,11 @@ use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
     input, numbers,
-    output::{self, mask::harmless_lines},
+    output::{
+        self,
+        mask::{harmless, harmless_lines},
+        people,
+    },
     settings::Session,
 };
 
@@ -74,7 +78,10 @@ impl Approve {
         if io::stdin().is_terminal() {
             let question = match request.kind.as_str() {
                 "drill" => "This is a drill. Approve it?".to_owned(),
-                _ => format!("Have you confirmed with {} that this request is theirs?", request.requester),
+                _ => format!(
+                    "Have you confirmed with {} that this request is theirs?",
+                    harmless(&people::one(&request.display_names, &request.requester))
+                ),
             };
             confirm(session, &question)?;
         }
@@ -89,7 +96,11 @@ impl Approve {
 pub(super) fn text_to_sign(request: &v1::BreakGlassRequest) -> Result<&str, Failure> {
     let what = format!("cannot sign the request {}", request.id);
     if request.text_to_sign.is_empty() {
-        let failure = Failure::new(Exit::Denied, what, format!("its approvers are {}", request.approvers.join(", ")));
+        let failure = Failure::new(
+            Exit::Denied,
+            what,
+            format!("its approvers are {}", people::list(&request.display_names, &request.approvers)),
+        );
         return Err(failure.next("log in as yourself with `holdfast login NAME`"));
     }
     if !request.text_to_sign.lines().any(|line| line == format!("request: {}", request.id)) {

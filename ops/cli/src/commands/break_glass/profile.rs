@@ -8,7 +8,7 @@ use super::status;
 use crate::{
     exit::{Doing, Exit, Failure},
     input,
-    output::{table, time},
+    output::{mask::harmless, people, table, time},
     settings::Session,
 };
 
@@ -51,13 +51,13 @@ pub(crate) struct Put {
     /// What the profile is for.
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Who may request access: a user, or role:NAME for everyone with that role.
+    /// Who may request access: a person, or role:NAME for everyone with that role.
     #[arg(long = "requester", value_name = "WHO", value_delimiter = ',', required = true)]
     requesters: Vec<String>,
     /// A policy of the grant.
     #[arg(long = "policy", value_name = "NAME", value_delimiter = ',', required = true)]
     policies: Vec<String>,
-    /// A user who may approve.
+    /// A person who may approve, by user name, LDAP name or email address.
     #[arg(long = "approver", value_name = "USER", value_delimiter = ',', required = true)]
     approvers: Vec<String>,
     /// How many different people must approve; at least 2.
@@ -75,7 +75,7 @@ pub(crate) struct Put {
     /// An approver's Ed25519 public keys for signing, one per line of the file.
     #[arg(long = "key", value_name = "NAME=FILE")]
     keys: Vec<String>,
-    /// A user who may sign off the review [default: the approvers].
+    /// A person who may sign off the review [default: the approvers].
     #[arg(long = "reviewer", value_name = "USER", value_delimiter = ',')]
     reviewers: Vec<String>,
     /// Time from the end of a grant until its review is overdue [default: 3d].
@@ -128,12 +128,13 @@ impl Put {
         })?;
         profile.warnings.iter().for_each(|warning| session.out.warn(warning));
         let sentence = format!(
-            "the profile {0} is at v{1}: {2} for up to {3}, after approval by {4}\n\nRehearse it as a requester:\n  holdfast break-glass drill {0} --wait",
+            "the profile {0} is at v{1}: {2} for up to {3}, after approval by {4}\n{5}\n\nRehearse it as a requester:\n  holdfast break-glass drill {0} --wait",
             profile.name,
             profile.version,
             profile.policies.join(", "),
             time::span(profile.ttl_ms_max),
-            threshold(&profile),
+            harmless(&threshold(&profile)),
+            harmless(&during_outage(&profile)),
         );
         session.out.done(&document(&profile), &sentence)
     }
@@ -180,28 +181,46 @@ pub(super) fn with_advice(failure: Failure) -> Failure {
 }
 
 fn threshold(profile: &v1::BreakGlassProfile) -> String {
-    let names: Vec<&str> = profile.approvers.iter().map(|approver| approver.name.as_str()).collect();
-    format!("{} of {}", profile.approvals, names.join(", "))
+    let approvers = profile.approvers.iter().map(|approver| &approver.name);
+    format!("{} of {}", profile.approvals, people::list(&profile.display_names, approvers))
+}
+
+/// Whether the profile works while an identity provider is down, and what would make it work.
+fn during_outage(profile: &v1::BreakGlassProfile) -> String {
+    if profile.providers_needed.is_empty() {
+        return "It works while any one identity provider is down.".to_owned();
+    }
+    format!(
+        "It does not work while the identity provider at {} is down: for that, it needs a requester and {} approvers who log in another \
+         way, such as with a password.",
+        profile.providers_needed.join(" or "),
+        profile.approvals
+    )
 }
 
 fn show(session: &Session, profile: &v1::BreakGlassProfile) -> Result<(), Failure> {
     let required = |is_required: bool| if is_required { "required" } else { "optional" }.to_owned();
+    let (names, author) = (&profile.display_names, people::one(&profile.display_names, &profile.updated_by));
     let mut facts = vec![
         ("profile", profile.name.clone()),
         ("description", profile.description.clone()),
-        ("requesters", profile.requesters.join(", ")),
+        ("requesters", people::list(names, &profile.requesters)),
         ("policies", profile.policies.join(", ")),
         ("may also", status::exceptions(profile.allow_permission_changes, profile.allow_lasting_credentials)),
         ("longest grant", time::span(profile.ttl_ms_max)),
         ("approvals", threshold(profile)),
         ("second factor", required(profile.require_mfa)),
         ("signature", required(profile.require_signature)),
-        ("reviewers", if profile.reviewers.is_empty() { "the approvers".to_owned() } else { profile.reviewers.join(", ") }),
+        (
+            "reviewers",
+            if profile.reviewers.is_empty() { "the approvers".to_owned() } else { people::list(names, &profile.reviewers) },
+        ),
         ("review within", time::span(profile.review_within_ms)),
-        ("version", format!("{}, by {} at {}", profile.version, profile.updated_by, time::local(profile.updated_at_ms))),
+        ("outage", during_outage(profile)),
+        ("version", format!("{}, by {author} at {}", profile.version, time::local(profile.updated_at_ms))),
     ];
     for approver in &profile.approvers {
-        facts.extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", approver.name))));
+        facts.extend(approver.ssh_keys.iter().map(|key| ("key", format!("{}: {key}", people::one(names, &approver.name)))));
     }
     facts.extend(profile.warnings.iter().map(|warning| ("warning", warning.clone())));
     session.out.show(&document(profile), |out| table::facts(out, facts))
@@ -214,7 +233,7 @@ fn list(session: &Session, answer: &v1::ListBreakGlassProfilesResponse) -> Resul
     let profiles: Vec<_> = answer.profiles.iter().map(document).collect();
     session.out.show(&json!({ "profiles": profiles, "index": answer.index }), |out| {
         let row = |one: &v1::BreakGlassProfile| {
-            let (policies, requesters) = (one.policies.join(", "), one.requesters.join(", "));
+            let (policies, requesters) = (one.policies.join(", "), people::list(&one.display_names, &one.requesters));
             [one.name.clone(), policies, time::span(one.ttl_ms_max), requesters, threshold(one), one.description.clone()]
         };
         table::rows(
@@ -227,7 +246,7 @@ fn list(session: &Session, answer: &v1::ListBreakGlassProfilesResponse) -> Resul
 
 fn document(profile: &v1::BreakGlassProfile) -> Value {
     let approver = |approver: &v1::BreakGlassApprover| json!({ "name": approver.name, "ssh_keys": approver.ssh_keys });
-    json!({
+    let document = json!({
         "name": profile.name,
         "description": profile.description,
         "requesters": profile.requesters,
@@ -245,7 +264,9 @@ fn document(profile: &v1::BreakGlassProfile) -> Value {
         "updated": time::utc(profile.updated_at_ms),
         "updated_by": profile.updated_by,
         "warnings": profile.warnings,
-    })
+        "providers_needed": profile.providers_needed,
+    });
+    people::with_names(document, &profile.display_names)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::{
     exit::{Doing, Failure},
     output::{
         mask::{harmless, harmless_lines},
-        time,
+        people, time,
     },
     settings::Session,
 };
@@ -47,30 +47,31 @@ fn approved_by(request: &Request) -> Vec<&str> {
 /// Where the request is, as a sentence that does not change while the request does not.
 pub(super) fn summary(request: &Request) -> String {
     let name = format!("{} {}", if request.kind == "drill" { "drill" } else { "request" }, request.id);
-    let approved = approved_by(request);
-    let by = if request.closed_by.is_empty() { String::new() } else { format!(" by {}", request.closed_by) };
+    let (approved, names) = (approved_by(request), &request.display_names);
+    let approvers = people::list(names, &approved);
+    let by = if request.closed_by.is_empty() { String::new() } else { format!(" by {}", people::one(names, &request.closed_by)) };
     let why = if request.close_reason.is_empty() { String::new() } else { format!(": {}", request.close_reason) };
     harmless(&match request.state.as_str() {
         "pending" => {
             let others: Vec<&str> = request.approvers.iter().map(String::as_str).filter(|one| !approved.contains(one)).collect();
-            let so_far = if approved.is_empty() { String::new() } else { format!(" ({})", approved.join(", ")) };
+            let so_far = if approved.is_empty() { String::new() } else { format!(" ({approvers})") };
             format!(
                 "{name} has {} of {} approvals{so_far}; waiting for {}",
                 approved.len(),
                 request.approvals_needed,
-                others.join(", ")
+                people::list(names, others)
             )
         }
-        "approved" => format!("{name} is approved by {}; {} can activate it", approved.join(", "), request.requester),
+        "approved" => format!("{name} is approved by {approvers}; {} can activate it", people::one(names, &request.requester)),
         "active" if request.ends_at_ms == 0 => format!("{name} is active and does not expire"),
         "active" => format!("{name} is active until {}", time::local(request.ends_at_ms)),
         "ended" if request.kind == "drill" => {
             let last = request.approvals.iter().map(|approval| approval.approved_at_ms).max().unwrap_or_default();
             let took = time::span(last.saturating_sub(request.requested_at_ms));
-            format!("{name} is complete: {} approved within {took}. Nothing was granted", approved.join(", "))
+            format!("{name} is complete: {approvers} approved within {took}. Nothing was granted")
         }
         "ended" if by.is_empty() => format!("{name} has ended{why}"),
-        "reviewed" => format!("{name} was reviewed by {}", request.reviewed_by),
+        "reviewed" => format!("{name} was reviewed by {}", people::one(names, &request.reviewed_by)),
         "expired" => format!("{name} has expired{why}"),
         state => format!("{name} was {state}{by}{why}"),
     })
@@ -116,13 +117,16 @@ fn next_steps(request: &Request) -> Vec<(String, String)> {
 /// What is known of a request. `format_time` decides the time zone. Steps that have not happened are empty.
 pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&'static str, String)> {
     let moment = |stamp_ms: u64| if stamp_ms == 0 { String::new() } else { format_time(stamp_ms) };
-    let by = |stamp_ms: u64, who: &str| if who.is_empty() { moment(stamp_ms) } else { format!("{} by {who}", moment(stamp_ms)) };
+    let names = &request.display_names;
+    let by = |stamp_ms: u64, who: &str| {
+        if who.is_empty() { moment(stamp_ms) } else { format!("{} by {}", moment(stamp_ms), people::one(names, who)) }
+    };
     let is_open = matches!(request.state.as_str(), "pending" | "approved");
     let mut facts = vec![
         ("request", request.id.to_string()),
         ("kind", request.kind.clone()),
         ("state", state(request)),
-        ("requester", request.requester.clone()),
+        ("requester", people::one(names, &request.requester)),
         ("reason", request.reason.clone()),
         ("profile", request.profile.clone()),
         ("policies", request.policies.join(", ")),
@@ -130,7 +134,7 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
         ("duration", if request.ttl_ms == 0 { String::new() } else { time::span(request.ttl_ms) }),
         ("requested", moment(request.requested_at_ms)),
         ("expires", if is_open { moment(request.expires_at_ms) } else { String::new() }),
-        ("approvers", request.approvers.join(", ")),
+        ("approvers", people::list(names, &request.approvers)),
     ];
     facts.extend(request.rules.iter().map(|rule| ("rule", rule.text.clone())));
     facts.extend(request.approvals.iter().map(|approval| {
@@ -149,7 +153,7 @@ pub(super) fn facts(request: &Request, format_time: fn(u64) -> String) -> Vec<(&
         ("closed", by(request.closed_at_ms, &request.closed_by)),
         ("closed because", request.close_reason.clone()),
         ("cleaned up", moment(request.cleaned_up_at_ms)),
-        ("reviewers", if request.review_due_at_ms > 0 { request.reviewers.join(", ") } else { String::new() }),
+        ("reviewers", if request.review_due_at_ms > 0 { people::list(names, &request.reviewers) } else { String::new() }),
         ("review due", moment(request.review_due_at_ms)),
         ("reviewed", by(request.reviewed_at_ms, &request.reviewed_by)),
         ("review notes", request.review_notes.clone()),
@@ -176,7 +180,7 @@ pub(super) fn document(request: &Request) -> Value {
             "ssh_key": approval.ssh_key,
         })
     };
-    json!({
+    let document = json!({
         "id": request.id,
         "kind": request.kind,
         "state": request.state,
@@ -210,5 +214,6 @@ pub(super) fn document(request: &Request) -> Value {
         "reviewed_by": request.reviewed_by,
         "review_notes": request.review_notes,
         "allowed_actions": request.allowed_actions,
-    })
+    });
+    people::with_names(document, &request.display_names)
 }

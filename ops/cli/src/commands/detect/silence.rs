@@ -24,7 +24,7 @@ pub(crate) struct Silence {
     /// The rule.
     #[arg(value_parser = RULES)]
     rule: String,
-    /// Only this principal; * stands for any text [default: all].
+    /// Only this person or principal; * stands for any text [default: all].
     #[arg(long, value_name = "PATTERN", value_parser = NonEmptyStringValueParser::new())]
     principal: Option<String>,
     /// Only these secrets; * stands for any text [default: all].

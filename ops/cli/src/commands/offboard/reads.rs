@@ -5,16 +5,23 @@ use std::collections::BTreeSet;
 use proto_client::{Client, v1};
 
 use super::report::Step;
-use crate::{exit::Doing, settings::Session};
+use crate::{
+    exit::{Doing, Exit},
+    output::people::Names,
+    settings::Session,
+};
 
 /// What the audit log says.
 #[derive(Default)]
 pub(super) struct Reads {
     /// Each with the principal that read it.
     pub(super) secrets: Vec<(String, v1::SeenSecret)>,
+    /// Each environment in which they have read, with a name that selects those reads.
+    pub(super) places: BTreeSet<(String, String)>,
+    pub(super) names: Names,
     /// Reads before this time are no longer indexed; 0 if all are.
     pub(super) counted_from_ms: u64,
-    /// What the list covers. It is the same for each principal.
+    /// What the list covers.
     pub(super) coverage: Option<v1::Coverage>,
     /// Why the list is incomplete. A caller without `audit` can still revoke.
     pub(super) error: Option<String>,
@@ -22,32 +29,55 @@ pub(super) struct Reads {
 
 impl Reads {
     pub(super) async fn of(client: &Client, principals: &[String]) -> Reads {
-        let mut reads = Reads::default();
-        for principal in principals {
+        let (mut reads, mut asked) = (Reads::default(), BTreeSet::<String>::new());
+        // A name without a slash selects all logins of the person.
+        let (single, personal): (Vec<&String>, Vec<&String>) = principals.iter().partition(|principal| principal.contains('/'));
+        for principal in personal.into_iter().chain(single) {
+            if asked.contains(principal) {
+                continue;
+            }
             let request = v1::SeenRequest { principal: principal.clone(), from_ms: 0 };
             match client.audit().seen(request).await.doing(|| format!("list what {principal} has read")) {
-                Ok(seen) => {
-                    reads.counted_from_ms = reads.counted_from_ms.max(seen.counted_from_ms);
-                    reads.coverage = seen.coverage;
-                    reads.secrets.extend(seen.secrets.into_iter().map(|secret| (principal.clone(), secret)));
+                Ok(mut seen) => {
+                    seen.secrets.retain(|secret| !asked.contains(&secret.principal));
+                    asked.extend(std::mem::take(&mut seen.principals));
+                    reads.add(principal, seen);
                 }
+                // It has never made a request.
+                Err(failure) if failure.exit == Exit::NotFound => {}
                 Err(failure) => return Reads { error: Some(failure.why().to_owned()), ..reads },
             }
         }
         reads
     }
 
-    /// Each environment with a principal that has read there.
-    pub(super) fn places(&self) -> BTreeSet<(&str, &str)> {
-        self.secrets.iter().map(|(principal, secret)| (secret.environment.as_str(), principal.as_str())).collect()
+    fn add(&mut self, asked: &str, seen: v1::SeenResponse) {
+        self.counted_from_ms = self.counted_from_ms.max(seen.counted_from_ms);
+        self.names.extend(seen.display_names);
+        match (&mut self.coverage, seen.coverage) {
+            // Only the duplicates differ between logins.
+            (Some(all), Some(next)) => {
+                let new: Vec<_> =
+                    next.gaps.into_iter().filter(|gap| gap.kind == "duplicate" && !all.gaps.contains(gap)).collect();
+                all.complete &= new.is_empty();
+                all.gaps.extend(new);
+            }
+            (all, next) => *all = next,
+        }
+        for secret in seen.secrets {
+            self.places.insert((secret.environment.clone(), asked.to_owned()));
+            // A node of an earlier release does not name the login.
+            let reader = if secret.principal.is_empty() { asked.to_owned() } else { secret.principal.clone() };
+            self.secrets.push((reader, secret));
+        }
     }
 
     pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
-        for (environment, principal) in self.places() {
+        for (environment, principal) in &self.places {
             let request = v1::RotateNowRequest {
-                environment: environment.to_owned(),
-                seen_by: principal.to_owned(),
+                environment: environment.clone(),
+                seen_by: principal.clone(),
                 replaceable_only: true,
                 reason: format!("offboarding of {name}"),
                 ..Default::default()

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::reads::Reads;
 use crate::{
     exit::Failure,
-    output::{coverage, table, time},
+    output::{coverage, people, table, time},
     settings::Session,
 };
 
@@ -52,6 +52,7 @@ impl Step {
 impl Report {
     pub(super) fn show(&self, session: &Session) -> Result<(), Failure> {
         let (out, v1::OffboardingInventory { name, omitted, unknown_owner, .. }) = (&session.out, &self.inventory);
+        let word = proto_text::shell_word(name);
         out.show(&self.document(), |out| self.tables(out))?;
         if *omitted > 0 {
             out.warn(&format!("items that are not listed, because you may not manage them or the list is full: {omitted}"));
@@ -74,14 +75,14 @@ impl Report {
             out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --except select some of them");
         }
         if !self.reads.secrets.is_empty() && !self.steps.iter().any(|step| step.action == "rotate") {
-            out.note(&format!("`holdfast offboard {name} --rotate` rotates what they have read. Without a grace period:"));
-            for (environment, principal) in self.reads.places() {
+            out.note(&format!("`holdfast offboard {word} --rotate` rotates what they have read. Without a grace period:"));
+            for (environment, principal) in &self.reads.places {
                 out.note(&format!(
                     "  holdfast rotate now --seen-by {principal} -e {environment} --emergency --reason offboarding"
                 ));
             }
         }
-        out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {name}` shows these"));
+        out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {word}` shows these"));
         Ok(())
     }
 
@@ -108,7 +109,7 @@ impl Report {
         }
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
             let (place, version) = (format!("{}:{}", secret.environment, secret.path), format!("v{}", secret.version));
-            [place, version, principal.clone(), time::local(secret.last_at_ms)]
+            [place, version, people::one(&self.reads.names, principal), time::local(secret.last_at_ms)]
         };
         writeln!(out)?;
         table::rows(out, &["SECRET", "VERSION", "READ AS", "LAST READ"], self.reads.secrets.iter().map(read))
@@ -126,7 +127,7 @@ impl Report {
             })
         };
         let step = |step: &Step| json!({ "action": step.action, "item": step.item, "error": step.error });
-        json!({
+        let document = json!({
             "name": self.inventory.name,
             "principals": self.inventory.principals,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
@@ -138,6 +139,7 @@ impl Report {
             "reads_coverage": coverage::document(self.reads.coverage.as_ref()),
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
-        })
+        });
+        people::with_name(document, &self.inventory.display_name)
     }
 }

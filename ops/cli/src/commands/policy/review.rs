@@ -10,7 +10,7 @@ use super::{rule, simulate};
 use crate::{
     commands::confirm,
     exit::{Doing, Exit, Failure},
-    output::{self, coverage, table, time},
+    output::{self, coverage, people, table, time},
     settings::Session,
 };
 
@@ -29,7 +29,7 @@ folders that were used. Each is checked as by `policy simulate`. It requires `po
 pub(crate) struct Review {
     /// Only this policy and its holders.
     name: Option<String>,
-    /// Only this principal and its policies.
+    /// Only this person or principal, and their policies.
     #[arg(long)]
     principal: Option<String>,
     /// The period to review, up to now.
@@ -106,7 +106,8 @@ fn write(out: &mut dyn Write, review: &v1::AccessReview, checked: &[Checked<'_>]
     let rows = review.principals.iter().flat_map(|access| {
         access.unused.iter().map(move |unused| {
             let [_, environment, path, capabilities, _] = rule::cells(&unused.rule.clone().unwrap_or_default());
-            [access.principal.clone(), access.requests.to_string(), unused.policy.clone(), environment, path, capabilities]
+            let holder = people::one(&review.display_names, &access.principal);
+            [holder, access.requests.to_string(), unused.policy.clone(), environment, path, capabilities]
         })
     });
     writeln!(out, "permissions that were not used since {}:", time::local(review.counted_from_ms))?;
@@ -144,7 +145,7 @@ fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
         let unused: Vec<_> = access.unused.iter().map(unused).collect();
         json!({ "principal": access.principal, "policies": access.policies, "requests": access.requests, "unused": unused })
     };
-    json!({
+    let document = json!({
         "counted_from": time::utc(review.counted_from_ms),
         "coverage": coverage::document(review.coverage.as_ref()),
         "principals": review.principals.iter().map(principal).collect::<Vec<_>>(),
@@ -152,7 +153,8 @@ fn document(review: &v1::AccessReview, checked: &[Checked<'_>]) -> Value {
         "omitted": review.omitted,
         "unattributed": review.unattributed,
         "index": review.index,
-    })
+    });
+    people::with_names(document, &review.display_names)
 }
 
 fn proposal_document((proposal, simulated): &Checked<'_>) -> Value {

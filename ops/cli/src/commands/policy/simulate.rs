@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{document_of, proposed};
 use crate::{
     exit::{Doing, Failure},
-    output::{coverage, table},
+    output::{coverage, people, table},
     settings::Session,
 };
 
@@ -17,7 +17,8 @@ Examples:
   holdfast policy simulate developer - --last 10000 -o json
 
 The newest records of the journal are evaluated under the current and the proposed rules, with the token, address and time of
-each request. Records whose token is no longer valid cannot be evaluated and are only counted. It requires `policies` and `audit`.";
+each request. If a token is gone, the next login of its user stands in for it, where that explains the recorded outcome. Other
+such records are only counted. It requires `policies` and `audit`.";
 
 /// The policy as it would be.
 #[derive(Args)]
@@ -41,7 +42,7 @@ impl Simulate {
             writeln!(out, "{}", summary(&answer))?;
             if !answer.changes.is_empty() {
                 let titles = ["WOULD BE", "COUNT", "ACTOR", "OPERATION", "ENVIRONMENT", "SUBJECT", "LAST RECORD"];
-                table::rows(out, &titles, answer.changes.iter().map(row))?;
+                table::rows(out, &titles, answer.changes.iter().map(|change| row(change, &answer.display_names)))?;
             }
             caveats(&answer).iter().try_for_each(|caveat| writeln!(out, "{caveat}"))
         })?;
@@ -52,7 +53,11 @@ impl Simulate {
 
 pub(super) fn summary(answer: &v1::SimulatePolicyResponse) -> String {
     let v1::SimulatePolicyResponse { from_seq, to_seq, same, denied, allowed, .. } = answer;
-    format!("records {from_seq} to {to_seq}: {denied} would be denied, {allowed} would be allowed, {same} stay as they are")
+    let rest = match answer.token_gone + answer.unknown {
+        0 => String::new(),
+        count => format!(", {count} could not be judged"),
+    };
+    format!("records {from_seq} to {to_seq}: {denied} would be denied, {allowed} would be allowed, {same} stay as they are{rest}")
 }
 
 /// What the simulation does not know.
@@ -68,11 +73,11 @@ fn caveats(answer: &v1::SimulatePolicyResponse) -> Vec<String> {
     told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
 }
 
-fn row(change: &v1::SimulatedChange) -> [String; 7] {
+fn row(change: &v1::SimulatedChange, names: &people::Names) -> [String; 7] {
     [
         verdict(change).to_owned(),
         change.count.to_string(),
-        change.actor.clone(),
+        people::one(names, &change.actor),
         change.operation.clone(),
         change.environment.clone(),
         change.subject.clone(),
@@ -96,7 +101,7 @@ pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
             "seq": change.seq,
         })
     };
-    json!({
+    let document = json!({
         "from_seq": answer.from_seq,
         "to_seq": answer.to_seq,
         "changes": answer.changes.iter().map(change).collect::<Vec<_>>(),
@@ -112,7 +117,8 @@ pub(super) fn document(answer: &v1::SimulatePolicyResponse) -> Value {
         "differ_from_record": answer.differ_from_record,
         "not_listed": answer.not_listed,
         "coverage": coverage::document(answer.coverage.as_ref()),
-    })
+    });
+    people::with_names(document, &answer.display_names)
 }
 
 #[cfg(test)]
@@ -122,7 +128,10 @@ mod tests {
     #[test]
     fn what_could_not_be_judged_is_said() {
         let answer = v1::SimulatePolicyResponse { to_seq: 9, denied: 2, token_gone: 3, ..Default::default() };
-        assert_eq!(summary(&answer), "records 0 to 9: 2 would be denied, 0 would be allowed, 0 stay as they are");
+        assert_eq!(
+            summary(&answer),
+            "records 0 to 9: 2 would be denied, 0 would be allowed, 0 stay as they are, 3 could not be judged"
+        );
         assert_eq!(caveats(&answer), ["3 not evaluated: their token has expired or was revoked"]);
     }
 }

@@ -10,7 +10,7 @@ use super::rule;
 use crate::{
     accessor,
     exit::{Doing, Exit, Failure},
-    output::{table, time},
+    output::{people, table, time},
     settings::Session,
 };
 
@@ -41,7 +41,7 @@ pub(crate) struct Question {
     /// On what; for the system a name, or nothing where all is listed.
     #[arg(default_value = "", hide_default_value = true)]
     path: String,
-    /// About every live token of this principal.
+    /// About every live token of this person or principal.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["accessor", "policies", "roles"])]
     principal: Option<String>,
     /// About the token with this accessor.
@@ -136,7 +136,7 @@ fn verdict(judgement: &v1::Judgement) -> &'static str {
 fn whose(judgement: &v1::Judgement) -> String {
     match judgement.accessor.as_str() {
         "" => String::new(),
-        accessor => format!(" {} ({accessor})", judgement.principal),
+        accessor => format!(" {} ({accessor})", people::label(&judgement.principal, &judgement.display_name)),
     }
 }
 
@@ -190,7 +190,7 @@ fn document(answer: &v1::TestPolicyResponse, with_rules: bool) -> Value {
             document["rules"] = judgement.considered.iter().map(considered).collect();
             document["left_out"] = json!(judgement.left_out);
         }
-        document
+        people::with_name(document, &judgement.display_name)
     };
     json!({ "judgements": answer.judgements.iter().map(judgement).collect::<Vec<_>>(), "policies": answer.policies })
 }

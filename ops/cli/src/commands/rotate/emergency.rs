@@ -7,7 +7,7 @@ use super::now;
 use crate::{
     commands::secrets,
     exit::{Doing, Failure},
-    output::{mask::harmless, time},
+    output::{mask::harmless, people, time},
     settings::Session,
 };
 
@@ -32,7 +32,7 @@ pub(super) async fn reject(session: &Session, id: u64, reason: String) -> Result
 pub(super) fn sentence(emergency: &v1::Emergency) -> String {
     let v1::Emergency { id, environment, paths, asked_by, reason, .. } = emergency;
     // A line break in it could forge a line of its own.
-    let reason = harmless(reason);
+    let (reason, asked_by) = (harmless(reason), harmless(&people::one(&emergency.display_names, asked_by)));
     let missing = (emergency.approvals as usize).saturating_sub(emergency.approved_by.len()).max(1);
     let people = if missing == 1 { "another person".to_owned() } else { format!("{missing} other people") };
     let (count, until) = (secrets(paths.len()), time::local(emergency.expires_at_ms));
@@ -43,7 +43,7 @@ pub(super) fn sentence(emergency: &v1::Emergency) -> String {
 }
 
 pub(super) fn document(emergency: &v1::Emergency) -> Value {
-    json!({
+    let document = json!({
         "id": emergency.id,
         "environment": emergency.environment,
         "paths": emergency.paths,
@@ -53,5 +53,6 @@ pub(super) fn document(emergency: &v1::Emergency) -> Value {
         "expires": time::utc(emergency.expires_at_ms),
         "approved_by": emergency.approved_by,
         "approvals": emergency.approvals,
-    })
+    });
+    people::with_names(document, &emergency.display_names)
 }

@@ -39,7 +39,7 @@ pub(crate) struct Now {
     /// Also rotate all secrets of this type; with --folder, only those below it.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
     kind: Option<String>,
-    /// Also rotate all secrets in this environment that this principal has read, such as ci/build.
+    /// Also rotate all secrets in this environment that this person or principal has read, such as ana@example.org or ci/build.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     seen_by: Option<String>,
     /// With --seen-by: only reads since this time: 3d (ago), 2026-11-22, or RFC 3339 (default: all).

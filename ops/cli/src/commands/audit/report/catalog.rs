@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::exit::Failure;
 
 pub(super) const OUTCOMES: [&str; 4] = ["done", "denied", "refused", "violation"];
-/// The tests of the state. The server runs the first eight, and `stated` the others.
+/// The tests of the state. The server runs the first eight, and this program the others.
 const CHECKS: [&str; 11] = [
     "break-glass-reviews",
     "break-glass-exposures",

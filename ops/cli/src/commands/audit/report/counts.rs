@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proto_client::{Client, v1};
 use proto_record::leaf::Leaf;
 
-use super::catalog::Question;
+use super::{catalog::Question, stated::Names};
 use crate::{
     exit::{Doing, Failure},
     settings::Session,
@@ -48,16 +48,19 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    /// Also returns the rest of the first page, which describes the state.
+    /// Also returns the rest of the first page, which describes the state. Adds the names of the actors to `names`.
     pub(super) async fn fetch(
         session: &Session,
         client: &Client,
         mut request: v1::SummarizeRequest,
+        names: &mut Names,
     ) -> Result<(Counts, v1::SummarizeResponse), Failure> {
         let (mut counts, bar) = (Counts::default(), session.out.progress(request.to_seq, "counting"));
         let mut first = v1::SummarizeResponse::default();
         loop {
             let mut page = client.proofs().summarize(request).await.doing(|| "count the records of the period".to_owned())?;
+            let named = page.groups.iter().flat_map(|group| &group.actors).filter(|one| !one.actor_name.is_empty());
+            names.extend(named.map(|one| (one.actor.clone(), one.actor_name.clone())));
             page.groups.drain(..).for_each(|group| counts.add(group));
             let next_seq = page.next_seq;
             if request.from_seq == 0 {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proto_client::v1;
 use serde_json::{Map, Value, json};
 
+use super::identities::{self, check};
 use crate::{
     commands::audit::access,
     exit::{Exit, Failure},
@@ -12,26 +13,47 @@ use crate::{
     settings::Session,
 };
 
-const FAILURES_MAX: usize = 20;
-/// Keeps `report.json` well below the size that the verifier reads.
-const IDENTITIES_MAX: u32 = 20_000;
-/// The kinds of identities whose access does not expire or need an approval.
-const STANDING: [&str; 7] = ["user", "machine", "cert-role", "issuer", "entity", "group", "pipeline"];
+/// Keeps `report.json` well below the size that the verifier reads. The checks examine those beyond it too.
+const LISTED_MAX: usize = 20_000;
+/// The checks for which a server without a `checks_version` examines less than their assertions say.
+const WIDENED: [&str; 5] = ["break-glass-exposures", "leavers", "lockout", "rotation", "second-factors"];
 
-/// `at_ms` is the end of the period, or 0 for now.
-pub(super) async fn fetch(session: &Session, summary: &v1::SummarizeResponse, at_ms: u64) -> Result<Value, Failure> {
-    let request =
-        v1::ListAccessRequest { kinds: STANDING.map(str::to_owned).into(), at_ms, limit: IDENTITIES_MAX, ..Default::default() };
-    let (identities, gap) = match access::fetch(session, request).await {
-        Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref()).join(" ")),
+/// The display names of people who log in through an identity provider, by principal.
+pub(super) type Names = BTreeMap<String, String>;
+
+/// `at_ms` is the end of the period, or 0 for now. Adds the names of the identities to `names`.
+pub(super) async fn fetch(
+    session: &Session,
+    summary: &v1::SummarizeResponse,
+    at_ms: u64,
+    names: &mut Names,
+) -> Result<Value, Failure> {
+    // Without a filter, so that the kinds of a later release are noticed.
+    let (mut identities, mut lacking) = match access::fetch(session, v1::ListAccessRequest { at_ms, ..Default::default() }).await
+    {
+        Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref())),
         // A cluster that is not fully upgraded has no inventory.
         Err(failure) if failure.exit == Exit::Conflict => {
-            (Vec::new(), "The cluster cannot list its users until all nodes are upgraded.".to_owned())
+            (Vec::new(), vec!["The cluster cannot list its users until all nodes are upgraded.".to_owned()])
         }
         Err(failure) => return Err(failure),
     };
-    let mut checks = [summary.checks.clone(), of_identities(&identities, &gap)].concat();
-    checks.extend(summary.coverage.as_ref().map(|coverage| check("complete-log", 1, gaps(Some(coverage)), "")));
+    for one in identities.iter().filter(|one| !one.display_name.is_empty()) {
+        names.entry(one.name.clone()).or_insert_with(|| one.display_name.clone());
+    }
+    let mut checks = [summary.checks.clone(), identities::checks(&identities, &lacking)].concat();
+    checks.extend(summary.coverage.as_ref().map(|coverage| check("complete-log", 1, gaps(Some(coverage)), &[])));
+    for one in checks.iter_mut().filter(|one| summary.checks_version == 0 && WIDENED.contains(&one.name.as_str())) {
+        one.not_covered = format!("The server's release tests only a part of this. {}", one.not_covered).trim_end().to_owned();
+    }
+    identities.retain(identities::is_listed);
+    if identities.len() > LISTED_MAX {
+        lacking.push(format!(
+            "Only {LISTED_MAX} of {} identities are listed: `holdfast audit inventory` has all.",
+            identities.len()
+        ));
+        identities.truncate(LISTED_MAX);
+    }
     let checks = checks.into_iter().map(|one| {
         (
             one.name,
@@ -45,31 +67,24 @@ pub(super) async fn fetch(session: &Session, summary: &v1::SummarizeResponse, at
         "coverage": coverage::document(summary.coverage.as_ref()),
         "checks": checks.collect::<Map<_, _>>(),
         "identities": identities.iter().map(identity).collect::<Vec<_>>(),
-        "identities_not_covered": gap,
+        "identities_not_covered": lacking.join(" "),
         "permissions": permissions(&identities),
         "copies": copies.collect::<Vec<_>>(),
     }))
 }
 
+/// Those of `names` whose principals the report shows.
+pub(super) fn names_in(report: &Value, names: &Names) -> Value {
+    let members = |name: &str| report[name].as_object().into_iter().flat_map(Map::values);
+    let counted = members("questions").flat_map(|question| question["actors"].as_array().into_iter().flatten());
+    let actors = members("evidence").chain(counted).map(|one| &one["actor"]);
+    let creators = report["identities"].as_array().into_iter().flatten().map(|one| &one["created_by"]);
+    let shown = actors.chain(creators).filter_map(|principal| names.get_key_value(principal.as_str()?));
+    shown.map(|(principal, name)| (principal.clone(), Value::from(name.as_str()))).collect::<Map<_, _>>().into()
+}
+
 fn gaps(coverage: Option<&v1::Coverage>) -> Vec<String> {
     coverage.iter().flat_map(|coverage| &coverage.gaps).map(|gap| format!("Incomplete: {}.", gap.text)).collect()
-}
-
-fn of_identities(identities: &[v1::AccessEntry], gap: &str) -> Vec<v1::ControlCheck> {
-    let usable = || identities.iter().filter(|one| one.blocked.is_empty());
-    let users = || usable().filter(|one| one.kind == "user");
-    let weak = users().filter(|user| user.second_factor == "none").map(|user| format!("{} has no second factor.", user.name));
-    let root = usable().filter(|one| one.root).map(|one| format!("{} ({}) has the policy root.", one.name, one.kind));
-    vec![
-        check("second-factors", users().count(), weak.collect(), gap),
-        check("root-logins", usable().count(), root.collect(), gap),
-    ]
-}
-
-fn check(name: &str, examined: usize, mut failures: Vec<String>, not_covered: &str) -> v1::ControlCheck {
-    let failed = failures.len() as u64;
-    failures.truncate(FAILURES_MAX);
-    v1::ControlCheck { name: name.to_owned(), examined: examined as u64, failed, failures, not_covered: not_covered.to_owned() }
 }
 
 fn identity(entry: &v1::AccessEntry) -> Value {
@@ -85,6 +100,13 @@ fn identity(entry: &v1::AccessEntry) -> Value {
         "conditions": entry.conditions,
         "created": time::utc(entry.created_at_ms),
         "created_by": entry.created_by,
+        "display_name": entry.display_name,
+        "email": entry.email,
+        "accessor": entry.accessor,
+        "expires": match (entry.accessor.is_empty(), entry.expires_at_ms) {
+            (false, 0) => Some("never".to_owned()),
+            (_, expires_at_ms) => time::utc(expires_at_ms),
+        },
     })
 }
 

@@ -5,8 +5,8 @@ use serde_json::Value;
 use crate::output::{mask::harmless, spreadsheet::text_cell};
 
 /// Raise it when the same report leads to other tables, so that `audit verify` does not take earlier ones for edited.
-pub(super) const VERSION: u32 = 1;
-const IDENTITY_COLUMNS: [&str; 11] = [
+pub(super) const VERSION: u32 = 2;
+const IDENTITY_COLUMNS: [&str; 15] = [
     "kind",
     "name",
     "status",
@@ -18,6 +18,10 @@ const IDENTITY_COLUMNS: [&str; 11] = [
     "conditions",
     "created",
     "created_by",
+    "display_name",
+    "email",
+    "accessor",
+    "expires",
 ];
 const CONTROL_COLUMNS: [&str; 11] = [
     "control",
@@ -39,7 +43,7 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 pub(super) fn render(report: &Value) -> Vec<(&'static str, String)> {
     let mut controls = vec![titles(&CONTROL_COLUMNS)];
-    let mut evidence = vec![titles(&[&["control", "question", "exception"][..], &RECORD_COLUMNS].concat())];
+    let mut evidence = vec![titles(&[&["control", "question", "exception"][..], &RECORD_COLUMNS, &["actor_name"]].concat())];
     for control in items(&report["controls"]) {
         let not_covered: Vec<&str> = items(&control["not_covered"]).iter().filter_map(Value::as_str).collect();
         for id in items(&control["questions"]) {
@@ -50,7 +54,9 @@ pub(super) fn render(report: &Value) -> Vec<(&'static str, String)> {
             controls.push([cells(control, &["id", "title"]), answer, scope, cells(question, &["assertion", "verdict"])].concat());
             let about = vec![cell(&control["id"]), cell(&question["text"]), cell(&question["test"]["exception"])];
             for seq in items(&question["evidence"]) {
-                evidence.push([about.clone(), cells(&report["evidence"][seq.to_string()], &RECORD_COLUMNS)].concat());
+                let record = &report["evidence"][seq.to_string()];
+                let name = cell(&report["names"][record["actor"].as_str().unwrap_or_default()]);
+                evidence.push([about.clone(), cells(record, &RECORD_COLUMNS), vec![name]].concat());
             }
         }
     }

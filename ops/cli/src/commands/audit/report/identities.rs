@@ -1,0 +1,186 @@
+//! The checks of a report that start from the access inventory. Each entry is judged, is known not to apply, or makes its check "not covered".
+
+use std::collections::BTreeSet;
+
+use proto_client::v1;
+
+use crate::output::time;
+
+const FAILURES_MAX: usize = 20;
+/// The most identities that one sentence names.
+const NAMED_MAX: usize = 10;
+
+/// What an entry of the inventory stands for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Class {
+    /// A person with a password.
+    User,
+    /// A login through a provider, or anyone who logs in that way. The server says which of them are people's.
+    Provider,
+    /// Standing access that no person logs in with. The members of a group log in by an issuer.
+    Other,
+    /// The result of a login, or access that needs an approval or is in another store.
+    Derived,
+    /// A kind of a later release.
+    Unknown,
+}
+
+/// What a check finds in one entry.
+enum Judgement {
+    Pass,
+    Fail(String),
+    Undecided,
+    NotApplicable,
+}
+
+/// `gaps` say what the inventory lacks.
+pub(super) fn checks(entries: &[v1::AccessEntry], gaps: &[String]) -> Vec<v1::ControlCheck> {
+    let unknown: BTreeSet<&str> =
+        entries.iter().filter(|one| class(one) == Class::Unknown).map(|one| one.kind.as_str()).collect();
+    let unknown = unknown.iter().map(|kind| format!("This program cannot judge identities of the kind {kind}: upgrade it."));
+    let gaps: Vec<String> = gaps.iter().cloned().chain(unknown).collect();
+    vec![
+        run("second-factors", entries, second_factor, "whether they use a second factor", gaps.clone()),
+        run("root-logins", entries, root, "what they may do", gaps),
+    ]
+}
+
+/// Whether it is a row of `users.csv`.
+pub(super) fn is_listed(entry: &v1::AccessEntry) -> bool {
+    class(entry) != Class::Derived
+}
+
+pub(super) fn check(name: &str, examined: usize, mut failures: Vec<String>, gaps: &[String]) -> v1::ControlCheck {
+    let failed = failures.len() as u64;
+    failures.truncate(FAILURES_MAX);
+    v1::ControlCheck { name: name.to_owned(), examined: examined as u64, failed, failures, not_covered: gaps.join(" ") }
+}
+
+fn class(entry: &v1::AccessEntry) -> Class {
+    match entry.kind.as_str() {
+        "user" => Class::User,
+        "issuer" | "entity" => Class::Provider,
+        "machine" | "cert-role" | "group" | "pipeline" | "token" => Class::Other,
+        "session" | "break-glass" | "route" => Class::Derived,
+        _ => Class::Unknown,
+    }
+}
+
+fn run(
+    name: &str,
+    entries: &[v1::AccessEntry],
+    judge: fn(&v1::AccessEntry) -> Judgement,
+    question: &str,
+    mut gaps: Vec<String>,
+) -> v1::ControlCheck {
+    let (mut passed, mut failures, mut undecided) = (0, Vec::new(), Vec::new());
+    // A suspension or a pause ends without a new grant, so those are judged.
+    for entry in entries.iter().filter(|one| one.blocked != "disabled") {
+        match judge(entry) {
+            Judgement::Pass => passed += 1,
+            Judgement::Fail(why) => failures.push(why),
+            Judgement::Undecided => undecided.push(label(entry)),
+            Judgement::NotApplicable => {}
+        }
+    }
+    if !undecided.is_empty() {
+        let more = undecided.len().saturating_sub(NAMED_MAX);
+        undecided.truncate(NAMED_MAX);
+        undecided.extend((more > 0).then(|| format!("and {more} more")));
+        gaps.push(format!("Holdfast does not know of these {question}: {}.", undecided.join(", ")));
+    }
+    check(name, passed + failures.len(), failures, &gaps)
+}
+
+fn second_factor(entry: &v1::AccessEntry) -> Judgement {
+    match (class(entry), entry.second_factor.as_str()) {
+        (Class::Other | Class::Derived, _) => Judgement::NotApplicable,
+        (Class::Provider, "") if entry.display_name.is_empty() => Judgement::NotApplicable,
+        (Class::User, "active" | "required") | (Class::Provider, "active") => Judgement::Pass,
+        (Class::User, "none") => Judgement::Fail(format!("{} has no second factor.", entry.name)),
+        (Class::Provider, "none") => Judgement::Fail(format!("{} last logged in without a second factor.", label(entry))),
+        _ => Judgement::Undecided,
+    }
+}
+
+fn root(entry: &v1::AccessEntry) -> Judgement {
+    if !entry.root {
+        return if class(entry) == Class::Unknown { Judgement::Undecided } else { Judgement::Pass };
+    }
+    let lifetime = match time::utc(entry.expires_at_ms) {
+        _ if entry.accessor.is_empty() => String::new(),
+        Some(end) => format!(" until {end}"),
+        None => ", and never expires".to_owned(),
+    };
+    Judgement::Fail(format!("{} has the policy root{lifetime}.", label(entry)))
+}
+
+fn label(entry: &v1::AccessEntry) -> String {
+    let v1::AccessEntry { kind, name, display_name, accessor, .. } = entry;
+    let name = if display_name.is_empty() { name } else { display_name };
+    match (accessor.is_empty(), kind == "entity" && !display_name.is_empty()) {
+        (false, _) => format!("{name} ({kind} {accessor})"),
+        (true, true) => name.clone(),
+        (true, false) => format!("{name} ({kind})"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(kind: &str, second_factor: &str) -> v1::AccessEntry {
+        v1::AccessEntry { kind: kind.into(), name: "ana".into(), second_factor: second_factor.into(), ..Default::default() }
+    }
+
+    /// Those of `second-factors` and `root-logins`.
+    fn verdicts(entry: v1::AccessEntry, gaps: &[String]) -> Vec<&'static str> {
+        let verdict = |check: &v1::ControlCheck| match (check.failed, check.not_covered.is_empty()) {
+            (1.., _) => "exception",
+            (0, false) => "not-covered",
+            (0, true) => "pass",
+        };
+        checks(&[entry], gaps).iter().map(verdict).collect()
+    }
+
+    #[test]
+    fn every_kind_of_the_contract_is_classified_and_fails_with_the_policy_root() {
+        let contract = include_str!("../../../../../../proto/proto/holdfast/v1/access_inventory.proto");
+        let (kinds, _) = contract.split_once("// One of ").unwrap().1.split_once('.').unwrap();
+        for kind in kinds.replace(" or ", ", ").split(", ") {
+            assert_eq!(verdicts(entry(kind, "active"), &[]), ["pass", "pass"], "{kind}");
+            assert_eq!(verdicts(v1::AccessEntry { root: true, ..entry(kind, "active") }, &[])[1], "exception", "{kind}");
+        }
+    }
+
+    #[test]
+    fn a_new_kind_or_an_incomplete_inventory_is_not_covered() {
+        assert_eq!(verdicts(entry("passkey", "active"), &[]), ["not-covered"; 2]);
+        assert_eq!(verdicts(entry("user", "active"), &["Incomplete.".to_owned()]), ["not-covered"; 2]);
+    }
+
+    #[test]
+    fn a_second_factor_passes_only_if_it_is_known() {
+        for (kind, factor, verdict) in [
+            ("user", "required", "pass"),
+            ("user", "none", "exception"),
+            ("user", "", "not-covered"),
+            ("entity", "none", "exception"),
+            ("entity", "unknown", "not-covered"),
+            ("entity", "", "pass"),
+            ("issuer", "unknown", "not-covered"),
+            ("issuer", "a later word", "not-covered"),
+        ] {
+            assert_eq!(verdicts(entry(kind, factor), &[])[0], verdict, "{kind} {factor}");
+        }
+        let person = v1::AccessEntry { display_name: "ana@example.org (jwt)".into(), ..entry("entity", "") };
+        assert_eq!(verdicts(person, &[])[0], "not-covered");
+    }
+
+    #[test]
+    fn only_a_disabled_identity_is_skipped() {
+        let blocked = |why: &str| v1::AccessEntry { blocked: why.into(), root: true, ..entry("user", "none") };
+        assert_eq!(verdicts(blocked("disabled"), &[]), ["pass"; 2]);
+        assert_eq!(verdicts(blocked("suspended"), &[]), ["exception"; 2]);
+    }
+}

@@ -1,0 +1,110 @@
+//! `holdfast entity duplicates` and `distinct`: logins that probably belong to one person.
+
+use proto_client::v1;
+use proto_text::shell_word;
+use serde_json::{Value, json};
+
+use crate::{
+    exit::{Doing, Failure},
+    output::{mask::harmless, people},
+    settings::Session,
+};
+
+/// Two logins, the local user first.
+struct Pair {
+    logins: [v1::DuplicateLogin; 2],
+    reason: String,
+}
+
+pub(super) async fn list(session: &Session) -> Result<(), Failure> {
+    let answer = session.client().await?.entities().list_duplicates(v1::ListDuplicatesRequest {}).await;
+    let pairs: Vec<Pair> =
+        answer.doing(|| "list the likely duplicates".to_owned())?.duplicates.into_iter().map(Pair::of).collect();
+    session.out.show(&json!({ "duplicates": pairs.iter().map(Pair::document).collect::<Vec<_>>() }), |out| {
+        if pairs.is_empty() {
+            return writeln!(out, "no two logins look like one person's");
+        }
+        for (at, pair) in pairs.iter().enumerate() {
+            let [first, second] = pair.logins.each_ref().map(|login| people::label(&login.principal, &login.display_name));
+            let gap = if at == 0 { "" } else { "\n" };
+            writeln!(out, "{gap}{}", harmless(&format!("{first} and {second}: {}", pair.reason)))?;
+            writeln!(out, "  one person:  {}", harmless(&pair.link_command()))?;
+            writeln!(out, "  two people:  {}", harmless(&pair.distinct_command()))?;
+        }
+        Ok(())
+    })?;
+    if pairs.iter().any(|pair| pair.logins.iter().all(|login| !login.entity.is_empty())) {
+        session.out.note("`holdfast entity merge` deletes the second entity with its own policies; its logins and groups move");
+    }
+    Ok(())
+}
+
+pub(super) async fn mark_distinct(session: &Session, first: String, second: String) -> Result<(), Failure> {
+    let request = v1::MarkDistinctRequest { first: first.clone(), second: second.clone() };
+    let answer = session.client().await?.entities().mark_distinct(request).await;
+    let index = answer.doing(|| format!("separate {first} and {second}"))?.index;
+    let sentence = format!("{first} and {second} are two people, and can approve for each other");
+    session.out.done(&json!({ "first": first, "second": second, "index": index }), &sentence)
+}
+
+impl Pair {
+    fn of(duplicate: v1::LikelyDuplicate) -> Pair {
+        let mut logins = [duplicate.first, duplicate.second].map(Option::unwrap_or_default);
+        logins.sort_by_key(|login| login.principal.contains('/'));
+        Pair { logins, reason: duplicate.reason }
+    }
+
+    fn link_command(&self) -> String {
+        let [first, second] = &self.logins;
+        let link =
+            |entity: &str, login: &v1::DuplicateLogin| format!("holdfast entity link {} {}", shell_word(entity), login.principal);
+        match (first.entity.as_str(), second.entity.as_str()) {
+            ("", "") => {
+                // An entity with the plain name may exist, and `put` would replace its policies.
+                let entity = format!("person-{}", first.principal.replace('/', "-"));
+                format!("holdfast entity put {entity} && {} && {}", link(&entity, first), link(&entity, second))
+            }
+            (entity, "") => link(entity, second),
+            ("", entity) => link(entity, first),
+            (kept, merged) => format!("holdfast entity merge {} {}", shell_word(kept), shell_word(merged)),
+        }
+    }
+
+    fn distinct_command(&self) -> String {
+        format!("holdfast entity distinct {} {}", self.logins[0].principal, self.logins[1].principal)
+    }
+
+    fn document(&self) -> Value {
+        let [first, second] = self
+            .logins
+            .each_ref()
+            .map(|login| people::with_name(json!({ "principal": login.principal, "entity": login.entity }), &login.display_name));
+        json!({
+            "first": first,
+            "second": second,
+            "reason": self.reason,
+            "link_command": self.link_command(),
+            "distinct_command": self.distinct_command(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_that_joins_a_pair_depends_on_who_has_an_entity() {
+        let command = |of_provider: &str, of_user: &str| {
+            let login = |principal: &str, entity: &str| {
+                Some(v1::DuplicateLogin { principal: principal.into(), entity: entity.into(), ..Default::default() })
+            };
+            let (first, second) = (login("jwt/idp/1", of_provider), login("ana", of_user));
+            Pair::of(v1::LikelyDuplicate { first, second, reason: String::new() }).link_command()
+        };
+        assert_eq!(command("Ana Lee", ""), "holdfast entity link 'Ana Lee' ana");
+        assert_eq!(command("", "staff"), "holdfast entity link staff jwt/idp/1");
+        assert_eq!(command("entity_1", "staff"), "holdfast entity merge staff entity_1");
+        assert!(command("", "").starts_with("holdfast entity put person-ana && holdfast entity link person-ana ana && "));
+    }
+}
