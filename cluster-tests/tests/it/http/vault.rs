@@ -14,6 +14,7 @@ mod read_back;
 mod refusals;
 mod rights;
 mod roles;
+mod sso_setup;
 #[cfg(debug_assertions)]
 mod translated_policies;
 
