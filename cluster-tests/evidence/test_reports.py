@@ -53,22 +53,15 @@ class Refuser(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Verdicts(Case):
+class ReportCase(Case):
     maxDiff = None
-
-    def start_cluster(self):
-        cluster = ConfiguredCluster(1, "checkpoints.to=$HOME/published", "checkpoints.every_ms=3600000")
-        self.addCleanup(cluster.stop)
-        return cluster
 
     def setUp(self):
         super().setUp()
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refuser)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        self.variables.update(REFUSER=f"http://127.0.0.1:{server.server_port}", HOLDFAST_YES="true")
-        self.auditor = self.token("*:*:audit")
+        self.variables["HOLDFAST_YES"] = "true"
+        self.sh("holdfast policy put $APP --allow '*:*:audit'")
+        # An orphan, so that it outlives the root token.
+        self.auditor = self.json("holdfast token create $APP --policy $APP --ttl 1h --orphan")["token"]
 
     def report(self, period, *names):
         """A report with these questions, or with those of all frameworks."""
@@ -80,6 +73,25 @@ class Verdicts(Case):
             HOLDFAST_TOKEN=self.auditor,
         )
         return json.loads(self.read("report/report.json"))["questions"]
+
+    def rows(self, table):
+        with (self.home / "report" / table).open(encoding="utf-8-sig", newline="") as file:
+            return list(csv.DictReader(file))
+
+
+class Verdicts(ReportCase):
+    def start_cluster(self):
+        cluster = ConfiguredCluster(1, "checkpoints.to=$HOME/published", "checkpoints.every_ms=3600000")
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def setUp(self):
+        super().setUp()
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refuser)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        self.variables["REFUSER"] = f"http://127.0.0.1:{server.server_port}"
 
     def having(self, verdict, questions):
         return {name for name, question in questions.items() if question["verdict"] == verdict}
@@ -102,7 +114,7 @@ class Verdicts(Case):
             holdfast pipeline put {name} --issuer other --url $REFUSER --jwks-url $REFUSER --bound-claim sub=a --prefix app/
             holdfast cert-role put {name} --cn {name} --policy {name}
             holdfast cluster resume 1
-            holdfast put stores/{name} --generate 32
+            holdfast put stores/{name} --generate 32 --ttl 0s
             holdfast store put {name} --kind vault --endpoint $REFUSER --credential stores/{name}
             holdfast wrap - <<< text
             holdfast transit create {name}; holdfast transit encrypt {name} - <<< text
@@ -194,6 +206,8 @@ class Verdicts(Case):
     def test_every_question_can_pass_and_can_fail(self):
         period = self.run_well()
         questions = self.report(period)
+        # This test needs root tokens. In test_report_inventory.py, `privileges` passes without them.
+        self.assertEqual(questions.pop("privileges")["exceptions"], 2)
         self.assertEqual({name: one["note"] for name, one in questions.items() if one["verdict"] != "pass"}, {})
 
         self.people = [self.user(name, "--policy $APP") for name in ("ana", "ben", "cleo")]
@@ -214,8 +228,7 @@ class Verdicts(Case):
         self.assertEqual(self.having("pass", empty), set())
 
         self.assertEqual(self.report(period, "lockout")["lockout"]["verdict"], "not-covered")
-        with (self.home / "report/users.csv").open(encoding="utf-8-sig", newline="") as file:
-            rows = [row for row in csv.DictReader(file) if row["kind"] == "user"]
+        rows = [row for row in self.rows("users.csv") if row["kind"] == "user"]
         users = [[row[column] for column in ("name", "status", "second_factor", "policies")] for row in rows]
         self.assertEqual(users, [["good", "enabled", "required", "good"], ["left", "disabled", "none", "good"]])
         self.assertIn("development:vital/*", self.read("report/permissions.csv"))

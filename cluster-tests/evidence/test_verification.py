@@ -93,6 +93,17 @@ class Recounts(Case):
             done = self.fails(8, f"questions.violations.{member}", f"{VERIFY} --report report --bundle period.hfj")
             self.assertIn("rely on report.json", done.stdout)
 
+    def test_a_report_of_an_earlier_release_verifies_and_its_columns_have_kept_their_places(self):
+        self.sh(f"tar xf {REPOSITORY}/cluster-tests/evidence/report-0.3.0.tar.gz")
+        for verifier in VERIFIERS:
+            self.sh(f"{verifier} --keys earlier/keys --report earlier/report")
+        said = self.sh("holdfast audit verify --keys earlier/keys --report earlier/report --bundle earlier/all.hfj")
+        self.assertIn("counts and verdicts were recomputed", said)
+        self.report()
+        for table in (self.home / "earlier/report").glob("*.csv"):
+            titles = table.read_text().splitlines()[0]
+            self.assertEqual(self.read(f"report/{table.name}")[: len(titles)], titles)
+
     def test_an_edited_reader_list_fails(self):
         saved = json.loads(self.read("readers.json"))
         (reader,) = saved["readers"]
