@@ -1,0 +1,165 @@
+"""Commands that take a person accept any of their names, and refuse a name that is unknown or ambiguous.
+
+test_people.py has the controls. These are the other commands, and the names that are hard to resolve.
+"""
+
+import shlex
+from dataclasses import replace
+
+import pytest
+from team import ADMIN
+from testkit import Person
+
+USAGE, NOT_FOUND, DENIED, PARTIAL = 2, 3, 4, 9
+SECRET = "production:ledger/names"
+# Neither her address nor her full name is a valid principal.
+ORLA = Person("orla", "oidc", ["ledger"], full_name="Orla O'Neil", email="orla+work@example.org")
+SHOWN = f"{ORLA.email} (oidc)"
+COMMANDS = [
+    "offboard {} --revoke --rotate --yes",
+    "audit seen {}",
+    "audit query --actor {}",
+    "audit inventory --name {}",
+    "rotate now -e production --seen-by {}",
+    "policy test read production ledger/names --principal {}",
+    "policy review --principal {}",
+    "lease list -e production --principal {}",
+    "lease revoke -e production --yes --principal {}",
+    "protect lift --principal {}",
+    "detect silence volume --reason test --principal {}",
+    "break-glass profile put names --policy ledger --approver ben,cleo --requester {}",
+]
+
+
+def join(company, *people):
+    for person in people:
+        company.update(person)
+        company.login(person.name)
+
+
+def failure(company, command, code, who=ADMIN):
+    done = company.attempt(who, f"holdfast {command}")
+    assert done.returncode == code, f"{command}\n{done.stdout}\n{done.stderr}"
+    return done.stdout + done.stderr
+
+
+@pytest.fixture(scope="module", autouse=True)
+def orla(company):
+    """Her principal, after she has read the secret."""
+    company.sh(ADMIN, f"holdfast put {SECRET} --generate 32")
+    join(company, ORLA)
+    company.sh(ORLA.name, f"holdfast get {SECRET}")
+    return company.json(ORLA.name, "holdfast token lookup")["principal"]
+
+
+@pytest.fixture(scope="module")
+def namesakes(company):
+    """Two people at one provider with the same full name."""
+    people = [Person(name, "oidc", full_name="Kim Lee") for name in ("kim1", "kim2")]
+    join(company, *people)
+    return people
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_an_unknown_name_is_an_error(company, command):
+    said = failure(company, command.format("nobody@example.org"), NOT_FOUND)
+    assert "person nobody@example.org does not exist" in said and "holdfast entity list" in said
+
+
+@pytest.mark.parametrize("command", [*COMMANDS, "entity get {}", "group put names --member {}"])
+def test_an_ambiguous_name_lists_the_candidates(company, namesakes, command):
+    said = failure(company, command.format("'Kim Lee'"), USAGE)
+    assert all(person.email in said for person in namesakes)
+
+
+@pytest.mark.parametrize("command", [*(one for one in COMMANDS if not one.startswith("lease list")), "entity get {}"])
+def test_a_caller_without_permission_learns_nothing_about_a_name(company, namesakes, command):
+    said = failure(company, command.format("'Kim Lee'"), DENIED, who=ORLA.name)
+    assert "kim1" not in said and "ambiguous" not in said
+
+
+@pytest.mark.parametrize("name", [ORLA.email.upper(), ORLA.full_name, SHOWN])
+def test_the_audit_log_is_searched_by_any_name(company, orla, name):
+    records = company.json(ADMIN, f"holdfast audit query --operation secret.read --actor {shlex.quote(name)}")["records"]
+    assert {(record["actor"], record["actor_name"]) for record in records} == {(orla, SHOWN)}
+
+
+def test_other_commands_find_her_by_her_address(company, orla):
+    def answer(command):
+        return company.json(ADMIN, f"holdfast {command} {ORLA.email}")
+
+    inventory = answer("offboard")
+    assert (inventory["principals"], inventory["display_name"]) == ([orla], SHOWN)
+    assert [read["path"] for read in inventory["reads"]] == ["ledger/names"]
+    [judgement] = answer("policy test read production ledger/names --principal")["judgements"]
+    assert (judgement["principal"], judgement["display_name"], judgement["allowed"]) == (orla, SHOWN, True)
+    assert answer("lease list -e production --principal")["leases"] == []
+    assert answer("detect silence volume --reason test --for 1m --principal")["principal"] == orla
+    assert [profile["name"] for profile in answer("entity get")["profiles"]] == [ORLA.full_name]
+    assert answer("rotate now -e production --seen-by")["paths"] == ["ledger/names"]
+    assert SHOWN in company.sh(ADMIN, "holdfast entity list") and SHOWN in company.sh(ADMIN, "holdfast token list")
+
+
+def test_a_name_that_she_can_choose_gives_no_permission(company):
+    entity = company.json(ADMIN, f"holdfast entity get {ORLA.email}")["name"]
+    assert "can choose the name" in failure(company, f"group put names --member {shlex.quote(ORLA.full_name)}", USAGE)
+    assert company.json(ADMIN, f"holdfast group put names --member {ORLA.email}")["members"] == [entity]
+    assert company.json(ADMIN, f"holdfast group remove names {ORLA.email}")["members"] == []
+
+
+def test_a_name_that_only_the_audit_log_knows_is_known(company):
+    company.sh(
+        ADMIN,
+        f"""token=$(holdfast token create gone --policy ledger -o raw)
+        env -u HOLDFAST_TOKEN_FILE HOLDFAST_TOKEN="$token" holdfast get {SECRET}
+        holdfast token create unused --policy ledger -o raw > /dev/null
+        holdfast offboard gone --revoke --yes; holdfast offboard unused --revoke --yes""",
+    )
+    assert [secret["path"] for secret in company.json(ADMIN, "holdfast audit seen gone")["secrets"]] == ["ledger/names"]
+    assert [read["path"] for read in company.json(ADMIN, "holdfast offboard gone")["reads"]] == ["ledger/names"]
+
+
+@pytest.mark.parametrize("decision", ["link", "distinct"])
+def test_a_likely_duplicate_is_a_gap_until_someone_decides(company, decision):
+    first = Person(f"pat-{decision}", "ldap", ["ledger"])
+    second = replace(first, name=f"p-{decision}", method="oidc")
+    join(company, first, second)
+    company.sh(second.name, f"holdfast get {SECRET}")
+    other = company.json(second.name, "holdfast token lookup")["principal"]
+
+    def seen():
+        answer = company.json(ADMIN, f"holdfast audit seen {first.name}")
+        return len(answer["secrets"]), [gap["text"] for gap in answer["coverage"]["gaps"] if gap["kind"] == "duplicate"]
+
+    def pairs():
+        listed = company.json(ADMIN, "holdfast entity duplicates")["duplicates"]
+        return [pair for pair in listed if other in (pair["first"]["principal"], pair["second"]["principal"])]
+
+    reads, [gap] = seen()
+    assert reads == 0 and other in gap
+    assert f"duplicate:{other}" in failure(company, f"offboard {first.name} --revoke --only tokens --yes", PARTIAL)
+    company.sh(ADMIN, f"holdfast offboard {first.name} --revoke --except duplicate --except entity --except login --yes")
+
+    [pair] = pairs()
+    company.sh(ADMIN, pair[f"{decision}_command"])
+    assert pairs() == [] and seen() == (1 if decision == "link" else 0, [])
+
+
+def test_a_profile_says_whether_it_survives_an_outage_of_the_provider(company, orla):
+    company.login("ben")
+    put = f"holdfast break-glass profile put names --policy ledger --approver ben,cleo --requester {ORLA.email}"
+    assert "does not work while the identity provider at ldap or oidc is down" in company.sh(ADMIN, f"{put} 2>&1")
+    profile = company.json(ADMIN, "holdfast break-glass profile show names")
+    assert (profile["requesters"], profile["display_names"][orla]) == ([orla], SHOWN)
+    local = "--policy ledger --requester cleo --approver approver-password,reviewer-password"
+    assert "It works while" in company.sh(ADMIN, f"holdfast break-glass profile put names {local} 2>&1")
+    company.sh(ADMIN, "holdfast break-glass profile delete names")
+
+
+def test_a_simulation_judges_the_requests_of_someone_who_has_logged_out(company):
+    leaver = Person("quinn", "ldap", ["ledger"])
+    join(company, leaver)
+    company.sh(leaver.name, f"holdfast get {SECRET}; holdfast logout")
+    answer = company.json(ADMIN, "echo 'rules: []' | holdfast policy simulate ledger - --last 50")
+    denied = [answer["display_names"].get(change["actor"]) for change in answer["changes"] if change["would_be"] == "denied"]
+    assert f"{leaver.email} (ldap)" in denied
