@@ -68,6 +68,7 @@ class LostChanges(Case):
         run(old, "group add staff eve")
         for user in ("ana", "ben", "cleo"):
             vault(old, "POST", f"auth/userpass/users/{user}", password=PASSWORD, token_policies="narrowed,fence")
+        run(old, "user grant ana --require-totp")
         vault(old, "POST", "auth/approle/role/ci", secret_id_num_uses=1, token_policies="narrowed")
         self.login = vault(old, "GET", "auth/approle/role/ci/role-id")
         self.login["secret_id"] = vault(old, "POST", "auth/approle/role/ci/secret-id")["secret_id"]
@@ -89,6 +90,8 @@ class LostChanges(Case):
         run(old, "secret move app/leaked app/moved", "secret destroy app/moved --all", "group remove staff eve")
         run(old, "policy put narrowed --allow production:app/*:read", "policy put widened --allow production:*:read")
         run(old, "user disable ana", "user disable ben", "user enable ben", "user grant cleo --policy widened")
+        run(old, "user grant cleo --require-totp", "user grant ana --no-require-totp")
+        run(old, "user grant ben --require-totp", "user grant ben --no-require-totp")
         vault(old, "POST", "auth/approle/login", **self.login)
         self.serial = vault(old, "POST", "ca/issue/web", common_name="web.test", ttl="10h")["serial_number"]
         vault(old, "POST", "ca/revoke", serial_number=self.serial)
@@ -112,6 +115,8 @@ class LostChanges(Case):
         self.assertRaisesRegex(RuntimeError, "400", vault, new, "POST", "auth/approle/login", **self.login)
         self.assertRaisesRegex(RuntimeError, "400", vault, new, "POST", "auth/userpass/login/ana", password=PASSWORD)
         vault(new, "POST", "auth/userpass/login/ben", password=PASSWORD)
+        required = [user["name"] for user in new.json("user", "list")["users"] if user["requires_totp"]]
+        self.assertEqual(required, ["ana", "cleo"])
         self.assertNotIn('"eve"', new.run("group", "get", "staff", "-o", "json"))
         # Nothing is granted, and no denial is taken away.
         self.assertEqual(set(vault(new, "GET", "auth/userpass/users/cleo")["token_policies"]) - {"default"}, {"fence"})

@@ -93,6 +93,42 @@ class Links(ProxyCase):
         self.log_in(self.app, code=recovery[2], status=401)
         self.log_in(self.app, code=factor["code"])
 
+    def test_a_second_factor_can_be_required_later_and_a_reset_then_enrols_one(self):
+        self.accept(self.invite("--ttl 1h"))
+        grants, token = self.json("holdfast user get $APP")["grants"], self.log_in(self.app)["token"]
+        self.fails(0, f"holdfast user reset {self.app} --totp", "holdfast user grant $APP --require-totp")
+        self.assert_includes(self.json("holdfast user get $APP"), {"requires_totp": True, "grants": grants})
+        self.log_in(self.app, status=401)
+        self.send("DELETE users/$APP/totp/requirement", token=token, status=403)
+
+        link = self.reset("--totp")
+        self.assertIn("must enrol", self.accept(link, 400)["detail"])
+        factor = self.second_factor(link)
+        self.accept(link, **factor)
+        self.log_in(self.app, code=factor["code"])
+        self.assertIn("yes, required", self.sh("holdfast user get $APP"))
+
+        self.fails(2, "cannot be used with", "holdfast user grant $APP --require-totp --no-require-totp")
+        changed = self.json("holdfast user grant $APP --policy $APP --ttl 2h --no-require-totp")
+        self.assertEqual((changed["requires_totp"], changed["grants"]["ttl_ms"]), (False, 7_200_000))
+        records = self.records("--operation user.require-totp --subject $APP --outcome done --detail")
+        self.assertCountEqual([record["detail"] for record in records], [{"required": True}, {"required": False}])
+
+    def test_a_reset_says_when_a_password_alone_is_enough_and_its_advice_works(self):
+        self.accept(self.invite())
+        said = self.fails(0, "with a password alone", "holdfast user reset $APP --totp --yes -o raw")
+        self.assertIn(f"`holdfast user grant {self.app} --require-totp`", said.stderr)
+        self.assertNotIn("warning", self.attempt("holdfast user grant $APP --require-totp").stderr)
+        self.assertIn("must enrol", self.accept({"token": said.stdout.strip().rpartition("=")[2]}, 400)["detail"])
+        self.assertNotIn("password alone", self.fails(0, "", "holdfast user reset $APP --totp --yes").stderr)
+
+    def test_a_new_user_who_is_probably_someone_else_is_reported(self):
+        self.assertNotIn("same person", self.fails(0, "", "holdfast user invite $APP-dana --policy $APP").stderr)
+        self.write("password", PASSWORD)
+        for line in ("invite $APP-Dana", "create $APP-DANA --password-file password"):
+            said = self.fails(0, f"same person as {self.app}-dana", f"holdfast user {line} --policy $APP")
+            self.assertIn("holdfast entity duplicates", said.stderr)
+
     def test_an_invitation_is_revoked_by_whatever_supersedes_it(self):
         self.invite()
         for line in (
