@@ -40,8 +40,8 @@ pub(super) fn checks(entries: &[v1::AccessEntry], gaps: &[String]) -> Vec<v1::Co
     let unknown = unknown.iter().map(|kind| format!("This program cannot judge identities of the kind {kind}: upgrade it."));
     let gaps: Vec<String> = gaps.iter().cloned().chain(unknown).collect();
     vec![
-        run("second-factors", entries, second_factor, "whether they use a second factor", gaps.clone()),
-        run("root-logins", entries, root, "what they may do", gaps),
+        run("second-factors", entries, second_factor, "whether these logins use a second factor", gaps.clone()),
+        run("root-logins", entries, root, "what these may do", gaps),
     ]
 }
 
@@ -87,7 +87,7 @@ fn run(
         let more = undecided.len().saturating_sub(NAMED_MAX);
         undecided.truncate(NAMED_MAX);
         undecided.extend((more > 0).then(|| format!("and {more} more")));
-        gaps.push(format!("Holdfast does not know of these {question}: {}.", undecided.join(", ")));
+        gaps.push(format!("It is unknown {question}: {}.", undecided.join(", ")));
     }
     check(name, passed + failures.len(), failures, &gaps)
 }
