@@ -146,3 +146,20 @@ scenario("a Vault policy of an earlier release shows what would change, and chan
   await tab.click("shop-deploy");
   await tab.sees('path "secret/data/shop/*"');
 });
+
+scenario("a second factor is required of an existing user, and made optional again", async (open) => {
+  const [tab, user] = [await open(), "no-factor"];
+  await cluster.api("POST /users", {
+    name: user,
+    password: cluster.password,
+    grants: { policies: ["developer"], ttl_ms: 60_000 },
+  });
+  await tab.go("access/users");
+  await tab.click(`Require a second factor of ${user}`);
+  await tab.submit("Require");
+  await tab.sees("cannot log in again without one");
+  await assert.rejects(cluster.logIn(user));
+  await tab.click(`Make optional the second factor of ${user}`);
+  await tab.submit("Make optional");
+  await cluster.logIn(user);
+});

@@ -33,6 +33,7 @@ async function setsUpSso(admin) {
   await inspect(admin, "sso-refused");
   await admin.submit("Save", { Policies: "" });
   const command = await admin.page.locator("dialog .command code").innerText();
+  assert.equal(await admin.page.getByText("Done, with").count(), 0, "a failed attempt has left a warning");
   await inspect(admin, "sso-ready");
   await admin.submit("Close");
   return command;
@@ -64,18 +65,42 @@ async function signOn(tab, user) {
   await tab.click("Sign in");
 }
 
-/** A local user has the name of an account at the provider. */
-async function decidesAboutADuplicate(admin) {
-  await cluster.api("POST /users/ana/invitation", { grants: { policies: ["developers"], ttl_ms: 60_000 } });
-  await admin.go("access/entities");
+async function findsPeopleByName(admin) {
+  await admin.go("audit?actor=ana@example.org&operation=secret.read");
+  await admin.row(/ana@example.org.*app\/key/);
+  assert.match(await admin.page.locator("td bdi").first().getAttribute("title"), /^jwt\/oidc\.people\//);
+  await admin.go("audit?actor=anna@example.org");
+  await admin.sees("Not found");
+
+  await admin.go("approvals/break-glass");
+  await admin.click("New profile");
+  const profile = { Name: "outage", Policies: "sre", Requesters: "cleo", Approvers: "ana@example.org, dan@example.org" };
+  await admin.submit("Create", profile);
+  await admin.row(/identity provider at oidc is down.*2 of .*ana@example.org/);
+  await inspect(admin, "break-glass-by-name");
+}
+
+/** Local users have the names of accounts at the provider. */
+async function decidesAboutDuplicates(admin) {
+  for (const name of ["ana", "dan"])
+    await cluster.api(`POST /users/${name}/invitation`, { grants: { policies: ["developers"], ttl_ms: 60_000 } });
+  await admin.go("access/users");
   await admin.sees("Likely duplicates");
   await inspect(admin, "duplicates");
-  await admin.page.getByRole("button", { name: "Same person" }).click();
+  await admin.page.getByRole("button", { name: "Different people dan" }).click();
+  await admin.submit("Confirm");
+  await admin.page.getByRole("button", { name: "Same person ana" }).click();
   await admin.submit("Link");
   await admin.gone("Likely duplicates");
+  await admin.go("access/entities");
   await admin.page.getByRole("link", { name: "ana@example.org" }).click();
   await admin.row(/Ana Example.*proved.*mfa/);
   await inspect(admin, "person");
+  await admin.click("Offboard");
+  await admin.row(/user:ana/);
+  await admin.row(/app\/key/);
+  assert.equal(await admin.page.getByRole("link", { name: "app/key" }).count(), 1);
+  await inspect(admin, "offboard-person");
 }
 
 scenario(
@@ -105,13 +130,8 @@ scenario(
     assert.equal(login.replace(/ --callback-port \d+$/, ""), command);
     assert.equal((await cluster.sh("dan", `${login} >&2; holdfast get -e development app/key`)).trim(), value);
 
-    await ada.go("audit?actor=ana@example.org&operation=secret.read");
-    await ada.row(/ana@example.org.*app\/key/);
-    assert.match(await ada.page.locator("td bdi").first().getAttribute("title"), /^jwt\/oidc\.people\//);
-    await inspect(ada, "audit-by-name");
-    await ada.go("audit?actor=anna@example.org");
-    await ada.sees("Not found");
-    await decidesAboutADuplicate(ada);
+    await findsPeopleByName(ada);
+    await decidesAboutDuplicates(ada);
   },
   { needs: ["haproxy", "slapd"], start },
 );

@@ -5,7 +5,7 @@ import net from "node:net";
 import { findProgram } from "../support/browser.js";
 import { eventually, freePort, kill, launch, random } from "../support/cluster.js";
 import { cluster, scenario } from "../support/harness.js";
-import { startProvider } from "../support/oidc.js";
+import { PROVIDER_NAME, startProvider } from "../support/oidc.js";
 
 scenario(
   "login with the password of an LDAP directory",
@@ -76,6 +76,10 @@ scenario("identity: a provider's group is mapped to a role's policies, which a s
   await user.sees("Signs session cookies");
   await admin.page.reload();
   await admin.sees("staff at company");
+  await admin.isAccessibleText();
+  await admin.page.getByRole("group", { name: "List of members" }).getByRole("link").click();
+  await admin.sees("What providers stated");
+  await admin.sees(PROVIDER_NAME);
   await admin.isAccessibleText();
 });
 

@@ -3,6 +3,8 @@ import { once } from "node:events";
 import http from "node:http";
 import { random } from "./cluster.js";
 
+export const PROVIDER_NAME = "<b class=injected>Sam</b>";
+
 /** A minimal OpenID Connect provider that logs everybody in as a member of `developers`. */
 export async function startProvider() {
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
@@ -19,7 +21,7 @@ export async function startProvider() {
         .end();
     }
     const now = Math.floor(Date.now() / 1000);
-    const signed = `${encode({ alg: "RS256", kid: "one" })}.${encode({ iss: issuer, aud: "holdfast", sub: "staff", groups: ["developers"], nonce, iat: now, exp: now + 300 })}`;
+    const signed = `${encode({ alg: "RS256", kid: "one" })}.${encode({ iss: issuer, aud: "holdfast", sub: "staff", name: PROVIDER_NAME, groups: ["developers"], nonce, iat: now, exp: now + 300 })}`;
     const answers = {
       "/.well-known/openid-configuration": {
         issuer,

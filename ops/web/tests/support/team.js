@@ -41,7 +41,7 @@ export async function reveal(tab) {
 export async function invite(tab, name, policies, { requiresTotp = false } = {}) {
   await tab.go("access/users");
   await tab.click("Invite user");
-  await tab.page.getByLabel("Require a second factor").setChecked(requiresTotp);
+  await tab.page.getByRole("checkbox", { name: "Require a second factor" }).setChecked(requiresTotp);
   await tab.submit("Create link", { Name: name, Policies: policies });
   return tab.credential();
 }

@@ -83,7 +83,7 @@ export function SsoDialog({ saved }: { saved?: Provider }) {
   // A mount without a role is left from a save that failed before its last step.
   const [isListed, setListed] = useState(!saved || saved.isListed || !role);
   // After a failure, the next attempt continues with the mount that this dialog has begun.
-  const begun = useRef("");
+  const [begun, configured] = [useRef(""), useRef("")];
   async function begin(mount: string) {
     if (!saved) return step(`create the mount ${mount}`, mountEntry(mount), { type: "oidc" });
     const current = (await loadProviders()).find((other) => other.mount === mount);
@@ -92,11 +92,16 @@ export function SsoDialog({ saved }: { saved?: Provider }) {
   async function submit(form: FormValues) {
     const mount = saved?.mount ?? form.text("mount").replaceAll(/^\/+|\/+$/g, "");
     const [newConfig, newRole] = [configOf(form, config), roleOf(form, role)];
+    const saveRole = () => step(`save the role ${newConfig.default_role}`, rolePath(mount, newConfig.default_role), newRole);
     try {
       if (begun.current !== mount) await begin(mount);
       begun.current = mount;
+      // A new role needs the settings. Later the role goes first, or the settings' warnings would describe the role that it replaces.
+      const isRoleFirst = config !== undefined || configured.current === mount;
+      if (isRoleFirst) await saveRole();
       await step("save the provider's settings", `${mountPath(mount)}/config`, newConfig);
-      await step(`save the role ${newConfig.default_role}`, rolePath(mount, newConfig.default_role), newRole);
+      configured.current = mount;
+      if (!isRoleFirst) await saveRole();
       // Last, so that the login page never offers a provider that is half set up.
       if (isListed !== Boolean(saved?.isListed))
         await step("change the login page", `${mountEntry(mount)}/tune`, { listing_visibility: isListed ? "unauth" : "hidden" });

@@ -19,7 +19,8 @@ export function SsoReadyDialog({ mount, hasGroups }: { mount: string; hasGroups:
       <Loaded query={useQuery("listed", listedMounts)}>
         {({ SSO: listed }) => (
           <Command>
-            {shell`holdfast login ${publicRoot()}` + (listed.length === 1 && listed[0] === mount ? "" : shell` --mount ${mount}`)}
+            {shell`holdfast login ${publicRoot()}` +
+              (listed.length === 1 && listed[0] === mount ? "" : shell` --method oidc --mount ${mount}`)}
           </Command>
         )}
       </Loaded>

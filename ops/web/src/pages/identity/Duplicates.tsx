@@ -7,6 +7,7 @@ import { Person } from "../../components/Person";
 import { Problem } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { useQuery } from "../../lib/hooks";
+import { isGenerated } from "./parts";
 
 interface Login {
   principal: string;
@@ -25,7 +26,7 @@ const person = ({ principal, display_name }: Login) => <Person principal={princi
 
 /** The login that keeps its entity, and the one that joins it. A generated entity joins one that an administrator has named. */
 function inOrder({ first, second }: Duplicate): [kept: Login, joining: Login] {
-  const rank = ({ entity }: Login) => (!entity ? 0 : entity.startsWith("entity_") ? 1 : 2);
+  const rank = ({ entity }: Login) => (!entity ? 0 : isGenerated(entity) ? 1 : 2);
   return rank(second) > rank(first) ? [second, first] : [first, second];
 }
 

@@ -11,7 +11,7 @@ import { useQuery } from "../../lib/hooks";
 import { navigate } from "../../lib/router";
 import { GrantList } from "../access/Grants";
 import { Duplicates } from "./Duplicates";
-import { GroupLinks, loginsOf, matches, pageOf, Truncation } from "./parts";
+import { GroupLinks, labelOf, loginsOf, matches, pageOf, Truncation } from "./parts";
 import { policiesOf, PolicyFields } from "./PolicyFields";
 
 async function submit(form: FormValues) {
@@ -58,12 +58,12 @@ export function Entities() {
                   </Empty>
                 }
                 columns={{
-                  Name: ({ name, display_name, disabled }) => (
+                  Name: (entity) => (
                     <>
-                      <a href={pageOf("entities", name)}>
-                        <Person principal={name} name={display_name} />
+                      <a href={pageOf("entities", entity.name)}>
+                        <Person principal={entity.name} name={labelOf(entity)} />
                       </a>{" "}
-                      {disabled && <Badge>disabled</Badge>}
+                      {entity.disabled && <Badge>disabled</Badge>}
                     </>
                   ),
                   Logins: (entity) => <Tags items={loginsOf(entity)} />,

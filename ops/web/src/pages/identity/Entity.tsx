@@ -1,3 +1,4 @@
+import { useEffect, useState } from "preact/hooks";
 import { api, change } from "../../api/client";
 import { formSaver, update, type Entity } from "../../api/identity";
 import { ActionButton, DialogButton, FormDialog } from "../../components/Dialog";
@@ -10,22 +11,22 @@ import { shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { GrantList } from "../access/Grants";
-import { DeleteAndLeave, GroupLinks, metadataFact } from "./parts";
+import { DeleteAndLeave, GroupLinks, labelOf, metadataFact } from "./parts";
 import { policiesOf, PolicyFields } from "./PolicyFields";
 import { Profiles } from "./Profiles";
 
 function Actions(entity: Entity) {
-  const { name } = entity;
+  const [name, label] = [entity.name, labelOf(entity)];
   const save = formSaver("entities", entity);
   const setDisabled = (disabled: boolean) => () =>
-    update("entities", name, () => ({ disabled })).then(() => `${name} is ${disabled ? "disabled" : "enabled"}.`);
+    update("entities", name, () => ({ disabled })).then(() => `${label} is ${disabled ? "disabled" : "enabled"}.`);
   return (
     <>
       <DialogButton label="Edit">
         <FormDialog
-          title={`Access of ${name}`}
+          title={`Access of ${label}`}
           submit="Save"
-          onSubmit={async (form) => save(await policiesOf(form)).then(() => `Saved ${name}.`)}
+          onSubmit={async (form) => save(await policiesOf(form)).then(() => `Saved ${label}.`)}
         >
           <PolicyFields held={entity} />
           <p class="muted">A change applies at once to the tokens of all its logins.</p>
@@ -35,7 +36,7 @@ function Actions(entity: Entity) {
         <ActionButton label="Enable" run={setDisabled(false)} />
       ) : (
         <DialogButton label="Disable">
-          <FormDialog title={`Disable ${name}?`} submit="Disable" isDangerous onSubmit={setDisabled(true)}>
+          <FormDialog title={`Disable ${label}?`} submit="Disable" isDangerous onSubmit={setDisabled(true)}>
             <p>Its logins are refused and its tokens are invalid until you enable it. Its dynamic database users are removed.</p>
           </FormDialog>
         </DialogButton>
@@ -104,16 +105,19 @@ function Logins({ name, aliases }: Entity) {
   );
 }
 
-function Contents({ name }: { name: string }) {
+function Contents({ name, onLabel }: { name: string; onLabel: (label: string) => void }) {
+  const query = useQuery<Entity>(api`/entities/${name}`);
+  const label = query.data ? labelOf(query.data) : name;
+  useEffect(() => onLabel(label), [label]);
   return (
-    <Loaded query={useQuery<Entity>(api`/entities/${name}`)}>
+    <Loaded query={query}>
       {(entity) => (
         <>
           {entity.disabled && (
             <Notice tone="warn" title="This entity is disabled: its logins are refused, and its tokens are invalid" />
           )}
           <Card
-            title={entity.display_name || "Entity"}
+            title="Entity"
             actions={
               <>
                 <a class="button" href={href(`access/offboard/${entity.name}`)}>
@@ -145,9 +149,10 @@ function Contents({ name }: { name: string }) {
 }
 
 export function EntityPage({ name }: { name: string }) {
+  const [title, setTitle] = useState(name);
   return (
     <Page
-      title={name}
+      title={title}
       crumbs={[
         ["Access", "#/access"],
         ["Entities", "#/access/entities"],
@@ -155,7 +160,7 @@ export function EntityPage({ name }: { name: string }) {
       command={shell`holdfast entity get ${name}`}
     >
       <Requires capability="identities">
-        <Contents name={name} />
+        <Contents name={name} onLabel={setTitle} />
       </Requires>
     </Page>
   );

@@ -12,7 +12,7 @@ import { useQuery } from "../../lib/hooks";
 import { GrantList } from "../access/Grants";
 import { EditGroupDialog } from "./GroupDialog";
 import { ProviderGroup } from "./Groups";
-import { DeleteAndLeave, GroupLinks, loginsOf, metadataFact, pageOf } from "./parts";
+import { DeleteAndLeave, GroupLinks, labelOf, loginsOf, metadataFact, pageOf } from "./parts";
 
 interface Member {
   name: string;
@@ -55,7 +55,7 @@ function RemoveButton({ group, name, field }: Member & { group: string }) {
 function Members({ name: group, members, subgroups, external }: Group) {
   const entities = useQuery(members.length > 0 ? "entities" : null, () => list("entities")).data?.items ?? [];
   const logins = new Map(entities.map((entity) => [entity.name, loginsOf(entity)]));
-  const names = Object.fromEntries(entities.map(({ name, display_name }) => [name, display_name]));
+  const names = Object.fromEntries(entities.map((entity) => [entity.name, labelOf(entity)]));
   const rows = [
     ...subgroups.map((name): Member => ({ name, field: "subgroups" })),
     ...members.map((name): Member => ({ name, field: "members" })),

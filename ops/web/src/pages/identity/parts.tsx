@@ -9,6 +9,12 @@ import { href, navigate } from "../../lib/router";
 /** The name is one segment, because it may contain slashes anywhere. */
 export const pageOf = (collection: Collection, name: string): string => `#/access/${collection}/${encodeURIComponent(name)}`;
 
+/** A first login creates an entity with such a name. */
+export const isGenerated = (entity: string): boolean => /(^|\/)entity_[0-9a-f]+$/.test(entity);
+
+/** The name that an administrator gave it, or else that of its person. */
+export const labelOf = ({ name, display_name }: Entity): string => (isGenerated(name) && display_name) || name;
+
 /** An entity that a login created has a generated name, so people know it by these. */
 export const loginsOf = ({ aliases, profiles }: Entity): string[] =>
   aliases.map(({ name, mount, principals }) => {

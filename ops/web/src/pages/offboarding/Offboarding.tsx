@@ -1,3 +1,4 @@
+import { useEffect, useState } from "preact/hooks";
 import { change } from "../../api/client";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
@@ -67,9 +68,13 @@ function Holdings(inventory: Inventory) {
     <Card title="What they hold and have set up" actions={revocable.length > 0 && revoke}>
       {items.some(({ kind, active }) => kind === "login" && active) && (
         <Notice tone="warn" title="They can still log in through a provider">
-          <p>
-            Remove them there, or link the login to an <a href="#/access/entities">entity</a> and revoke that.
-          </p>
+          {items.some(({ kind }) => kind === "entity") ? (
+            <p>Revoke their entity below, and remove them at the provider.</p>
+          ) : (
+            <p>
+              Remove them there, or link the login to an <a href="#/access/entities">entity</a> and revoke that.
+            </p>
+          )}
         </Notice>
       )}
       <Table
@@ -105,15 +110,17 @@ function Holdings(inventory: Inventory) {
   );
 }
 
-function Contents({ name }: { name: string }) {
+function Contents({ name, onLabel }: { name: string; onLabel: (label: string) => void }) {
   const query = useQuery<Inventory>(inventoryPath(name));
+  const label = query.data?.display_name || name;
+  useEffect(() => onLabel(label), [label]);
   return (
     <Loaded query={query}>
       {(inventory) => (
         <>
           {inventory.display_name && (
             <p>
-              This is <strong>{inventory.display_name}</strong>, in the audit log as <Tags items={inventory.principals} />
+              In the audit log: <Tags items={inventory.principals} />
             </p>
           )}
           <Holdings {...inventory} />
@@ -125,15 +132,16 @@ function Contents({ name }: { name: string }) {
 }
 
 export function Offboarding({ name }: { name: string }) {
+  const [label, setLabel] = useState(name);
   return (
     <Page
-      title={`Offboard ${name}`}
+      title={`Offboard ${label}`}
       summary="Revoke their credentials, pause or transfer what they set up, and then rotate what they have read."
       crumbs={[["Access", "#/access"]]}
       command={shell`holdfast offboard ${name}`}
     >
       <Requires capability="identities">
-        <Contents name={name} />
+        <Contents name={name} onLabel={setLabel} />
       </Requires>
     </Page>
   );

@@ -1,4 +1,4 @@
-import { api, call, get } from "../../api/client";
+import { api, call, get, ignoreStatus } from "../../api/client";
 import { warn } from "../../api/warnings";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { DialogButton, FormDialog } from "../../components/Dialog";
@@ -12,27 +12,31 @@ import { href } from "../../lib/router";
 import { hasAccessLeft, type Inventory } from "./inventory";
 
 interface Seen {
+  /** The name that was asked about, which selects the same reads in a rotation. */
+  principal: string;
   /** The logins whose reads were counted. */
   principals: string[];
   secrets: { principal: string; environment: string; path: string; version: number; last_at: string }[];
   coverage?: Coverage;
 }
 
-/** One response can cover several logins of a person. */
 async function load(principals: string[]): Promise<Seen[]> {
   const seen: Seen[] = [];
-  for (const principal of principals)
-    if (!seen.some((one) => one.principals.includes(principal)))
-      seen.push(await get<Seen>(api`/audit/seen?principal=${principal}`));
+  const isCovered = (login: string) => seen.some((one) => one.principals.includes(login));
+  // A name without a slash covers all logins of the person, so it comes first.
+  for (const principal of principals.toSorted((a, b) => Number(a.includes("/")) - Number(b.includes("/")))) {
+    if (isCovered(principal)) continue;
+    // The inventory knows this login, so 404 means that it has never made a request.
+    const found = await get<Seen>(api`/audit/seen?principal=${principal}`).catch(ignoreStatus(404));
+    if (found) seen.push({ ...found, principal, secrets: found.secrets.filter((read) => !isCovered(read.principal)) });
+  }
   return seen;
 }
 
 /** Rotates what Holdfast can replace, and warns about each secret that it cannot. */
 async function rotate(name: string, seen: Seen[]): Promise<string> {
   const [started, refusals] = [new Set<string>(), new Map<string, string>()];
-  const reads = seen.flatMap((one) => one.secrets);
-  for (const principal of new Set(reads.map((read) => read.principal))) {
-    const secrets = reads.filter((read) => read.principal === principal);
+  for (const { principal, secrets } of seen) {
     for (const environment of new Set(secrets.map((secret) => secret.environment))) {
       const body = { seen_by: principal, replaceable_only: true, reason: `offboarding of ${name}` };
       const { paths, refused } = await call<{ paths: string[]; refused: { path: string; why: string }[] }>(

@@ -1,5 +1,5 @@
 // What a person holds and has set up.
-import { api, call, get, refresh } from "../../api/client";
+import { api, call, get, ignoreStatus, refresh } from "../../api/client";
 import { warn } from "../../api/warnings";
 import { asError } from "../../lib/hooks";
 
@@ -34,6 +34,8 @@ export const hasAccessLeft = ({ items, omitted }: Inventory): boolean =>
 /** One failure must not leave the other credentials valid, so failures are reported at the end. */
 export async function revokeAll(inventory: Inventory): Promise<void> {
   const [path, failures] = [inventoryPath(inventory.name), [] as string[]];
+  // Nothing is left of a name that only unused tokens had.
+  const reload = async () => (await get<Inventory>(path).catch(ignoreStatus(404))) ?? { items: [], remaining: "", omitted: 0 };
   let current = inventory.items;
   try {
     for (const { id, kind } of inventory.items) {
@@ -41,9 +43,9 @@ export async function revokeAll(inventory: Inventory): Promise<void> {
       await call("POST", path, { body: { item: id, action: "revoke" } }).catch((error: unknown) =>
         failures.push(`${id}: ${asError(error).message}`),
       );
-      if (CASCADING.includes(kind)) current = (await get<Inventory>(path)).items;
+      if (CASCADING.includes(kind)) current = (await reload()).items;
     }
-    const { remaining, omitted } = await get<Inventory>(path);
+    const { remaining, omitted } = await reload();
     warn(path, [remaining, omitted > 0 ? "Items that you may not manage were not revoked." : ""].filter(Boolean));
   } finally {
     refresh();
