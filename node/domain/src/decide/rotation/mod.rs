@@ -2,6 +2,7 @@
 
 pub(super) mod copies;
 pub(super) mod custody;
+mod detachment;
 mod emergency;
 mod entry;
 mod generated;
@@ -23,6 +24,7 @@ use crate::rejection::Rejection;
 use crate::rotation::{Connection, Outside, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target};
 use crate::secret::{About, Secret};
 use crate::state::State;
+use custody::{Custody, Origin};
 use std::sync::Arc;
 
 impl Desk<'_> {
@@ -177,6 +179,7 @@ impl Desk<'_> {
             // Whoever has certificates signed by it could as well sign them himself.
             self.permit(Capability::Read, &environment, authority.clone())?;
         }
+        self.state.check_detachment(&environment, &schedule)?;
         let schedules = &self.state.rotation.of(&environment).schedules;
         let old = schedules.get(&schedule.target);
         if old.is_none() {
@@ -383,7 +386,8 @@ impl State {
     /// Whether a secret can be changed now, whoever asks.
     ///
     /// # Errors
-    /// When there is no value or no schedule that says how, its last change has not ended, or an ordinary change would replace an emergency.
+    /// When there is no value or no schedule that says how, it has lost its connection, its last change has not ended, or an ordinary change
+    /// would replace an emergency.
     pub fn may_rotate_now(
         &self,
         environment: &EnvironmentName,
@@ -395,6 +399,12 @@ impl State {
         super::areas::stores::check_not_pulled(self, environment, path)?;
         let home = self.rotation.of(environment);
         home.schedule_on_request(secret).ok_or_else(|| Rejection::not_found("rotation schedule for", path))?;
+        if home.custody(secret) == Custody::IssuedElsewhere(Origin::Disconnected) {
+            return Err(Rejection::invalid(format!(
+                "{path} was rotated through a connection that it no longer has, and the rotation target would reject a new value: \
+                 give its schedule a connection, or write a value with `holdfast put --generate` if the target no longer uses it"
+            )));
+        }
         let is_hurried = |run: &Arc<Run>| run.is_emergency() && !run.is_finished() && !run.is_given_up;
         if !is_emergency && (home.is_urgent(secret.id) || home.runs.get(&secret.id).is_some_and(is_hurried)) {
             return Err(Rejection::Conflict {
