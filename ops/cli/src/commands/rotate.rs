@@ -6,6 +6,7 @@ mod emergency;
 mod now;
 mod schedule;
 mod status;
+mod update;
 mod when;
 
 use clap::Subcommand;

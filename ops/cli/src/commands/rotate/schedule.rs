@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     drawn::{self, Drawn},
+    update::{self, Setting},
     when::{self, When},
 };
 use crate::{
@@ -24,6 +25,9 @@ Examples:
   holdfast rotate schedule web/tls -e production --before-expiry 30d --generate tls --ca web/ca --name www.example.com
   holdfast rotate schedule ci/once -e production --after-read 5m --strategy immediate
   holdfast rotate schedule rds/main -e production --every monthly --by-store
+  holdfast rotate schedule db/orders -e production --every weekly --unset window
+
+An existing schedule keeps the options that you omit. --unset removes them.
 
 Without --connection, the schedule of a folder or type rotates only values that Holdfast generated. Add --generate to have it
 replace all others with random values too.
@@ -36,9 +40,9 @@ Strategies:
 
 /// The store chooses the value and what becomes of the old one.
 #[rustfmt::skip]
-const NOT_BY_STORE: [&str; 20] = [
+const NOT_BY_STORE: [&str; 21] = [
     "kind", "cron", "before_expiry", "after_read", "time_zone", "window", "strategy", "grace_min", "grace_max", "connection", "user",
-    "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days",
+    "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
 ];
 
 /// Which secrets a schedule is about.
@@ -80,9 +84,9 @@ pub(crate) struct Put {
     /// Start rotations only in this window: days, hours or both.
     #[arg(long, value_name = "DAYS HOURS", value_parser = when::window)]
     window: Option<v1::MaintenanceWindow>,
-    /// What happens to the old value: immediate, graceful or two-users.
-    #[arg(long, default_value = "graceful")]
-    strategy: String,
+    /// What happens to the old value: immediate, graceful or two-users (default: graceful).
+    #[arg(long)]
+    strategy: Option<String>,
     /// Minimum grace period, during which the old value stays valid (default: an hour).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     grace_min: Option<u64>,
@@ -99,6 +103,9 @@ pub(crate) struct Put {
     /// The second user for two-users (default: the first user's name followed by `_next`).
     #[arg(long, value_name = "NAME", requires = "connection")]
     second_user: Option<String>,
+    /// Remove these options from an existing schedule. Without its connection, a secret that was rotated through it is not rotated.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "OPTION")]
+    unset: Vec<Setting>,
     /// Have the store that the secret is pulled from rotate it. For one secret, with --every (monthly is 30 days) or --never.
     #[arg(long, conflicts_with_all = NOT_BY_STORE)]
     by_store: bool,
@@ -117,7 +124,7 @@ impl Put {
             Some(path) => within(&client, &about.environment, path).await?,
             None => String::new(),
         };
-        let schedule = v1::Schedule {
+        let given = v1::Schedule {
             environment: about.environment,
             path: about.path,
             folder: about.folder,
@@ -125,7 +132,7 @@ impl Put {
             when: self.when.message(),
             time_zone: self.time_zone.unwrap_or_default(),
             window: self.window,
-            strategy: self.strategy,
+            strategy: self.strategy.unwrap_or_default(),
             grace_ms_min: self.grace_min.unwrap_or(0),
             grace_ms_max: self.grace_max.unwrap_or(0),
             connection: self.connection.unwrap_or_default(),
@@ -134,14 +141,70 @@ impl Put {
             generator: self.drawn.message(ca),
             ..Default::default()
         };
-        let name = target(&schedule.path, &schedule.folder, &schedule.r#type);
-        let schedule = client.schedules().put(schedule).await.doing(|| format!("write the schedule for {name}"))?;
+        let name = target(&given.path, &given.folder, &given.r#type);
+        let doing = || format!("write the schedule for {name}");
+        let request = v1::ListSchedulesRequest { environment: given.environment.clone() };
+        let known = client.schedules().list(request).await.doing(doing)?.schedules;
+        let old = known.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
+        let schedule = update::merged(given, old.cloned().unwrap_or_default(), &self.unset);
+        if !self.unset.contains(&Setting::Connection) && old.is_none_or(|old| is_manual(old) && old.connection.is_empty()) {
+            check_folder_connection(&schedule, &known)?;
+        }
+        let schedule = client.schedules().put(schedule).await.doing(doing)?;
         schedule.warning.iter().for_each(|warning| session.out.warn(warning));
-        let (version, when) = (schedule.version, when::words(schedule.when.as_ref()));
-        session
-            .out
-            .done(&document(&schedule), &format!("the schedule for {name} is at v{version}: {when}, {}", schedule.strategy))
+        session.out.done(&document(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule, old)))
     }
+}
+
+fn is_manual(schedule: &v1::Schedule) -> bool {
+    matches!(&schedule.when, Some(v1::schedule::When::Every(word)) if word == "never")
+}
+
+/// Refuses a schedule that would take secrets away from the connection of their folder's schedule without saying so.
+fn check_folder_connection(schedule: &v1::Schedule, known: &[v1::Schedule]) -> Result<(), Failure> {
+    let place = format!("{}{}", schedule.path, schedule.folder);
+    let above =
+        known.iter().filter(|other| !other.folder.is_empty() && other.folder != place && place.starts_with(&other.folder));
+    match above.max_by_key(|other| other.folder.len()) {
+        Some(v1::Schedule { folder, connection, .. })
+            if !connection.is_empty() && schedule.connection.is_empty() && !is_manual(schedule) =>
+        {
+            Err(Failure::usage(
+                format!("cannot write the schedule for {place}"),
+                format!(
+                    "it would override the schedule for {folder}, and new values would not reach its connection {connection}"
+                ),
+                format!("add `--connection {connection}`, or `--unset connection` if the rotation target does not use {place}"),
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The version and main options of a schedule, and which options differ from the `old` one.
+fn summary(schedule: &v1::Schedule, old: Option<&v1::Schedule>) -> String {
+    const OPTIONS: [&str; 10] = [
+        "when",
+        "time_zone",
+        "window",
+        "strategy",
+        "grace_ms_min",
+        "grace_ms_max",
+        "connection",
+        "user",
+        "second_user",
+        "generator",
+    ];
+    let mut text = format!("v{}: {}, {}", schedule.version, when::words(schedule.when.as_ref()), schedule.strategy);
+    if !schedule.connection.is_empty() {
+        text += &format!(", through connection {}", schedule.connection);
+    }
+    if let Some(old) = old {
+        let (before, after) = (document(old), document(schedule));
+        let changed: Vec<&str> = OPTIONS.into_iter().filter(|option| before[*option] != after[*option]).collect();
+        text += &format!("; changed: {}", if changed.is_empty() { "nothing".to_owned() } else { changed.join(", ") });
+    }
+    text
 }
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {

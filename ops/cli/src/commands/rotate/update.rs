@@ -1,0 +1,143 @@
+//! Changing a schedule. The API replaces the whole of it, so the options that a command omits are taken from the existing one.
+
+use clap::ValueEnum;
+use proto_client::v1;
+
+/// An option of a schedule that can be removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Setting {
+    /// The connection, with its users and the strategy two-users.
+    Connection,
+    /// Both users.
+    User,
+    /// The maintenance window.
+    Window,
+    /// The time zone.
+    TimeZone,
+    /// Both bounds of the grace period.
+    Grace,
+    /// All options for new values.
+    Generate,
+}
+
+/// `given` with its empty fields filled from `old`, except what is `unset` or contradicts a given field.
+pub(super) fn merged(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting]) -> v1::Schedule {
+    for setting in unset {
+        match setting {
+            Setting::Connection => {
+                (old.connection, old.user, old.second_user) = Default::default();
+                if old.strategy == "two-users" && given.connection.is_empty() {
+                    old.strategy.clear();
+                }
+            }
+            Setting::User => (old.user, old.second_user) = Default::default(),
+            Setting::Window => old.window = None,
+            Setting::TimeZone => old.time_zone.clear(),
+            Setting::Grace => (old.grace_ms_min, old.grace_ms_max) = (0, 0),
+            Setting::Generate => old.generator = None,
+        }
+    }
+    let strategy = or(given.strategy, old.strategy);
+    let has_grace = strategy != "immediate";
+    let keeps_min = has_grace && (given.grace_ms_max == 0 || old.grace_ms_min <= given.grace_ms_max);
+    let keeps_max = has_grace && given.grace_ms_min <= old.grace_ms_max;
+    let keeps_pair = strategy == "two-users" && (given.user.is_empty() || given.user == old.user);
+    v1::Schedule {
+        time_zone: or(given.time_zone, old.time_zone),
+        window: given.window.or(old.window),
+        grace_ms_min: or(given.grace_ms_min, kept(keeps_min, old.grace_ms_min)),
+        grace_ms_max: or(given.grace_ms_max, kept(keeps_max, old.grace_ms_max)),
+        connection: or(given.connection, old.connection),
+        user: or(given.user, old.user),
+        second_user: or(given.second_user, kept(keeps_pair, old.second_user)),
+        generator: Some(generator(given.generator.unwrap_or_default(), old.generator.unwrap_or_default())),
+        strategy,
+        ..given
+    }
+}
+
+/// Another kind of value keeps only the options that apply to it.
+fn generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
+    let applies = |kinds: &[&str]| given.kind.is_empty() || kinds.contains(&given.kind.as_str());
+    let (is_password, is_token, is_tls) = (applies(&["password"]), applies(&["token"]), applies(&["tls"]));
+    let keeps_names = applies(&["tls", "ssh-key"]) && (old.kind.is_empty() || applies(&[old.kind.as_str()]));
+    v1::ValueGenerator {
+        kind: or(given.kind, old.kind),
+        length: or(given.length, kept(is_password || is_token, old.length)),
+        classes: or(given.classes, kept(is_password, old.classes)),
+        prefix: or(given.prefix, kept(is_token, old.prefix)),
+        alphabet: or(given.alphabet, kept(is_token, old.alphabet)),
+        ca: or(given.ca, kept(is_tls, old.ca)),
+        names: or(given.names, kept(keeps_names, old.names)),
+        valid_days: or(given.valid_days, kept(is_tls, old.valid_days)),
+    }
+}
+
+fn or<T: Default + PartialEq>(given: T, old: T) -> T {
+    if given == T::default() { old } else { given }
+}
+
+fn kept<T: Default>(is_kept: bool, old: T) -> T {
+    if is_kept { old } else { T::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It names every field, so that a new one does not compile until it is considered here.
+    fn full() -> v1::Schedule {
+        v1::Schedule {
+            environment: String::new(),
+            path: String::new(),
+            folder: String::new(),
+            r#type: String::new(),
+            when: None,
+            time_zone: "Europe/Berlin".into(),
+            window: Some(v1::MaintenanceWindow::default()),
+            strategy: "two-users".into(),
+            grace_ms_min: 100,
+            grace_ms_max: 200,
+            connection: "db".into(),
+            user: "blue".into(),
+            second_user: "green".into(),
+            generator: Some(v1::ValueGenerator {
+                kind: "token".into(),
+                length: 40,
+                classes: vec!["lower".into()],
+                prefix: "sk_".into(),
+                alphabet: "hex".into(),
+                ca: "ca".into(),
+                names: vec!["a".into()],
+                valid_days: 7,
+            }),
+            version: 0,
+            updated_at_ms: 0,
+            updated_by: String::new(),
+            warning: None,
+            owner: String::new(),
+            owner_state: String::new(),
+        }
+    }
+
+    #[test]
+    fn every_omitted_option_is_kept_until_it_is_unset() {
+        assert_eq!(merged(v1::Schedule::default(), full(), &[]), full());
+        let empty = v1::Schedule { generator: Some(v1::ValueGenerator::default()), ..Default::default() };
+        assert_eq!(merged(v1::Schedule::default(), full(), Setting::value_variants()), empty);
+    }
+
+    #[test]
+    fn what_contradicts_a_given_option_is_dropped() {
+        let with = |given| merged(given, full(), &[]);
+        let immediate = with(v1::Schedule { strategy: "immediate".into(), ..Default::default() });
+        assert_eq!((immediate.grace_ms_min, immediate.grace_ms_max, immediate.second_user.as_str()), (0, 0, ""));
+        assert_eq!((immediate.connection.as_str(), immediate.user.as_str()), ("db", "blue"));
+        assert_eq!(with(v1::Schedule { grace_ms_max: 50, ..Default::default() }).grace_ms_min, 0);
+        assert_eq!(with(v1::Schedule { grace_ms_min: 300, ..Default::default() }).grace_ms_max, 0);
+        assert_eq!(with(v1::Schedule { user: "red".into(), ..Default::default() }).second_user, "");
+        let passwords = v1::ValueGenerator { kind: "password".into(), ..Default::default() };
+        let expected = v1::ValueGenerator { length: 40, classes: vec!["lower".into()], ..passwords.clone() };
+        assert_eq!(with(v1::Schedule { generator: Some(passwords), ..Default::default() }).generator, Some(expected));
+    }
+}
