@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use tonic::transport::{Endpoint, Uri};
 use zeroize::Zeroizing;
 
-use crate::connecting::{REACH_MAX, Way};
+use crate::connecting::{REACH_MAX, Way, has_system_roots};
 
 /// How long a call may take, all its attempts together, unless told otherwise.
 pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
@@ -24,7 +24,8 @@ pub(crate) const BULK_BYTES: usize = 32 << 10;
 pub struct ClientConfig {
     /// `https://host:port` of every node; one is enough, more survive the loss of one.
     pub endpoints: Vec<String>,
-    /// The certificates (PEM) that the nodes' certificates must lead to. Needed for `https`.
+    /// The certificates (PEM) that the nodes' certificates must lead to. `None` uses the system's trust store, or the certificates that
+    /// `SSL_CERT_FILE` and `SSL_CERT_DIR` name. These are read once per process.
     pub ca_pem: Option<Vec<u8>>,
     /// Who asks.
     pub token: Option<Token>,
@@ -70,7 +71,10 @@ impl ClientConfig {
         let host = uri.host().ok_or_else(|| bad("it has no host".into()))?;
         let way = match uri.scheme_str() {
             Some("https") => {
-                let ca = self.ca_pem.as_ref().ok_or_else(|| ConfigError::NoCa(address.to_owned()))?;
+                let ca = self.ca_pem.as_deref();
+                if ca.is_none() && !has_system_roots() {
+                    return Err(ConfigError::NoCa(address.to_owned()));
+                }
                 let name = self.server_name.as_deref().unwrap_or(host);
                 let own = self.identity.as_ref().map(|own| (own.certificate_pem.as_slice(), own.key_pem.as_slice()));
                 Some(Way::new(ca, own, name, self.connect_limit()).map_err(bad)?)
@@ -191,8 +195,8 @@ pub enum ConfigError {
         /// What is wrong with it.
         reason: String,
     },
-    /// `https` without a certificate to trust.
-    #[error("no CA certificate is given to verify {0}")]
+    /// `https` without a certificate to trust, neither in the configuration nor in the system's trust store.
+    #[error("no CA certificate is given to verify {0}, and the system's trust store (or SSL_CERT_FILE) has none")]
     NoCa(String),
     /// The text is not a token.
     #[error("the token is empty or contains invalid characters, such as spaces or surrounding quotes")]

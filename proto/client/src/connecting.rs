@@ -5,7 +5,7 @@ use std::{
     error::Error,
     io,
     sync::{
-        Arc,
+        Arc, LazyLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -14,7 +14,7 @@ use std::{
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use proto_text::pem;
 use rustls::{
-    ClientConfig, RootCertStore,
+    CertificateError, ClientConfig, RootCertStore,
     crypto::aws_lc_rs,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
 };
@@ -33,31 +33,56 @@ pub(crate) const REACH_MAX: Duration = Duration::from_secs(2);
 /// Maximum time for the handshake while there are other nodes: after it the next one is asked.
 const SOON: Duration = Duration::from_millis(500);
 
+/// The system's trust store. Unreadable entries are left out, as other TLS clients do.
+static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    Arc::new(roots)
+});
+
+pub(crate) fn has_system_roots() -> bool {
+    !SYSTEM_ROOTS.is_empty()
+}
+
 /// How a node is reached over TLS.
 #[derive(Clone)]
 pub(crate) struct Way {
     tls: TlsConnector,
     name: ServerName<'static>,
     limit: Duration,
+    uses_system_roots: bool,
 }
 
 impl Way {
-    /// The node's certificate must lead to one of `ca_pem`, and be for `name`. The client shows its own, where `identity` has one with its
-    /// key, both as PEM.
+    /// The node's certificate must lead to one of `ca_pem`, or else to the system's trust store, and be for `name`. The client shows its
+    /// own, where `identity` has one with its key, both as PEM.
     ///
     /// # Errors
     /// What is wrong with a certificate, a key or the name.
-    pub(crate) fn new(ca_pem: &[u8], identity: Option<(&[u8], &[u8])>, name: &str, limit: Duration) -> Result<Way, String> {
+    pub(crate) fn new(
+        ca_pem: Option<&[u8]>,
+        identity: Option<(&[u8], &[u8])>,
+        name: &str,
+        limit: Duration,
+    ) -> Result<Way, String> {
         let certificates = |pem: &[u8]| {
             let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
             read.map_err(|error| pem::flaw(&error))
         };
-        let mut roots = RootCertStore::empty();
-        // Bundles of many authorities hold old ones that no library reads.
-        roots.add_parsable_certificates(certificates(ca_pem).map_err(|flaw| format!("the CA file cannot be read: {flaw}"))?);
-        if roots.is_empty() {
-            return Err("the CA file holds no certificate that can be used".to_owned());
-        }
+        let roots = match ca_pem {
+            None => SYSTEM_ROOTS.clone(),
+            Some(ca_pem) => {
+                let mut roots = RootCertStore::empty();
+                // Bundles of many authorities hold old ones that no library reads.
+                roots.add_parsable_certificates(
+                    certificates(ca_pem).map_err(|flaw| format!("the CA file cannot be read: {flaw}"))?,
+                );
+                if roots.is_empty() {
+                    return Err("the CA file holds no certificate that can be used".to_owned());
+                }
+                Arc::new(roots)
+            }
+        };
         let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
         let config =
             config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?.with_root_certificates(roots);
@@ -76,7 +101,7 @@ impl Way {
         config.alpn_protocols = vec![b"h2".to_vec()];
         let bare = name.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
-        Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit })
+        Ok(Way { tls: TlsConnector::from(Arc::new(config)), name, limit, uses_system_roots: ca_pem.is_none() })
     }
 
     async fn connect(
@@ -86,7 +111,12 @@ impl Way {
     ) -> Result<TokioIo<TlsStream<TcpStream>>, Box<dyn Error + Send + Sync>> {
         let connecting = async {
             let stream = http.call(to).await?.into_inner();
-            let stream = self.tls.connect(self.name, stream).await?;
+            let stream = match self.tls.connect(self.name, stream).await {
+                Err(error) if self.uses_system_roots && is_unknown_issuer(&error) => {
+                    return Err("the server's certificate is not signed by a CA in the system's trust store".into());
+                }
+                connected => connected?,
+            };
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
                 return Err("HTTP/2 was not negotiated".into());
             }
@@ -94,6 +124,11 @@ impl Way {
         };
         tokio::time::timeout(self.limit, connecting).await.unwrap_or_else(|_| Err(too_late().into()))
     }
+}
+
+fn is_unknown_issuer(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    matches!(cause, Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)))
 }
 
 /// A connection that is made when it is first used, and again when it broke.

@@ -47,4 +47,5 @@ pub use crate::{
     services::*,
     streams::{Answers, ReadStream},
     timelines::KnownTimelines,
+    words::of as describe_failure,
 };

@@ -30,8 +30,9 @@ const CAUSES: [(&[&str], &str); 16] = [
     (&["operation was canceled", "channel closed"], "the connection broke before the answer came"),
 ];
 
-/// Why a call to `endpoint` has failed below gRPC.
-pub(crate) fn of(cause: &dyn Error, endpoint: &str) -> String {
+/// Why a request to `endpoint` has failed below gRPC or HTTP, in plain words.
+#[must_use]
+pub fn of(cause: &dyn Error, endpoint: &str) -> String {
     let theirs = chain(cause);
     let lower = theirs.to_ascii_lowercase();
     let known = CAUSES.iter().find(|(pieces, _)| pieces.iter().any(|piece| lower.contains(piece)));

@@ -38,8 +38,10 @@ async fn a_token_never_travels_unprotected_to_another_machine() {
 }
 
 #[tokio::test]
-async fn https_needs_something_to_check_the_certificate_with() {
-    assert_eq!(refused(ClientConfig::new(["https://a:1"])).await, Some(ConfigError::NoCa("https://a:1".into())));
+async fn an_endpoint_is_needed_and_a_ca_file_is_not() {
+    let has_trust_store = !rustls_native_certs::load_native_certs().certs.is_empty();
+    let expected = (!has_trust_store).then(|| ConfigError::NoCa("https://a:1".into()));
+    assert_eq!(refused(ClientConfig::new(["https://a:1"])).await, expected);
     assert_eq!(refused(ClientConfig::new(Vec::<String>::new())).await, Some(ConfigError::NoEndpoint));
     assert!(refused(ClientConfig::new(["ftp://a:1"])).await.is_some());
 }
