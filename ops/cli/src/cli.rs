@@ -21,7 +21,7 @@ use crate::{
     exit::{Exit, Failure},
     flag_rules::Invocation,
     foreign, help, output,
-    settings::{Bare, Globals, Session},
+    settings::{Bare, Globals, Session, variable},
 };
 
 const EXAMPLES: &str = "\
@@ -166,7 +166,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
         Command::Audit(audit) if audit.is_offline() => Session::offline(&cli.globals),
         Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
-        _ => Session::new(cli.globals.clone(), &|name| Some(bare_value(&std::env::var(name).ok()?).to_owned()))?,
+        _ => Session::new(cli.globals.clone(), &variable)?,
     })
 }
 

@@ -56,7 +56,6 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("group put", &["issuer", "mount"], &["alias"], "without --alias"),
     needs("group put", &["alias"], &["issuer", "mount"], "without --issuer or --mount"),
     needs("issuer put", &["glob"], &["bound-claim"], "without --bound-claim"),
-    needs("login", &["password-file", "code"], &["user"], "without a user name"),
     needs("login", &["secret-id-file"], &["machine"], "without --machine"),
     needs("login", &["jwt-file"], &["issuer"], "without --issuer"),
     needs("login", &["out"], &["!output=raw"], "with -o raw, which prints the token"),

@@ -4,6 +4,7 @@ mod bare;
 mod connection;
 mod credentials;
 mod profile;
+mod remembered;
 mod timelines;
 
 use std::{
@@ -29,7 +30,7 @@ pub(crate) use self::{
     credentials::GRANTS_FOLDER,
 };
 use self::{
-    credentials::{TOKEN_VARIABLES, TokenFrom, login_file, read_token, token, write_private},
+    credentials::{TOKEN_VARIABLES, TokenFrom, login_file, login_name, read_token, token, write_private},
     profile::{profile, with_scheme},
 };
 use crate::{
@@ -55,7 +56,7 @@ pub(crate) struct Globals {
     )]
     pub(crate) addr: Vec<String>,
 
-    /// CA certificates (PEM) for verifying the nodes.
+    /// CA certificates (PEM) for verifying the nodes [default: the system's trust store].
     #[arg(
         long,
         global = true,
@@ -158,6 +159,8 @@ pub(crate) struct Session {
     pub(crate) out: Output,
     pub(crate) yes: bool,
     pub(crate) addresses: Vec<String>,
+    /// Whether a setting names the addresses. Otherwise they are the default.
+    has_address: bool,
     environment: Option<String>,
     has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,
@@ -185,20 +188,31 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Reads a variable of the environment; a test gives its own.
 pub(crate) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// A variable of this process's environment, without quotes around it.
+pub(crate) fn variable(name: &str) -> Option<String> {
+    Some(storage_backup::bare_value(&std::env::var(name).ok()?).to_owned())
+}
+
 impl Session {
     /// Puts the settings together. Opens no connection.
     pub(crate) fn new(globals: Globals, variables: Variables<'_>) -> Result<Session, Failure> {
         let given = globals.clone();
         let out = Output::new(globals.output, globals.quiet);
-        let profile = profile(globals.profile_file.as_deref(), variables)?;
+        let mut profile = profile(globals.profile_file.as_deref(), variables)?;
         let default = || vec![ADDRESS_DEFAULT.to_owned()];
         let chosen = [globals.addr, profile.addr.list()].into_iter().find(|addresses| !addresses.is_empty());
+        let has_address = chosen.is_some();
         let mut addresses = chosen.unwrap_or_else(default);
         // A comma behind the last address makes an empty one.
         if addresses.iter().any(|address| !address.trim().is_empty()) {
             addresses.retain(|address| !address.trim().is_empty());
         }
         let addresses: Vec<String> = addresses.iter().map(|address| with_scheme(address)).collect();
+        // A remembered CA file must not replace the system's trust store for other servers.
+        let is_chosen = |known: &String| addresses.iter().any(|address| remembered::is_same(address, known));
+        if profile.is_from_login && !profile.addresses().iter().any(is_chosen) {
+            (profile.ca_file, profile.server_name) = (None, None);
+        }
         let login_file = login_file(&addresses, variables);
         let kept = login_file.clone().filter(|file| file.is_file());
         let (token, token_from) = token(globals.token_file, kept, profile.token_file, variables, &out)?;
@@ -207,6 +221,7 @@ impl Session {
             out,
             yes: globals.yes,
             addresses,
+            has_address,
             // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
             environment: globals.environment.or(profile.environment).map(|name| name.trim().to_owned()),
             has_used_environment: Arc::default(),
@@ -229,6 +244,7 @@ impl Session {
             out: Output::new(globals.output, globals.quiet),
             yes: globals.yes,
             addresses: Vec::new(),
+            has_address: false,
             environment: None,
             has_used_environment: Arc::default(),
             ca_file: None,
@@ -250,6 +266,10 @@ impl Session {
 
     /// A client for the cluster.
     pub(crate) async fn client(&self) -> Result<Client, Failure> {
+        if !self.has_address && self.ca_file.is_none() {
+            let next = "run `holdfast login URL`, or set HOLDFAST_CONFIG to the client.toml that `holdfastd dev` or `holdfastd kit` wrote";
+            return Err(Failure::usage("cannot use the connection settings", "no server is configured", next));
+        }
         self.client_of(&self.addresses).await
     }
 
@@ -270,8 +290,14 @@ impl Session {
             config.identity = Some(Identity { certificate_pem: pem(certificate)?, key_pem: Zeroizing::new(pem(key)?) });
         }
         let out = self.out.clone();
-        let known = timelines::known(state_home().as_deref(), config.ca_pem.as_deref().unwrap_or_default());
+        let cluster = config.ca_pem.clone().unwrap_or_else(|| self.login_name().into_bytes());
+        let known = timelines::known(state_home().as_deref(), &cluster);
         Ok(Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning)))
+    }
+
+    /// The cluster's addresses as a file name.
+    fn login_name(&self) -> String {
+        login_name(&self.addresses)
     }
 
     /// Whom the settings trust, as PEM.

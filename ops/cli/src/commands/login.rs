@@ -1,15 +1,24 @@
 //! `holdfast login`, `holdfast logout`.
 
+mod browser;
+mod callback;
+mod discovery;
+mod method;
+mod oidc;
+mod person;
+mod vault_api;
+
 use std::path::PathBuf;
 
 use clap::Args;
 use proto_client::v1;
 use zeroize::Zeroizing;
 
+use self::method::{Kind, Method, Options};
 use crate::{
     exit::{Doing, Failure},
     input,
-    output::{Format, time},
+    output::{Format, mask, people, time},
     settings::Session,
 };
 
@@ -17,29 +26,31 @@ use super::token;
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast login ana
+  holdfast login https://holdfast.example.org       single sign-on in a browser
+  holdfast login https://holdfast.example.org --no-browser --mount corp --role admin
+  holdfast login https://holdfast.example.org --method ldap --user ana
+  holdfast login https://holdfast.example.org --user ana --ca-file company.pem
+  holdfast login                                    the same server and method as last time
   holdfast login ana --password-file ana.password --code 123456
   holdfast login --machine 0f6e4a… --secret-id-file secret-id
   holdfast login --certificate ci --cert-file ci.pem --key-file ci.key
   holdfast login --issuer github --jwt-file -
   TOKEN=$(holdfast login ana -o raw)
 
-The token is stored in a private file for this cluster; -o raw prints it instead.";
+The token is stored in a private file for this cluster, and the server and its CA file in the default profile, unless you wrote
+that profile yourself. With -o raw or --out, neither is stored.
+
+The browser is $BROWSER, or the desktop's default. Over SSH or without a display, the address is printed instead.";
 
 /// Log in and store the token.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Login {
-    /// The user name; you are prompted for the password.
-    #[arg(value_name = "USER", required_unless_present_any = ["role_id", "certificate", "issuer"],
-          conflicts_with_all = ["role_id", "certificate", "issuer"])]
-    user: Option<String>,
-    /// File that holds the password, or - for standard input.
-    #[arg(long, value_name = "FILE", requires = "user")]
-    password_file: Option<String>,
-    /// The authenticator code or a recovery code; each works once.
-    #[arg(long, value_name = "CODE", requires = "user")]
-    code: Option<String>,
+    /// The server, such as https://holdfast.example.org. Or a user name, as with --user.
+    #[arg(value_name = "URL|USER")]
+    target: Option<String>,
+    #[command(flatten)]
+    person: Options,
     /// Role id of a machine.
     #[arg(long = "machine", value_name = "ROLE_ID", requires = "secret_id_file", conflicts_with_all = ["certificate", "issuer"])]
     role_id: Option<String>,
@@ -60,39 +71,66 @@ pub(crate) struct Login {
     out: Option<PathBuf>,
 }
 
+/// The result of a login.
+struct Granted {
+    token: Zeroizing<String>,
+    details: v1::Token,
+}
+
+impl From<v1::LoginResponse> for Granted {
+    fn from(response: v1::LoginResponse) -> Granted {
+        Granted { token: Zeroizing::new(response.token), details: response.details.unwrap_or_default() }
+    }
+}
+
 impl Login {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
+        let server = self.take_server()?;
+        let session = session.for_login(server.as_deref())?;
+        if self.is_of_workload() {
+            return self.keep(&session, self.as_workload(&session).await?.into(), None);
+        }
+        let (granted, method) = person::log_in(&session, &self.person).await?;
+        self.keep(&session, granted, Some(method))
+    }
+
+    fn is_of_workload(&self) -> bool {
+        self.role_id.is_some() || self.certificate.is_some() || self.issuer.is_some()
+    }
+
+    /// The server, if the argument names one. Otherwise it is the user, whose name may look like a host name.
+    fn take_server(&mut self) -> Result<Option<String>, Failure> {
+        let Some(target) = self.target.take() else { return Ok(None) };
+        let has_port = target.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        if target.contains("://") || has_port {
+            return Ok(Some(target));
+        }
+        if self.person.user.is_some() || self.person.method == Some(Kind::Oidc) || self.is_of_workload() {
+            let why = format!("{target} is not a URL, and this login takes no further user name");
+            return Err(Failure::usage("cannot log in", why, format!("if it is the server, write https://{target}")));
+        }
+        self.person.user = Some(target);
+        Ok(None)
+    }
+
+    async fn as_workload(&self, session: &Session) -> Result<v1::LoginResponse, Failure> {
         let client = session.client().await?;
-        let answer = if let Some(user) = &self.user {
-            let password = match &self.password_file {
-                Some(file) => input::secret_text(file)?,
-                None => input::ask_once(&format!("password of {user}"))?,
-            };
-            let code = match (&self.code, &self.password_file) {
-                (Some(code), _) => Zeroizing::new(code.clone()),
-                (None, Some(_)) => Zeroizing::default(),
-                (None, None) => input::ask_once("authenticator code (leave empty if you have none)")?,
-            };
-            let request = v1::LoginPasswordRequest { user: user.clone(), password: password.to_string(), code: code.to_string() };
-            client.login().password(request).await.doing(|| format!("log in as {user}"))?
-        } else if let (Some(role_id), Some(file)) = (&self.role_id, &self.secret_id_file) {
+        if let (Some(role_id), Some(file)) = (&self.role_id, &self.secret_id_file) {
             let secret_id = input::secret_line(file)?.to_string();
             let request = v1::LoginMachineRequest { role_id: role_id.clone(), secret_id };
-            client.login().machine(request).await.doing(|| "log in as a machine".to_owned())?
+            client.login().machine(request).await.doing(|| "log in as a machine".to_owned())
         } else if let (Some(issuer), Some(file)) = (&self.issuer, &self.jwt_file) {
             let jwt = input::secret_line(file)?.to_string();
             let request = v1::LoginJwtRequest { issuer: issuer.clone(), jwt };
-            client.login().jwt(request).await.doing(|| format!("log in with a token from {issuer}"))?
+            client.login().jwt(request).await.doing(|| format!("log in with a token from {issuer}"))
         } else {
             let request = v1::LoginCertificateRequest { role: self.certificate.clone().unwrap_or_default() };
-            client.login().certificate(request).await.doing(|| "log in with a certificate".to_owned())?
-        };
-        self.keep(session, answer)
+            client.login().certificate(request).await.doing(|| "log in with a certificate".to_owned())
+        }
     }
 
-    fn keep(&self, session: &Session, answer: v1::LoginResponse) -> Result<(), Failure> {
-        let text = Zeroizing::new(answer.token);
-        let details = answer.details.unwrap_or_default();
+    fn keep(&self, session: &Session, granted: Granted, method: Option<Method>) -> Result<(), Failure> {
+        let Granted { token: text, details } = granted;
         if session.out.format() == Format::Raw {
             return session.out.text(&text);
         }
@@ -101,14 +139,23 @@ impl Login {
                 token::write_new(path, &text)?;
                 path.clone()
             }
-            None => session.keep_login(&text)?,
+            None => {
+                let path = session.keep_login(&text)?;
+                let of_method = method.map_or(Ok(()), |method| session.remember_login_method(&method));
+                // The login itself has worked, and many containers have a read-only home directory.
+                if let Err(failure) = of_method.and(session.remember_server()) {
+                    session.out.warn(&format!("the settings of this login are not saved: {failure:#}"));
+                }
+                path
+            }
         };
+        let name = people::label(&details.principal, &details.display_name);
+        let who = if name.is_empty() { format!("the holder of token {}", details.accessor) } else { mask::harmless(&name) };
         if let Some(variable) = session.token_variable {
-            let who = &details.principal;
             session.out.warn(&format!("{variable} is set and overrides this login: unset {variable} to continue as {who}"));
         }
         let until = time::local(details.expires_at_ms);
-        let sentence = format!("logged in as {} until {until}; the token is in {}", details.principal, path.display());
+        let sentence = format!("logged in as {who} until {until}; the token is in {}", path.display());
         session.out.done(&token::document(&details), &sentence)
     }
 }

@@ -92,7 +92,7 @@ impl Session {
     pub(crate) fn with_connection(&self, connection: &Connection, token: Token, file: PathBuf) -> Session {
         let Connection { addresses, ca_file, server_name, certificate } = connection.clone();
         let (token, token_from) = (Some(token), TokenFrom::File(file));
-        Session { addresses, ca_file, server_name, certificate, token, token_from, ..self.clone() }
+        Session { addresses, has_address: true, ca_file, server_name, certificate, token, token_from, ..self.clone() }
     }
 }
 

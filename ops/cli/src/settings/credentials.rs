@@ -52,6 +52,11 @@ impl TokenFrom {
 
 /// Where the token of a login to the cluster at these addresses is kept: what was given by one cluster is never shown to another.
 pub(super) fn login_file(addresses: &[String], variables: Variables<'_>) -> Option<PathBuf> {
+    home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("logins").join(login_name(addresses)))
+}
+
+/// The addresses as a file name. The Python SDK computes the same.
+pub(super) fn login_name(addresses: &[String]) -> String {
     let plain = |sign: char| if sign.is_ascii_alphanumeric() || sign == '.' { sign } else { '_' };
     let mut names: Vec<String> = addresses
         .iter()
@@ -60,7 +65,12 @@ pub(super) fn login_file(addresses: &[String], variables: Variables<'_>) -> Opti
     names.sort();
     let mut name = names.join("+");
     name.truncate(200);
-    home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("logins").join(name))
+    name
+}
+
+/// The file with the token of last resort, if it exists. It does not say which cluster it is for.
+pub(super) fn unbound_token_file(variables: Variables<'_>) -> Option<PathBuf> {
+    home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file())
 }
 
 pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
@@ -102,8 +112,7 @@ pub(super) fn token(
     if let Some(path) = of_profile.as_ref().filter(|path| !path.exists()) {
         out.note(&format!("{} does not exist, so no token is sent", path.display()));
     }
-    let kept = || home(variables, "XDG_STATE_HOME", ".local/state").map(|home| home.join("token")).filter(|path| path.is_file());
-    match of_profile.filter(|path| path.exists()).or_else(kept) {
+    match of_profile.filter(|path| path.exists()).or_else(|| unbound_token_file(variables)) {
         Some(path) => from_file(path),
         None => Ok((None, TokenFrom::Nowhere)),
     }

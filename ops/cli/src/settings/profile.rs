@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use proto_text::at_home;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::{Variables, home};
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
     input,
 };
 
-/// What `holdfastd dev` and `holdfastd kit` write. Paths are relative to the file.
+/// What `holdfastd dev`, `holdfastd kit` and `holdfast login` write. Paths are relative to the file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Profile {
@@ -25,7 +26,20 @@ pub(super) struct Profile {
     /// What a kit without keys has beside this file.
     #[serde(skip)]
     pub(super) setup_code_file: Option<PathBuf>,
+    /// Whether `holdfast login` wrote it, and nobody has changed it since.
+    #[serde(skip)]
+    pub(super) is_from_login: bool,
 }
+
+impl Profile {
+    pub(super) fn addresses(&self) -> Vec<String> {
+        addresses_in(self.addr.list().iter().map(String::as_str))
+    }
+}
+
+/// Marks the profiles that a login may replace, so it must never change.
+const LOGIN_HEADER: &str =
+    "# Written by `holdfast login`. A login to another server replaces this file, unless you have edited it.";
 
 /// What nodes of a new kit ask for before they take their first keys; beside the profile.
 const SETUP_CODE_FILE: &str = "setup-code";
@@ -45,9 +59,9 @@ impl Default for Addresses {
 }
 
 impl Addresses {
-    pub(super) fn list(self) -> Vec<String> {
+    pub(super) fn list(&self) -> Vec<String> {
         match self {
-            Addresses::Several(several) => several,
+            Addresses::Several(several) => several.clone(),
             Addresses::Text(text) => text.split(',').map(|one| one.trim().to_owned()).collect(),
         }
     }
@@ -59,20 +73,50 @@ pub(super) fn with_scheme(address: &str) -> String {
     if address.contains("://") { address.to_owned() } else { format!("https://{address}") }
 }
 
+/// The addresses among these texts, without the empty ones.
+pub(super) fn addresses_in<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<String> {
+    texts.filter(|text| !text.trim().is_empty()).map(with_scheme).collect()
+}
+
+/// The profile of commands that name none. The Python SDK reads it too.
+pub(super) fn default_path(variables: Variables<'_>) -> Option<PathBuf> {
+    home(variables, "XDG_CONFIG_HOME", ".config").map(|home| home.join("client.toml"))
+}
+
+/// The text of the profile that a login writes. JSON's strings and lists are valid TOML.
+pub(super) fn of_login(addresses: &[String], ca_file: Option<&Path>, server_name: Option<&str>) -> String {
+    let optional = [("ca_file", ca_file.and_then(Path::to_str)), ("server_name", server_name)];
+    let lines: String = optional.into_iter().filter_map(|(key, text)| Some(format!("{key} = {}\n", json!(text?)))).collect();
+    format!("{LOGIN_HEADER}\naddr = {}\n{lines}", json!(addresses))
+}
+
+/// Whether a login may write this file without destroying anything of the user's.
+pub(super) fn is_replaceable(path: &Path) -> bool {
+    match path.symlink_metadata() {
+        Ok(found) => found.is_file() && read(path).is_ok_and(|profile| profile.is_from_login),
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+    }
+}
+
 /// What the profile says that was named, or the one where profiles are kept; nothing where there is none.
 pub(super) fn profile(given: Option<&Path>, variables: Variables<'_>) -> Result<Profile, Failure> {
     let found = match given {
         Some(path) => Some(path.to_owned()),
-        None => home(variables, "XDG_CONFIG_HOME", ".config").map(|home| home.join("client.toml")).filter(|path| path.is_file()),
+        None => default_path(variables).filter(|path| path.is_file()),
     };
-    let Some(path) = found else { return Ok(Profile::default()) };
-    let mut profile: Profile = toml::read(&input::text_of(&path)?).and_then(typed::of).map_err(|flaw| {
+    found.map_or_else(|| Ok(Profile::default()), |path| read(&path))
+}
+
+fn read(path: &Path) -> Result<Profile, Failure> {
+    let text = input::text_of(path)?;
+    let mut profile: Profile = toml::read(&text).and_then(typed::of).map_err(|flaw| {
         let known = "it may hold addr, ca_file, token_file, environment and server_name, each as NAME = \"TEXT\"";
         Failure::usage(format!("cannot use the profile {}", path.display()), flaw.to_string(), known)
     })?;
-    profile.ca_file = profile.ca_file.map(|file| beside(&path, &file));
-    profile.token_file = profile.token_file.map(|file| beside(&path, &file));
-    profile.setup_code_file = Some(beside(&path, Path::new(SETUP_CODE_FILE))).filter(|file| file.is_file());
+    profile.is_from_login = *text == of_login(&profile.addr.list(), profile.ca_file.as_deref(), profile.server_name.as_deref());
+    profile.ca_file = profile.ca_file.map(|file| beside(path, &file));
+    profile.token_file = profile.token_file.map(|file| beside(path, &file));
+    profile.setup_code_file = Some(beside(path, Path::new(SETUP_CODE_FILE))).filter(|file| file.is_file());
     Ok(profile)
 }
 

@@ -1,7 +1,8 @@
 //! Keeps the timelines that this user's commands have seen, so that a later command does not return to a replaced one.
 //!
 //! Each is an empty file in `$XDG_STATE_HOME/holdfast/timelines/CA/`, so concurrent commands need no lock. CA is a hash of the trusted
-//! certificates: it stays the same with any `--addr`, and differs for a trial restore, even one without `--test-copy`.
+//! certificates: it stays the same with any `--addr`, and differs for a trial restore, even one without `--test-copy`. With the
+//! system's trust store, which all clusters share, it is a hash of the addresses.
 
 use std::{
     cmp::Reverse,
@@ -16,10 +17,10 @@ use proto_client::{KnownTimelines, Timeline};
 
 const FILES_MAX: usize = 64;
 
-/// All clients of this process that trust `ca_pem` share the result.
-pub(super) fn known(state_home: Option<&Path>, ca_pem: &[u8]) -> KnownTimelines {
+/// All clients of this process with the same `cluster`, its CA certificates or its addresses, share the result.
+pub(super) fn known(state_home: Option<&Path>, cluster: &[u8]) -> KnownTimelines {
     static LOADED: Mutex<BTreeMap<String, KnownTimelines>> = Mutex::new(BTreeMap::new());
-    let name = blake3::hash(ca_pem.trim_ascii()).to_hex()[..32].to_owned();
+    let name = blake3::hash(cluster.trim_ascii()).to_hex()[..32].to_owned();
     let load = |name: &String| {
         let Some(folder) = state_home.map(|home| home.join("timelines").join(name)) else { return KnownTimelines::default() };
         KnownTimelines::new(saved(&folder), move |timeline| {

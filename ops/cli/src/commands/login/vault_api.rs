@@ -1,0 +1,118 @@
+//! Requests without a token to the cluster's Vault API, which serves the OIDC and LDAP logins.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use proto_client::{Client, describe_failure};
+use serde_json::Value;
+use tonic::{
+    body::Body,
+    codegen::{
+        Service,
+        http::{Request, Version, header::CONTENT_TYPE},
+    },
+};
+
+use crate::{
+    exit::{Exit, Failure},
+    output::mask,
+    settings::Session,
+};
+
+/// How often each node is tried.
+const ROUNDS: usize = 3;
+const PAUSE: Duration = Duration::from_millis(300);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+/// All but the unreserved characters of RFC 3986.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+pub(super) struct VaultApi {
+    nodes: Vec<(String, Client)>,
+    timeout: Duration,
+}
+
+pub(super) struct Response {
+    pub(super) status: u16,
+    pub(super) body: Value,
+}
+
+impl VaultApi {
+    pub(super) async fn of(session: &Session) -> Result<VaultApi, Failure> {
+        Ok(VaultApi { nodes: session.client().await?.each_node(), timeout: session.timeout })
+    }
+
+    /// Sends a POST, or a GET if there is no body, to `/v1/auth/MOUNT/PATH`.
+    pub(super) async fn send(&self, mount: &str, path: &str, body: Option<Value>) -> Result<Response, Failure> {
+        let mount: Vec<String> = mount.split('/').map(escaped).collect();
+        self.request(&format!("/v1/auth/{}/{path}", mount.join("/")), body).await
+    }
+
+    /// Returns any response but that of an unavailable node.
+    pub(super) async fn request(&self, target: &str, body: Option<Value>) -> Result<Response, Failure> {
+        let body = body.map(|body| Bytes::from(body.to_string()));
+        let mut last_failure = "no node answered in time".to_owned();
+        let attempts = async {
+            for round in 0..ROUNDS {
+                if round > 0 {
+                    tokio::time::sleep(PAUSE).await;
+                }
+                for (address, node) in &self.nodes {
+                    let why = match exchange(node, address, target, body.clone()).await {
+                        Ok(response) if (502..=504).contains(&response.status) => response.errors(),
+                        Ok(response) => return Some(response),
+                        Err(why) => why,
+                    };
+                    last_failure = format!("{why} (node {address})");
+                }
+            }
+            None
+        };
+        let response = tokio::time::timeout(self.timeout, attempts).await.ok().flatten();
+        response.ok_or_else(|| Failure::new(Exit::Unavailable, "cannot log in", last_failure))
+    }
+}
+
+impl Response {
+    pub(super) fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// The server demands a token for every path that is not a login, whether or not it exists.
+    pub(super) fn is_of_missing_mount(&self) -> bool {
+        self.status == 404 || (self.status == 403 && self.errors().contains("the token is missing"))
+    }
+
+    /// The server's reasons for a refusal, safe to print.
+    pub(super) fn errors(&self) -> String {
+        let errors: Vec<&str> = self.body["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        let text = mask::harmless(errors.join("; ").trim_start_matches("OpenBao login failed.").trim());
+        if text.is_empty() { format!("the server answered with HTTP status {}", self.status) } else { text }
+    }
+
+    /// The refusal of a login. `advice` is for one that the credentials or the role have caused.
+    pub(super) fn failure(&self, what: impl Into<String>, advice: impl Into<String>) -> Failure {
+        match self.status {
+            429 => Failure::new(Exit::OverLimit, what, self.errors()),
+            400..=499 => Failure::new(Exit::NotAuthenticated, what, self.errors()).next(advice),
+            _ => Failure::new(Exit::Unexpected, what, self.errors()).next("ask an administrator to check the server's log"),
+        }
+    }
+}
+
+/// Text as one segment of a path, or one value of a query.
+pub(super) fn escaped(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+async fn exchange(node: &Client, address: &str, target: &str, body: Option<Bytes>) -> Result<Response, String> {
+    let request = if body.is_some() { Request::post(target) } else { Request::get(target) };
+    let request = request.version(Version::HTTP_2).header(CONTENT_TYPE, "application/json");
+    let request = request.body(Body::new(Full::from(body.unwrap_or_default()))).map_err(|error| error.to_string())?;
+    let mut service = node.service();
+    std::future::poll_fn(|context| service.poll_ready(context)).await.map_err(|error| describe_failure(&error, address))?;
+    let (head, body) = service.call(request).await.map_err(|error| describe_failure(&error, address))?.into_parts();
+    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(|error| describe_failure(&*error, address))?;
+    Ok(Response { status: head.status.as_u16(), body: serde_json::from_slice(&body.to_bytes()).unwrap_or_default() })
+}

@@ -1,0 +1,149 @@
+//! What a login remembers for later commands: the server, in a profile, and the login method.
+//!
+//! The profile never names a token. That is kept by the server's addresses, so changing the profile cannot send it elsewhere.
+
+use std::path::{Path, PathBuf};
+
+use proto_text::shell_word;
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::{
+    ADDRESS_DEFAULT, Session,
+    credentials::{TokenFrom, login_file, unbound_token_file},
+    profile::{self, Profile, addresses_in, profile},
+    state_home, variable,
+};
+use crate::{delivery::write_private, exit::Failure};
+
+impl Session {
+    /// The settings for a login, at `server` if one is named. They have no token, because it might be another server's.
+    pub(crate) fn for_login(&self, server: Option<&str>) -> Result<Session, Failure> {
+        let anonymous = Session { token: None, token_from: TokenFrom::Nowhere, ..self.clone() };
+        let Some(server) = server else { return Ok(anonymous) };
+        let named = addresses_in(server.split(',')).iter().map(|address| origin(address)).collect::<Result<Vec<_>, _>>()?;
+        let includes_named = |known: &[String]| named.iter().all(|address| known.iter().any(|one| is_same(one, address)));
+        let has_address_flag = !self.given.addr.is_empty() && !are_same(&self.addresses, &addresses_of_variable());
+        if named.is_empty() || (has_address_flag && !includes_named(&self.addresses)) {
+            return Err(Failure::usage(
+                "cannot log in",
+                "it is not clear which server is meant",
+                "name one URL, and omit --addr",
+            ));
+        }
+        let mut profile = profile(self.given.profile_file.as_deref(), &variable)?;
+        let of_profile = profile.addresses();
+        if !of_profile.is_empty() && !includes_named(&of_profile) {
+            profile = Profile::default();
+        }
+        // Later commands look for the token under all addresses of the cluster.
+        let known = [self.addresses.clone(), of_profile].into_iter().find(|known| includes_named(known));
+        let addresses = known.unwrap_or(named);
+        Ok(Session {
+            login_file: login_file(&addresses, &variable),
+            addresses,
+            has_address: true,
+            ca_file: self.given.ca_file.clone().or(profile.ca_file),
+            server_name: profile.server_name,
+            ..anonymous
+        })
+    }
+
+    /// Makes this server the one of later commands, or says what the user has to do for that.
+    pub(crate) fn remember_server(&self) -> Result<(), Failure> {
+        let of_variable = addresses_of_variable();
+        let is_in_variable = are_same(&of_variable, &self.addresses);
+        if !of_variable.is_empty() && !is_in_variable {
+            self.out.warn("HOLDFAST_ADDR names another server: unset it to use this login");
+        }
+        if self.is_described_by(&profile(self.given.profile_file.as_deref(), &variable)?) {
+            return Ok(());
+        }
+        let default = profile::default_path(&variable).ok_or_else(|| {
+            Failure::usage("there is no place for a profile", "neither XDG_CONFIG_HOME nor HOME is set", "set HOME")
+        })?;
+        let obstacle = match unbound_token_file(&variable) {
+            _ if !profile::is_replaceable(&default) => Some(format!("your profile {} is left unchanged", default.display())),
+            Some(file) => {
+                Some(format!("the default server is not changed, because it would get the token in {}", file.display()))
+            }
+            None => None,
+        };
+        let path = match obstacle {
+            Some(_) => default.with_file_name("servers").join(format!("{}.toml", self.login_name())),
+            None => default,
+        };
+        if profile::is_replaceable(&path) {
+            write_private(&path, self.profile_text()?.as_bytes())?;
+        }
+        let named = self.given.profile_file.as_ref().map(|file| format!("the profile {} has other settings", file.display()));
+        match obstacle.or(named) {
+            Some(_) if is_in_variable => {}
+            Some(why) => {
+                let path = shell_word(&path.display().to_string());
+                self.out.warn(&format!("{why}. To use this login, run `export HOLDFAST_CONFIG={path}`"));
+            }
+            None => {
+                self.out.note(&format!("{} is now the default server, saved in {}", self.addresses.join(","), path.display()))
+            }
+        }
+        Ok(())
+    }
+
+    /// How the last person logged in to this server. None if nobody has, or if the record is unreadable.
+    pub(crate) fn last_login_method<T: DeserializeOwned>(&self) -> Option<T> {
+        serde_json::from_slice(&std::fs::read(self.method_file()?).ok()?).ok()
+    }
+
+    pub(crate) fn remember_login_method(&self, method: &impl Serialize) -> Result<(), Failure> {
+        self.method_file().map_or(Ok(()), |file| write_private(&file, serde_json::json!(method).to_string().as_bytes()))
+    }
+
+    fn method_file(&self) -> Option<PathBuf> {
+        Some(state_home()?.join("login-methods").join(self.login_name()))
+    }
+
+    fn is_described_by(&self, profile: &Profile) -> bool {
+        let addresses = Some(profile.addresses()).filter(|addresses| !addresses.is_empty());
+        let resolved = |file: &Option<PathBuf>| file.as_deref().and_then(|file| file.canonicalize().ok());
+        are_same(&addresses.unwrap_or_else(|| vec![ADDRESS_DEFAULT.to_owned()]), &self.addresses)
+            && resolved(&profile.ca_file) == resolved(&self.ca_file)
+            && (self.ca_file.is_some() || !profile.addresses().is_empty())
+    }
+
+    fn profile_text(&self) -> Result<String, Failure> {
+        // A pipe, as from `--ca-file <(…)`, is gone when the next command runs.
+        let lasting = |file: &Path| {
+            let absolute = std::path::absolute(file).ok().filter(|file| file.is_file() && !file.starts_with("/dev/fd"));
+            absolute.filter(|file| file.to_str().is_some()).ok_or_else(|| {
+                Failure::usage(format!("cannot save the path {}", file.display()), "it is not a regular file", "use another file")
+            })
+        };
+        let ca_file = self.ca_file.as_deref().map(lasting).transpose()?;
+        Ok(profile::of_login(&self.addresses, ca_file.as_deref(), self.server_name.as_deref()))
+    }
+}
+
+/// The server of an address that may have been copied from the web UI.
+fn origin(address: &str) -> Result<String, Failure> {
+    let host = address.strip_prefix("https://").and_then(|rest| rest.split(['/', '?', '#']).next());
+    let host = host.filter(|host| !host.is_empty() && !host.contains('@')).ok_or_else(|| {
+        Failure::usage(
+            "cannot log in",
+            "the server's address is not an https URL without a user name",
+            "write https://HOST[:PORT]",
+        )
+    })?;
+    Ok(format!("https://{host}"))
+}
+
+fn addresses_of_variable() -> Vec<String> {
+    addresses_in(variable("HOLDFAST_ADDR").unwrap_or_default().split(','))
+}
+
+pub(super) fn is_same(one: &str, other: &str) -> bool {
+    one.trim_end_matches('/') == other.trim_end_matches('/')
+}
+
+fn are_same(some: &[String], others: &[String]) -> bool {
+    some.len() == others.len() && some.iter().all(|one| others.iter().any(|other| is_same(one, other)))
+}
