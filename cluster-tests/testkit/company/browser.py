@@ -7,7 +7,7 @@ import ssl
 import sys
 from pathlib import Path
 from urllib.error import HTTPError
-from urllib.parse import urlencode, urljoin, urlsplit
+from urllib.parse import parse_qsl, urlencode, urljoin, urlsplit
 from urllib.request import HTTPCookieProcessor, HTTPHandler, HTTPSHandler, OpenerDirector
 
 # The authorization endpoint, the form, its submission, and the endpoint again.
@@ -30,11 +30,22 @@ def sign_in(url: str, name: str, password: str, ca_file: Path) -> str:
         url = urljoin(url, location)
         if urlsplit(url).netloc != provider:
             return url
-    raise AssertionError(f"the provider did not redirect {name} back to the application")
+    raise OSError(f"the provider did not redirect {name} back to the application")
+
+
+def cancellation(url: str, error: OSError) -> str:
+    """The address that ends a login which would otherwise wait for its browser, and tells it why."""
+    request = dict(parse_qsl(urlsplit(url).query))
+    answer = {"error": "access_denied", "error_description": f"the test's browser failed: {error}", "state": request["state"]}
+    return f"{request['redirect_uri']}?{urlencode(answer)}"
 
 
 if __name__ == "__main__":
     ca, account, password_file, start = sys.argv[1:]
+    try:
+        end = sign_in(start, account, Path(password_file).read_text(), Path(ca))
+    except OSError as failure:
+        end = cancellation(start, failure)
     callback = OpenerDirector()
     callback.add_handler(HTTPHandler())
-    callback.open(sign_in(start, account, Path(password_file).read_text(), Path(ca)), timeout=60).read()
+    callback.open(end, timeout=60).read()
