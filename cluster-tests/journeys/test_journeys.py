@@ -8,14 +8,22 @@ import re
 import shutil
 import sys
 
+import pytest
+from team import ADMIN
 from testkit import REPOSITORY, Cluster, OpenBao, until
 
 ROTATABLE = ["shop/orders", "shop/session-key"]
 SHOP = [*ROTATABLE, "shop/bank-key"]
 
 
+@pytest.fixture(autouse=True)
+def invariants(team):
+    yield
+    team.check()
+
+
 def assert_store_is_current(team):
-    team.sh("root", "holdfast route check apps")
+    team.sh(ADMIN, "holdfast route check apps")
     for path in SHOP:
         assert team.values[path] in team.copy_in_store(path), f"the store has another value of {path}"
 
@@ -33,7 +41,7 @@ def assert_rotated(team, paths):
         old = team.values[path]
         until(f"{path} is rotated", lambda path=path, old=old: team.current(path) != old, pause=1)
         status = f"holdfast rotate status {path}"
-        until("its rotation ends", lambda status=status: team.json("root", status)["rotations"][0]["state"] == "waiting", pause=1)
+        until("its rotation ends", lambda status=status: team.json(ADMIN, status)["rotations"][0]["state"] == "waiting", pause=1)
         new = team.accept(path)
         if path == "shop/orders":
             assert (team.database.logs_in("orders", new), team.database.logs_in("orders", old)) == (True, False)
@@ -48,39 +56,40 @@ def test_set_up_a_team(team):
 
 def test_deploy(team, issuer):
     assert_deployment_works(team, issuer)
-    assert [run["outcome"] for run in team.json("root", "holdfast pipeline runs shop")["runs"]] == ["succeeded"]
+    assert [run["outcome"] for run in team.json(ADMIN, "holdfast pipeline runs shop")["runs"]] == ["succeeded"]
     python = 'import holdfast; print(holdfast.Client().get("shop/orders").reveal("password"))'
     applications = {
         "cli-app": "holdfast run --prefix shop/ -- sh -c 'printenv ORDERS_PASSWORD > received'; cat received",
         "python-app": f"{sys.executable} -c '{python}'",
         "vault-app": f"BAO_TOKEN=$(cat vault-app.token) {OpenBao.program()} kv get secret/shop/orders",
     }
-    vault = {"BAO_ADDR": team.cluster.addresses[0], "BAO_CACERT": str(team.cluster.ca_file)}
     for name, command in applications.items():
-        team.sh("root", f"holdfast token create {name} --policy shop --out {name}.token")
-        assert team.values["shop/orders"] in team.sh(name, command, HOLDFAST_TOKEN_FILE=f"{name}.token", **vault)
+        team.sh(ADMIN, f"holdfast token create {name} --policy shop --out {name}.token")
+        assert team.values["shop/orders"] in team.sh(
+            name, command, HOLDFAST_TOKEN_FILE=f"{name}.token", BAO_ADDR=team.company.url
+        )
 
 
 def test_handle_a_leak(team):
-    accessor = team.json("root", "holdfast token create ci/build --policy shop --out leaked.token")["accessor"]
+    accessor = team.json(ADMIN, "holdfast token create ci/build --policy shop --out leaked.token")["accessor"]
     leaked = {"HOLDFAST_TOKEN_FILE": "leaked.token"}
     team.sh("ci/build", "holdfast export --prefix shop/ --format json | tee dump.json", **leaked)
-    url = f"{team.cluster.addresses[0]}/api/v1/environments/production/secrets/shop/session-key"
-    team.sh("ci/build", f'curl -sS --cacert kit/ca.pem -H "authorization: Bearer $(< leaked.token)" "{url}#[1-210]"')
-    until("detection suspends the leaked token", lambda: "ci/build" in team.sh("root", "holdfast protect list"), 30, pause=0.5)
+    url = f"{team.company.url}/api/v1/environments/production/secrets/shop/session-key"
+    team.sh("ci/build", f'curl -sS --cacert "$SSL_CERT_FILE" -H "authorization: Bearer $(< leaked.token)" "{url}#[1-210]"')
+    until("detection suspends the leaked token", lambda: "ci/build" in team.sh(ADMIN, "holdfast protect list"), 30, pause=0.5)
     team.sh("ci/build", "holdfast get shop/orders -o raw", code=4, **leaked)
-    alerts = team.json("root", "holdfast alert list")["alerts"]
+    alerts = team.json(ADMIN, "holdfast alert list")["alerts"]
     assert any(alert["kind"] == "anomaly" and "shop/session-key" in alert["text"] for alert in alerts), alerts
 
-    team.sh("root", f"holdfast token revoke {accessor}")
+    team.sh(ADMIN, f"holdfast token revoke {accessor}")
     team.sh("ci/build", "holdfast get shop/orders -o raw", code=5, **leaked)
-    had_access = team.json("root", "holdfast audit inventory --name ci/build --since 1d")
+    had_access = team.json(ADMIN, "holdfast audit inventory --name ci/build --since 1d")
     assert had_access["entries"] and had_access["coverage"]["complete"]
-    seen = team.sh("root", "holdfast audit seen ci/build --since 1d")
-    found = team.sh("root", "holdfast scan --own dump.json", code=11)
+    seen = team.sh(ADMIN, "holdfast audit seen ci/build --since 1d")
+    found = team.sh(ADMIN, "holdfast scan --own dump.json", code=11)
     assert all(path in seen and path in found for path in SHOP), seen + found
     rotate = "holdfast rotate now --seen-by ci/build --since 1d --emergency --reason 'the token leaked' --yes"
-    assert re.search("shop/bank-key +refused", team.sh("root", rotate, code=9))
+    assert re.search("shop/bank-key +refused", team.sh(ADMIN, rotate, code=9))
     assert_rotated(team, ROTATABLE)
     assert_store_is_current(team)
 
@@ -105,7 +114,7 @@ def test_use_emergency_access(team):
     until("the old password is revoked", lambda: exposures()["shop/orders"] == "rotated", pause=0.5)
     assert exposures()["vital/payout-key"] == "needs-replacement"
     assert team.current("vital/payout-key") == team.values["vital/payout-key"]
-    team.put("root", "vital/payout-key")
+    team.put(ADMIN, "vital/payout-key")
     until("the report notes the new key", lambda: exposures()["vital/payout-key"] == "replaced", pause=0.5)
     team.sh("cleo", f"holdfast break-glass review {request} --notes justified")
 
@@ -113,16 +122,18 @@ def test_use_emergency_access(team):
 def test_offboard(team, issuer):
     team.sh("dana", "holdfast token create script --policy shop --out script.token; holdfast export --prefix shop/ --format json")
     team.sh("script", "holdfast get shop/session-key -o raw", HOLDFAST_TOKEN_FILE="script.token")
-    inventory = team.sh("root", "holdfast offboard dana")
-    assert all(name in inventory for name in ["tokens:dana", "pipeline:shop", "apps", "orders-db", *SHOP]), inventory
+    inventory = team.sh(ADMIN, "holdfast offboard dana@example.org")
+    assert all(
+        name in inventory for name in [f"tokens:{team.principals['dana']}", "pipeline:shop", "apps", "orders-db", *SHOP]
+    ), inventory
 
-    team.sh("root", "holdfast user create erin --policy platform --policy shop --password-file password")
-    team.sh("root", "holdfast offboard dana --revoke --transfer-to erin --yes")
+    team.login("erin")
+    team.sh(ADMIN, "holdfast offboard dana@example.org --revoke --transfer-to erin --yes")
     # Only the bank can replace its key.
-    outcome = json.loads(team.sh("root", "holdfast offboard dana --rotate --yes -o json", code=9))
+    outcome = json.loads(team.sh(ADMIN, "holdfast offboard dana@example.org --rotate --yes -o json", code=9))
     assert any("shop/bank-key" in step["item"] and step["error"] for step in outcome["steps"]), outcome
     team.sh("dana", "holdfast ls", code=5)
-    team.sh("dana", "holdfast login dana --password-file password", code=5)
+    team.sh("dana", team.company.login_command("dana"), code=5)
     team.sh("script", "holdfast ls shop/", code=5, HOLDFAST_TOKEN_FILE="script.token")
     assert_rotated(team, ROTATABLE)
     assert_store_is_current(team)
@@ -131,23 +142,29 @@ def test_offboard(team, issuer):
 
 def test_lose_the_cluster(team, issuer):
     # No snapshot is saved: the continuous backup must have the revocation.
-    team.sh("root", "holdfast put leaked/key --generate 32; holdfast secret destroy leaked/key --all --yes")
-    record = team.json("root", "holdfast audit query --subject leaked/key --operation secret.destroy")["records"][0]["seq"]
+    team.sh(ADMIN, "holdfast put leaked/key --generate 32; holdfast secret destroy leaked/key --all --yes")
+    record = team.json(ADMIN, "holdfast audit query --subject leaked/key --operation secret.destroy")["records"][0]["seq"]
     listing = "holdfast snapshot list"
-    until("the record is saved", lambda: team.json("root", listing)["restorable"]["revision"] >= record, pause=0.5)
-    lost = team.cluster
+    until("the record is saved", lambda: team.json(ADMIN, listing)["restorable"]["revision"] >= record, pause=0.5)
+    lost = team.company.cluster
     lost.stop()
     shutil.rmtree(lost.kit)
 
-    team.cluster = Cluster(3, *lost.settings, home=team.home, first=11, flags=["--around", str(team.home / "seal")])
-    team.sh("root", "holdfastd restore --config kit/node11/holdfast.toml --from backups --kit kit --token-file kit/root-token")
-    team.cluster.start()
-    for address in team.cluster.addresses:
-        query = f"holdfast --addr {address} audit query --subject admin/postgres --operation secret.put"
-        until("the node has the earlier audit records", lambda query=query: team.json("root", query)["records"], pause=0.5)
-    team.sh("ana", "holdfast login ana --password-file password; holdfast ls shop/")
-    team.sh("root", "holdfast get leaked/key", code=6)
-    team.sh("root", "holdfast connection check orders-db; holdfast store check bao; holdfast rotate now shop/orders")
+    restored = Cluster(3, *lost.settings, home=team.home, first=11, flags=["--around", str(team.home / "seal")])
+    team.sh(
+        "operator", "holdfastd restore --config kit/node11/holdfast.toml --from backups --kit kit --token-file kit/root-token"
+    )
+    team.company.replace_cluster(restored)
+    team.login(ADMIN)
+    for address in restored.addresses:
+        query = f"--addr {address} audit query --subject admin/postgres --operation secret.put -o json".split()
+        until("the node has the earlier records", lambda query=query: json.loads(restored.run(*query))["records"], pause=0.5)
+    for name in ["ana", "ben", "cleo"]:
+        team.company.login(name)
+        team.sh(name, "holdfast ls shop/")
+    team.sh("dana", team.company.login_command("dana"), code=5)
+    team.sh(ADMIN, "holdfast get leaked/key", code=6)
+    team.sh(ADMIN, "holdfast connection check orders-db; holdfast store check bao; holdfast rotate now shop/orders")
     assert_rotated(team, ["shop/orders"])
     assert_store_is_current(team)
     assert_deployment_works(team, issuer)
@@ -156,11 +173,11 @@ def test_lose_the_cluster(team, issuer):
 def test_pass_an_audit(team):
     # The whole history, with its restore, replays to today's state.
     for question in ["inventory", "access shop/orders"]:
-        today = team.json("root", f"holdfast audit {question}")
-        replayed = team.json("root", f"holdfast audit {question} --at {today['coverage']['to']}")
+        today = team.json(ADMIN, f"holdfast audit {question}")
+        replayed = team.json(ADMIN, f"holdfast audit {question} --at {today['coverage']['to']}")
         assert (replayed["entries"], replayed["coverage"]["gaps"]) == (today["entries"], [])
     team.sh(
-        "root",
+        ADMIN,
         """unset HOLDFAST_ENV
         holdfast audit verify --all-nodes
         holdfast audit checkpoint --out last.checkpoint

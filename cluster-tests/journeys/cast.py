@@ -1,0 +1,34 @@
+"""The people of test_people.py. They are created with the company, because a user's creator could not approve for them."""
+
+from testkit import Person
+from testkit.company.people import Method
+
+METHODS: list[Method] = ["password", "oidc", "ldap"]
+
+GROUPS = {
+    "release": ["--allow=staging:app/*:read,promote", "--allow=production:app/*:promote,approve"],
+    "ledger": ["--allow=production:ledger/*:read"],
+    "vault-door": ["--allow=production:door/*:read", "--when=mfa"],
+    **{f"wide-{method}": [f"--allow=production:{folder}/*:read" for folder in ("used", "unused")] for method in METHODS},
+}
+
+
+def _team(method: Method) -> dict[str, Person]:
+    groups = {
+        "requester": ["release"],
+        "approver": ["release"],
+        "reviewer": ["release"],
+        "reader": ["ledger"],
+        "leaver": ["ledger"],
+        "absentee": [f"wide-{method}"],
+        "keyholder": ["vault-door"],
+        "twin": ["release"],
+    }
+    return {part: Person(f"{part}-{method}", method, names) for part, names in groups.items()}
+
+
+# By login method, and by their part in the tests.
+TEAMS = {method: _team(method) for method in METHODS}
+# An administrator cannot change a policy that she holds, and the company's first one holds them all.
+SECOND_ADMINISTRATOR = Person("sam", "password", ["administrators"])
+PEOPLE = [SECOND_ADMINISTRATOR, *(person for team in TEAMS.values() for person in team.values())]
