@@ -267,7 +267,7 @@ impl<'a> Holder<'a> {
         all
     }
 
-    /// The path of an alias's auth mount. A replay of the past knows only the accessor.
+    /// The path of an alias's auth mount, or its accessor if the mount was disabled.
     fn provider(&self, alias: &Alias) -> String {
         let stored = self.profile().map(|profile| profile.provider.clone());
         let current = || self.state.auth_mount_path(&alias.mount).map(str::to_owned);

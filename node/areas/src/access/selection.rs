@@ -38,6 +38,8 @@ const OF_SECRETS: &[O] = &[
 
 /// The folder of [`HOME`] that says where the paths of Vault policies lead.
 const MOUNTS: &str = "mounts/";
+/// The folder of [`HOME`] that gives identity providers their names.
+const AUTH_MOUNTS: &str = "logins/";
 
 /// The records about access, those about the mounts of the Vault API, and those of every secret that has had the path in question.
 pub(super) struct Selection(pub(super) Vec<Wanted>);
@@ -46,12 +48,11 @@ impl Selection {
     pub(super) fn new(index: &JournalIndex, present: &State, target: Option<&Target>) -> Result<Selection, JournalError> {
         let of = |operation: &O, wanted: &Wanted| Wanted { operation: Some(*operation as u16), ..wanted.clone() };
         let mut all: Vec<Wanted> = OF_ACCESS.iter().map(|operation| of(operation, &Wanted::default())).collect();
+        all.extend(OF_SECRETS.iter().map(|operation| of(operation, &settings(AUTH_MOUNTS))));
         if let Some(target) = target {
-            let subject = Some(Subject::Begins(MOUNTS.to_owned()));
-            let mounts = Wanted { environment: Some(HOME.to_owned()), subject, ..Wanted::default() };
             let secrets =
                 secrets_at(index, present, target)?.into_iter().map(|id| Wanted { secret: Some(id), ..Wanted::default() });
-            for wanted in secrets.chain([mounts]) {
+            for wanted in secrets.chain([settings(MOUNTS)]) {
                 all.extend(OF_SECRETS.iter().map(|operation| of(operation, &wanted)));
             }
         }
@@ -61,6 +62,10 @@ impl Selection {
     pub(super) fn contains(&self, leaf: &Leaf<'_>) -> bool {
         leaf.outcome == Outcome::Done && self.0.iter().any(|wanted| wanted.operation == Some(leaf.operation) && wanted.fits(leaf))
     }
+}
+
+fn settings(folder: &str) -> Wanted {
+    Wanted { environment: Some(HOME.to_owned()), subject: Some(Subject::Begins(folder.to_owned())), ..Wanted::default() }
 }
 
 /// The secret that has the path now, and those that were moved away from it.

@@ -53,6 +53,9 @@ impl DetectionService {
         });
         let done = self.services.submit(&caller, &message, command).await?;
         let principal = principal?;
+        if !principal.is_empty() && !principal.contains('*') && matches!(done.view.state.find_person(&principal), Ok(None)) {
+            caller.warn(format!("no login or token has the name {principal} today: check it, unless that job has yet to run"));
+        }
         // A retried request has a later record than its silence.
         let state = &done.view.state;
         let same = state.areas().protection.silences(state.stamp()).filter(|silence| {
@@ -62,14 +65,15 @@ impl DetectionService {
         Ok(show_silence(same.last().ok_or_else(|| Rejection::not_found("silence", done.index))?))
     }
 
-    /// A pattern stays as it is, and so does the name of earlier tokens. Any other name becomes the login that it means.
+    /// A person's name becomes the login that it means. A pattern stays as it is, and so does the name of a job, which can be silenced
+    /// before its first run. An unknown email address is a mistake.
     async fn pattern_for(&self, caller: &Caller, name: &str) -> Result<String, Rejection> {
         if name.is_empty() || name.contains(['*', '/']) {
             return Ok(name.to_owned());
         }
         let found = people::resolve(&self.services, caller, |state| people::one_login(state, name)).await;
         if let (Err(Rejection::NotFound { .. }), Ok(literal)) = (&found, PrincipalName::parse(name))
-            && people::has_acted(&self.services, &literal, Reach::Disk).await == Some(true)
+            && (!name.contains('@') || people::has_acted(&self.services, &literal, Reach::Disk).await == Some(true))
         {
             return Ok(name.to_owned());
         }

@@ -6,7 +6,7 @@
 use crate::api::audit::coverage::Reach;
 use crate::api::audit::offloaded;
 use crate::request::{Caller, ServiceContext};
-use node_core::archive::PastSearch;
+use node_core::archive::{PastSearch, UnrestoredSearch};
 use node_domain::ids::PrincipalName;
 use node_domain::state::{Duplicate, FoundPerson, NameMatch};
 use node_domain::{Command, Rejection, State};
@@ -59,14 +59,15 @@ pub async fn logins(
         (Some(true), true) => {}
         (Some(true), false) => caller.warn(format!("this answer is only about the former principal {literal}. Today, {why}")),
         (None, true) => {
-            caller.warn(format!("nobody has the name {literal} today, and not all older records were searched for it"))
+            caller.warn(format!("nobody has the name {literal} today, and not all audit records could be searched for it"))
         }
         (Some(false) | None, _) => return Err(why),
     }
     Ok(Logins::from([literal]))
 }
 
-/// Whether a record within `reach` has this actor. `None` if not all of them could be searched.
+/// Whether a record within `reach` has this actor. The archive includes the records that a restore left behind. `None` if
+/// not all of them could be searched.
 pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, reach: Reach) -> Option<bool> {
     let wanted = Wanted { actor: Some(principal.to_string()), ..Wanted::default() };
     let (index, on_disk) = (services.index.clone(), wanted.clone());
@@ -83,18 +84,30 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, rea
     if is_held || reach == Reach::Disk {
         return Some(is_held);
     }
-    let archived = services.archive.first_seq()..held_from;
-    let mut search = PastSearch::new(services.archive.clone(), vec![wanted], (archived, 0..u64::MAX), false);
-    let until = Instant::now() + ARCHIVE_SEARCH_MAX;
-    while let Some(found) = search.next(1).await.ok()? {
+    let (archive, until) = (&services.archive, Instant::now() + ARCHIVE_SEARCH_MAX);
+    let in_time = || (Instant::now() <= until).then_some(());
+    let mut past = PastSearch::new(archive.clone(), vec![wanted.clone()], (archive.first_seq()..held_from, 0..u64::MAX), false);
+    while let Some(found) = past.next(1).await.ok()? {
         if !found.is_empty() {
             return Some(true);
         }
-        if Instant::now() > until {
-            return None;
+        in_time()?;
+    }
+    let (was_restored, is_test_copy) = {
+        let view = services.view();
+        (!view.state.recovery().timelines().is_empty(), view.state.recovery().is_test_copy())
+    };
+    if was_restored {
+        let mut lost = UnrestoredSearch::new(archive.clone(), Box::new(move |leaf| wanted.fits(leaf)), false).await.ok()?;
+        while let Some(found) = lost.next(1).await.ok()? {
+            if !found.is_empty() {
+                return Some(true);
+            }
+            in_time()?;
         }
     }
-    Some(false)
+    // A test copy does not learn who has come to the live cluster since.
+    (archive.first_seq() <= 1 && !is_test_copy).then_some(false)
 }
 
 /// Why an answer about these logins may not be about the whole person: one gap for each likely duplicate.
@@ -162,11 +175,12 @@ pub fn one_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> 
         return Ok(literal.clone());
     }
     state.person_to_trust(name)?;
-    let is_shown_so = |login: &&PrincipalName| {
+    let is_called_so = |login: &&PrincipalName| {
         let shown = state.label(login).to_lowercase();
-        all.len() == 1 || shown == wanted || shown.starts_with(&format!("{wanted} ("))
+        let is_account = state.areas().entities.login_of(login).is_some_and(|(_, alias)| alias.name.to_lowercase() == wanted);
+        all.len() == 1 || is_account || shown == wanted || shown.starts_with(&format!("{wanted} ("))
     };
-    match all.iter().filter(is_shown_so).collect::<Vec<_>>().as_slice() {
+    match all.iter().filter(is_called_so).collect::<Vec<_>>().as_slice() {
         [only] => Ok((*only).clone()),
         _ if all.is_empty() => Err(Rejection::not_found("a login of", name)),
         _ => Err(several_logins(name, &all)),

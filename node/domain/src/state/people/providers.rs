@@ -51,7 +51,7 @@ impl State {
     #[must_use]
     pub fn provider_proves_mfa(&self, provider: &str) -> bool {
         let mut proving = self.identity.issuers().filter(|issuer| self.proves_mfa(issuer));
-        // A replay of the past has no settings of mounts, so there any role may be the provider's.
+        // A replay of the past has no settings of roles, so there any role may be the provider's.
         proving
             .any(|issuer| self.mount_of_role(issuer).is_none() || self.group_providers(issuer).iter().any(|own| own == provider))
     }

@@ -116,10 +116,16 @@ impl State {
     }
 
     fn by_other_name(&self, name: &str) -> Result<Option<FoundPerson>, Rejection> {
-        match self.areas.entities.named(false, name) {
-            Some(entry) => Ok(Some(self.of_entity(entry.id, NameMatch::Name))),
-            None => self.only(name, self.candidates(name)),
+        let mut candidates = self.candidates(name);
+        let Some(entry) = self.areas.entities.named(false, name) else { return self.only(name, candidates) };
+        // An entity with this name must not hide another person who has it.
+        let named = self.of_entity(entry.id, NameMatch::Name);
+        if named.principals.is_empty() {
+            return Ok(self.only(name, candidates)?.or(Some(named)));
         }
+        candidates.retain(|other| other.entity != named.entity && other.matched == NameMatch::Name);
+        candidates.insert(0, named);
+        self.only(name, candidates)
     }
 
     /// Everyone who has this name. It looks at all people.

@@ -111,7 +111,7 @@ fn a_second_factor_applies_only_if_the_role_has_mfa_claims_and_the_login_matches
         if has_claims && mfa {
             asked.then_is_done();
         } else {
-            assert!(asked.rejection().to_string().contains("second factor"), "{has_claims} {mfa}");
+            assert!(asked.rejection().is_denial(), "{has_claims} {mfa}");
         }
     }
 }

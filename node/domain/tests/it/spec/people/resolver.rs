@@ -55,6 +55,14 @@ fn a_token_in_a_persons_name_does_not_hide_them() {
 }
 
 #[test]
+fn an_entity_with_a_persons_name_does_not_hide_them() {
+    let world = with_ana().and(done(on_entity("ana@example.org", Action::PutEntity(EntitySettings::default()))));
+    assert_eq!(found(&world, "ana@example.org").0, [ANA]);
+    let world = world.and(done(on_entity("ana@example.org", Action::Link(principal(LEA)))));
+    assert!(world.state.person_named("ana@example.org").unwrap_err().to_string().contains("ambiguous"));
+}
+
+#[test]
 fn nobody_gets_a_right_by_a_name_that_they_chose() {
     let unverified = Attributes { email_verified: Some(false), ..stated("ben") };
     let world = with_ana().and(done(sso_as("eve", "people", unverified)));
