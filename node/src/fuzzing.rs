@@ -24,7 +24,7 @@ pub use node_doors::limits::scan as scan_message;
 pub use node_doors::vault::{password_of_policy, patterns_in_policy};
 pub use node_services::connections::reverse_proxy::ReverseProxy;
 pub use node_services::request::json_limits::JsonLimits;
-pub use node_services::rotation::fuzzing::rotated;
+pub use node_services::rotation::fuzzing::{keys_in_reply, rotated};
 pub use node_services::{
     pki::certificate as pem_certificate, ssh::PublicKey as SshPublicKey, transit::Backup as TransitBackup,
     vault_policy::duration::parse_ms as parse_duration_ms,

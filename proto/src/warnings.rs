@@ -31,6 +31,10 @@ impl WriteWarning {
                 "{path} is rotated through a connection, and writing it changes no password in the database. Clients cannot log in \
                  unless the database has the password of this value"
             ),
+            WriteWarning::IssuedByConnection => format!(
+                "a connection issues the keys of {path}, and writing it creates and revokes none. If this key works, a later \
+                 rotation adopts and revokes it"
+            ),
         }
     }
 }

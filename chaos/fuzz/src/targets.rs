@@ -7,6 +7,7 @@ mod connection_strings;
 mod external;
 mod files;
 mod forwarded_for;
+mod issued_keys;
 mod journal;
 mod key_texts;
 mod log;
@@ -79,6 +80,7 @@ pub(crate) const ALL: &[Target] = &[
     target("signed-tokens", certificates::tokens, certificates::token_seeds, PLAIN),
     target("certificates", certificates::run, certificates::seeds, BOUNDED),
     target("connection-strings", connection_strings::run, connection_strings::seeds, PLAIN),
+    target("issued-keys", issued_keys::run, issued_keys::seeds, BOUNDED),
     target("key-texts", key_texts::run, key_texts::seeds, PLAIN),
     target("redis-replies", external::redis, external::redis_seeds, PLAIN),
     target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),

@@ -4,7 +4,7 @@ use crate::generate::PasswordPolicy;
 use crate::{Answer, Fault, Login, Outside, Rights, panics};
 
 /// Shorter passwords are not looked for in errors: they would be found in any text.
-const QUOTED_MIN: usize = 6;
+pub(crate) const QUOTED_MIN: usize = 6;
 
 /// An outside system behind the rules that all have in common.
 pub(crate) struct Bounded {
@@ -25,20 +25,7 @@ impl Bounded {
     }
 
     async fn within<T>(&self, answer: Answer<'_, T>) -> Result<T, Fault> {
-        let late = || {
-            let seconds = Fault::LIMIT.as_secs();
-            Fault::Away(format!(
-                "{} did not answer within {seconds} seconds: check that it is not overloaded, and that no firewall is in between",
-                self.server
-            ))
-        };
-        let answered = tokio::time::timeout(Fault::LIMIT, panics::catch(answer)).await.map_err(|_| late())?;
-        answered.unwrap_or_else(|_| {
-            Err(Fault::Away(format!(
-                "the driver for {} panicked, so the outcome is unknown; the node's log has the details",
-                self.server
-            )))
-        })
+        within(&self.server, answer).await
     }
 
     /// A user that may be locked or removed: the administrator is not one.
@@ -125,6 +112,20 @@ impl Outside for Bounded {
     fn remove<'a>(&'a self, user: &'a str) -> Answer<'a, ()> {
         Box::pin(async move { self.within(self.outside()?.remove(self.other(user)?)).await })
     }
+}
+
+/// The answer of `server`, unless it takes too long or its driver panics.
+pub(crate) async fn within<T>(server: &str, answer: Answer<'_, T>) -> Result<T, Fault> {
+    let late = || {
+        let seconds = Fault::LIMIT.as_secs();
+        Fault::Away(format!(
+            "{server} did not answer within {seconds} seconds: check that it is not overloaded, and that no firewall is in between"
+        ))
+    };
+    let answered = tokio::time::timeout(Fault::LIMIT, panics::catch(answer)).await.map_err(|_| late())?;
+    answered.unwrap_or_else(|_| {
+        Err(Fault::Away(format!("the driver for {server} panicked, so the outcome is unknown; the node's log has the details")))
+    })
 }
 
 fn named(user: &str) -> Result<&str, Fault> {

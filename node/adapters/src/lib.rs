@@ -2,7 +2,8 @@
 //!
 //! One trait, [`Outside`], says what rotation and dynamic credentials ask of them. One suite of tests (`tests/conformance`) says what that
 //! means, and holds for every system and for [`twin::Twin`], the one in memory. [`generate`], [`ssh`] and [`tls`] make new values. [`ldap`] asks
-//! directories who somebody is. [`stores`] has the clients of other secret stores.
+//! directories who somebody is. [`stores`] has the clients of other secret stores. [`KeyIssuer`] is for systems that choose the value
+//! of a key themselves.
 //!
 //! # This crate never
 //! writes a password to a disk or a log, waits without a bound, tries again by itself, or knows what a secret of Holdfast is.
@@ -13,6 +14,7 @@ mod bounded;
 mod entry;
 pub mod generate;
 pub mod http_client;
+mod issuer;
 pub mod ldap;
 mod mysql;
 mod outside;
@@ -28,7 +30,9 @@ mod webhook;
 mod wire;
 
 use bounded::Bounded;
+use issuer::BoundedIssuer;
 
+pub use issuer::{Key, KeyIssuer, KeyList};
 pub use outside::{Answer, Fault, Kind, Login, Outside, Place, Rights, Tls};
 pub use webhook::Webhooks;
 
@@ -46,6 +50,37 @@ pub fn connect(place: Place, administrator: Login, webhooks: Webhooks) -> Box<dy
         Kind::Webhook => ("the webhook".to_owned(), webhook::Webhook::new(&place, administrator, webhooks).map(boxed)),
     };
     Box::new(Bounded::new(made, server, user))
+}
+
+/// A webhook that issues keys. The password of `signing` signs the requests.
+///
+/// # Errors
+/// When the address or the CA certificate cannot be used.
+pub fn connect_key_webhook(address: &str, tls: Tls, signing: Login, webhooks: Webhooks) -> Result<Box<dyn KeyIssuer>, Fault> {
+    let place = Place { kind: Kind::Webhook, address: address.to_owned(), database: String::new(), tls };
+    let issuer = webhook::keys::KeyWebhook(webhook::Webhook::new(&place, signing, webhooks)?);
+    Ok(Box::new(BoundedIssuer { issuer, server: "the webhook" }))
+}
+
+/// AWS IAM. The user of `administrator` is the id of an access key, and its password the secret.
+///
+/// # Errors
+/// When the address or the CA certificate cannot be used.
+pub fn connect_aws_iam(address: &str, tls: &Tls, administrator: &Login, node: Webhooks) -> Result<Box<dyn KeyIssuer>, Fault> {
+    let context = stores::StoreContext::new(webhook::trusting(node.http, tls)?, node.now_ms);
+    Ok(Box::new(BoundedIssuer { issuer: stores::iam::Iam::new(address, administrator, context)?, server: stores::iam::NAME }))
+}
+
+/// For the fuzz target: the keys that a webhook's or IAM's reply yields, and the ids that any step takes from it.
+#[doc(hidden)]
+#[must_use]
+pub fn keys_in_reply(reply: &[u8]) -> (Vec<Key>, Vec<String>) {
+    let xml = String::from_utf8_lossy(reply);
+    let keys: Vec<Key> = [webhook::keys::issued(reply), stores::iam::issued(&xml)].into_iter().flatten().collect();
+    let lists = [webhook::keys::listed(reply), stores::iam::listed(&xml)].into_iter().flatten();
+    let tested = keys.iter().filter_map(|key| webhook::keys::tested(reply, key).ok().flatten());
+    let ids = lists.flat_map(|list| list.keys).map(|(id, _)| id).chain(tested).collect();
+    (keys, ids)
 }
 
 fn boxed(outside: impl Outside + 'static) -> Box<dyn Outside> {

@@ -27,6 +27,7 @@ mod version_id;
 
 use std::sync::Arc;
 
+pub(crate) use aws::iam;
 pub use aws::kms::KmsClient;
 pub use azure::keys::KeyVaultKey;
 pub use context::StoreContext;

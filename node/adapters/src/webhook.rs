@@ -2,6 +2,8 @@
 //!
 //! `ops/docs/operate/databases.md` describes what is asked and answered, and names an example.
 
+pub(crate) mod keys;
+
 use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
@@ -10,6 +12,7 @@ use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::Sha256;
+use zeroize::Zeroizing;
 
 use crate::http_client::chain;
 use crate::{Answer, Fault, Login, Outside, Place, Rights, Tls};
@@ -65,12 +68,7 @@ impl Webhook {
             }
             _ => return Err(wrong("uses https, but TLS is disabled for this connection")),
         }
-        let mut http = webhooks.http.timeout(Fault::LIMIT);
-        if let Tls::Verified { ca_pem: Some(pem) } = &place.tls {
-            let unreadable = || Fault::Refused("the CA certificate of this connection cannot be read: give it as PEM".to_owned());
-            let authorities = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
-            http = http.tls_certs_only(authorities.ok_or_else(unreadable)?);
-        }
+        let http = trusting(webhooks.http.timeout(Fault::LIMIT), &place.tls)?;
         let http = http.build().map_err(|error| Fault::Refused(format!("cannot set up the HTTP client: {error}")))?;
         Ok(Webhook { url, http, now_ms: webhooks.now_ms, key })
     }
@@ -86,8 +84,20 @@ impl Webhook {
         HEXLOWER.encode(&mac.finalize().into_bytes())
     }
 
-    async fn ask(&self, step: &str, user: &str, mut request: Value) -> Result<Answered, Fault> {
-        request["schema"] = SCHEMA.into();
+    async fn ask(&self, step: &str, user: &str, request: Value) -> Result<Answered, Fault> {
+        let (status, answer) = self.post((SCHEMA, step, user), request).await?;
+        let answered: Option<Answered> =
+            if answer.is_empty() { Some(Answered::default()) } else { serde_json::from_slice(&answer).ok() };
+        self.judge(step, status, answered)
+    }
+
+    /// Sends a signed request, and reads a bounded reply.
+    async fn post(
+        &self,
+        (schema, step, user): (&str, &str, &str),
+        mut request: Value,
+    ) -> Result<(StatusCode, Zeroizing<Vec<u8>>), Fault> {
+        request["schema"] = schema.into();
         request["step"] = step.into();
         request["user"] = user.into();
         let (body, now) = (request.to_string(), (self.now_ms)());
@@ -106,16 +116,14 @@ impl Webhook {
             .header(TIMESTAMP, now)
             .header(SIGNATURE, format!("v1={}", self.signed(&format!("{now}.{body}"))));
         let mut response = request.body(body).send().await.map_err(away)?;
-        let (status, mut answer) = (response.status(), Vec::new());
+        let (status, mut answer) = (response.status(), Zeroizing::new(Vec::new()));
         while let Some(part) = response.chunk().await.map_err(away)? {
             answer.extend_from_slice(&part);
             if answer.len() > ANSWER_BYTES_MAX {
                 return Err(Fault::Refused(format!("{} answered with more than {} KiB", self.name(), ANSWER_BYTES_MAX >> 10)));
             }
         }
-        let answered: Option<Answered> =
-            if answer.is_empty() { Some(Answered::default()) } else { serde_json::from_slice(&answer).ok() };
-        self.judge(step, status, answered)
+        Ok((status, answer))
     }
 
     fn judge(&self, step: &str, status: StatusCode, answered: Option<Answered>) -> Result<Answered, Fault> {
@@ -133,6 +141,14 @@ impl Webhook {
             }
         }
     }
+}
+
+/// The client, with the connection's own CAs if it has any.
+pub(crate) fn trusting(http: ClientBuilder, tls: &Tls) -> Result<ClientBuilder, Fault> {
+    let Tls::Verified { ca_pem: Some(pem) } = tls else { return Ok(http) };
+    let unreadable = || Fault::Refused("the CA certificate of this connection cannot be read: give it as PEM".to_owned());
+    let authorities = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|found| !found.is_empty());
+    Ok(http.tls_certs_only(authorities.ok_or_else(unreadable)?))
 }
 
 /// The password as JSON has it.

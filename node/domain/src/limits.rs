@@ -320,6 +320,8 @@ pub const FAILURE_WAIT_MS_MAX: u64 = 60 * 60 * 1000;
 /// How long a rotation waits at most between its first effect outside and its last, in milliseconds: readers may have no password meanwhile,
 /// or an old one goes on.
 pub const HALFWAY_WAIT_MS_MAX: u64 = 60 * 1000;
+/// How long a rotation target may take until an issued key works, or a revoked one no longer does, in milliseconds.
+pub const KEY_PROPAGATION_MS_MAX: u64 = 60 * 1000;
 /// So long after it was due a rotation is late, in milliseconds: one day.
 pub const LATE_MS: u64 = 24 * 60 * 60 * 1000;
 

@@ -22,6 +22,8 @@ mod offboarding;
 #[macro_use]
 mod people;
 #[macro_use]
+mod issued_keys;
+#[macro_use]
 mod pipelines;
 #[macro_use]
 mod pki;
@@ -49,8 +51,8 @@ pub use kinds::GENERATORS_LEVEL;
 pub use kinds::SINK_ROUTING_LEVEL;
 pub use kinds::{
     ACL_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, CUBBYHOLE_LEVEL, DIRECTORIES_LEVEL, EMERGENCIES_LEVEL, ENTITIES_LEVEL,
-    KEEPING_LEVEL, LEASES_LEVEL, NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_LEVEL,
-    SSH_LEVEL, STANDBY_LEVEL, TRANSIT_LEVEL,
+    ISSUING_LEVEL, KEEPING_LEVEL, LEASES_LEVEL, NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL,
+    ROTATION_LEVEL, SSH_LEVEL, STANDBY_LEVEL, TRANSIT_LEVEL,
 };
 
 /// What else a row can say of its operation.
@@ -64,7 +66,7 @@ enum Manner {
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys]
 
     // The capability is `nothing` where any token may ask, where none is shown yet, and where the cluster records something by itself or
     // along with a request. `Below` and `Shown` are explained above.

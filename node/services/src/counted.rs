@@ -68,6 +68,7 @@ const METRICS: &[Metric] = &[
         "outcome",
         "Automatic rotations by outcome: changed, failed (will be retried) or given-up",
     ),
+    counter("holdfast_rotation_keys_total", "event", "Keys in targets that issue them: issued, revoked, or left to a person"),
     histogram(
         "holdfast_rotation_lateness_seconds",
         "",

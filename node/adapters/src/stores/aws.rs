@@ -5,6 +5,7 @@
 
 mod config;
 mod credentials;
+pub(crate) mod iam;
 pub(super) mod kms;
 mod partition;
 mod session;

@@ -32,7 +32,11 @@ impl StoreContext {
     }
 
     pub(super) fn into_parts(self, settings: &StoreSettings) -> Result<(Http, Node), StoreError> {
-        Ok((Http::new(self.http, settings.option("ca-cert"))?, self.node))
+        self.into_parts_trusting(settings.option("ca-cert"))
+    }
+
+    pub(super) fn into_parts_trusting(self, ca_pem: Option<&str>) -> Result<(Http, Node), StoreError> {
+        Ok((Http::new(self.http, ca_pem)?, self.node))
     }
 }
 

@@ -44,6 +44,8 @@ pub const RECOVERY_LEVEL: u32 = 10;
 pub const STANDBY_LEVEL: u32 = 11;
 /// From this feature level on, a login through an identity provider records what that stated, and is tied to its entity in one decision.
 pub const PEOPLE_LEVEL: u32 = 12;
+/// From this feature level on, a rotation target can issue the new value.
+pub const ISSUING_LEVEL: u32 = PEOPLE_LEVEL;
 /// The feature level of operations with higher numbers than all areas above: that of this build. A release that raises `LEVEL` in
 /// `node/core/src/level.rs` ends this range in [`Operation::level`] at its first operation, and begins the next one there. A range without operations
 /// gets the new level as it is.

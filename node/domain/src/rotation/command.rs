@@ -172,7 +172,12 @@ impl RotationUpkeep {
             RotationUpkeep::Begin { environment, secret, .. } => (Operation::RotationBegin, environment, secret),
             RotationUpkeep::Step { environment, secret, step, .. } => match step {
                 RunStep::Drawn { .. } => (Operation::RotationBegin, environment, secret),
-                RunStep::Failed { .. } | RunStep::Refused { .. } => (Operation::RotationFail, environment, secret),
+                RunStep::Failed { .. } | RunStep::Refused { .. } | RunStep::KeysLeft { .. } => {
+                    (Operation::RotationFail, environment, secret)
+                }
+                RunStep::KeyRequested { .. } => (Operation::RotationKeyRequest, environment, secret),
+                RunStep::KeyIssued { .. } => (Operation::RotationKeyIssue, environment, secret),
+                RunStep::KeyRevoked { .. } => (Operation::RotationKeyRevoke, environment, secret),
                 RunStep::GivenUp { .. } | RunStep::Cancelled { .. } | RunStep::Undone | RunStep::Resumed => {
                     (Operation::RotationUndo, environment, secret)
                 }

@@ -20,6 +20,24 @@ words! {
         Redis "redis",
         /// A program of somebody's own that is asked over HTTP.
         Webhook "webhook",
+        /// A webhook that issues, lists and revokes a vendor's keys.
+        KeyWebhook "key-webhook",
+        /// The access keys of AWS IAM users.
+        AwsIam "aws-iam",
+    }
+}
+
+impl SystemKind {
+    /// Whether the system chooses new values, instead of accepting those that Holdfast generates.
+    #[must_use]
+    pub fn issues_keys(self) -> bool {
+        matches!(self, SystemKind::KeyWebhook | SystemKind::AwsIam)
+    }
+
+    /// Whether stored values are handed to a program, which makes it a reader.
+    #[must_use]
+    pub fn is_webhook(self) -> bool {
+        matches!(self, SystemKind::Webhook | SystemKind::KeyWebhook)
     }
 }
 
@@ -93,6 +111,12 @@ impl Connection {
             return Err(Rejection::invalid(format!(
                 "connection {name}: name the secret that holds the admin credentials (admin)"
             )));
+        }
+        if self.kind.issues_keys() {
+            if !self.database.is_empty() {
+                return Err(Rejection::invalid(format!("connection {name}: {} has no database; omit it", self.kind.word())));
+            }
+            return self.check_url();
         }
         let port = self.address.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains(['/', ' ', '@']));
         match port.and_then(|(_, port)| port.parse::<u16>().ok()) {

@@ -129,7 +129,10 @@ impl RotationEvent {
             RotationEvent::EmergencyRejected { .. } => Operation::RotationReject,
             RotationEvent::RunStepped { step, .. } => match step {
                 RunStep::Drawn { .. } => Operation::RotationBegin,
-                RunStep::Failed { .. } | RunStep::Refused { .. } => Operation::RotationFail,
+                RunStep::Failed { .. } | RunStep::Refused { .. } | RunStep::KeysLeft { .. } => Operation::RotationFail,
+                RunStep::KeyRequested { .. } => Operation::RotationKeyRequest,
+                RunStep::KeyIssued { .. } => Operation::RotationKeyIssue,
+                RunStep::KeyRevoked { .. } => Operation::RotationKeyRevoke,
                 RunStep::GivenUp { .. } | RunStep::Cancelled { .. } => Operation::RotationCancel,
                 RunStep::Undone => Operation::RotationUndo,
                 RunStep::Ending | RunStep::Ended => Operation::RotationEnd,
@@ -183,6 +186,10 @@ impl RotationEvent {
                 RunStep::Failed { why } | RunStep::Refused { why } | RunStep::GivenUp { why } | RunStep::Cancelled { why } => {
                     why.len()
                 }
+                RunStep::KeyRequested { ledger } => ledger.size_hint(),
+                RunStep::KeyIssued { label, id } => label.len() + id.len(),
+                RunStep::KeyRevoked { id } => id.len(),
+                RunStep::KeysLeft { ids } => ids.iter().map(|id| id.len() + 4).sum(),
                 _ => 0,
             },
             _ => 0,

@@ -2,7 +2,8 @@
 
 use super::connection::{Connection, SystemKind};
 use super::emergency::Emergency;
-use super::run::{Asked, Run};
+use super::ledger::KeyLedger;
+use super::run::{Asked, Beginning, Run};
 use super::schedule::{Schedule, Target, When};
 use crate::ids::{ConnectionName, SecretId, SecretPath, Stamp};
 use crate::policy::vault_settings::ADMINISTRATORS;
@@ -43,6 +44,8 @@ pub struct Home {
     pub generated: OrdMap<SecretId, (u64, Arc<Schedule>)>,
     /// The latest consecutive versions of a secret that were replaced in a rotation target. The end is the version that was set there last.
     pub in_target: OrdMap<SecretId, Range<u64>>,
+    /// The keys of secrets whose target issues them.
+    pub ledgers: OrdMap<SecretId, Arc<KeyLedger>>,
     /// How many others have to approve an emergency; 0 for none.
     pub approvals: u32,
     /// Emergencies that wait for approval, by id. Invariant: at most `limits::EMERGENCIES_MAX`.
@@ -89,6 +92,18 @@ impl Home {
     #[must_use]
     pub fn generator_of(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.generated.get(&secret.id).filter(|(version, _)| *version == secret.newest).map(|(_, schedule)| schedule)
+    }
+
+    /// The connection of this name, if it issues keys.
+    #[must_use]
+    pub fn issuer(&self, name: &ConnectionName) -> Option<&Arc<Connection>> {
+        self.connections.get(name).filter(|connection| connection.kind.issues_keys())
+    }
+
+    /// The connection of a rotation, if it issues keys.
+    #[must_use]
+    pub fn issuer_of(&self, beginning: &Beginning) -> Option<&Arc<Connection>> {
+        self.issuer(&beginning.account.as_ref()?.connection)
     }
 
     /// The connections that log in by what stands there.

@@ -1,5 +1,6 @@
 //! One rotation of one secret, from its first record to its last.
 
+use super::ledger::KeyLedger;
 use crate::ids::{ConnectionName, PrincipalName, SecretId, Stamp};
 use crate::limits;
 use crate::sealed::Sealed;
@@ -129,6 +130,28 @@ pub enum RunStep {
         /// Why.
         why: String,
     },
+    /// The target is about to be asked for a key, and may have issued one from here on.
+    KeyRequested {
+        /// The secret's keys as of now.
+        ledger: Box<KeyLedger>,
+    },
+    /// The target has issued a key. Its value follows as `Drawn`, unless it cannot be stored.
+    KeyIssued {
+        /// The label of the request.
+        label: String,
+        /// The target's name for the key.
+        id: String,
+    },
+    /// The target no longer lists a key that was revoked.
+    KeyRevoked {
+        /// The target's name for the key.
+        id: String,
+    },
+    /// These keys may come from a request whose reply was lost. Nothing proves that, so they are left to a person.
+    KeysLeft {
+        /// The target's names for them.
+        ids: Vec<String>,
+    },
 }
 
 impl Run {
@@ -184,12 +207,16 @@ impl Run {
     #[must_use]
     pub fn allows(&self, step: &RunStep) -> bool {
         let has_account = self.beginning.account.is_some();
+        let awaits_key = self.phase == Phase::Setting && self.beginning.candidate.is_none();
         match step {
-            RunStep::Drawn { .. } => self.phase == Phase::Waiting && has_account,
+            RunStep::Drawn { .. } => (self.phase == Phase::Waiting || awaits_key) && has_account,
+            RunStep::KeyRequested { .. } => self.phase == Phase::Waiting && has_account,
+            RunStep::KeyIssued { .. } => awaits_key || self.phase == Phase::Undoing,
+            RunStep::KeyRevoked { .. } => matches!(self.phase, Phase::Waiting | Phase::Undoing | Phase::Ending),
             RunStep::Failed { .. } => self.phase != Phase::Grace,
             RunStep::Refused { .. } => self.phase == Phase::Setting,
             RunStep::GivenUp { .. } | RunStep::Cancelled { .. } => !self.is_finished() && !self.is_given_up,
-            RunStep::Undone => self.phase == Phase::Undoing,
+            RunStep::Undone | RunStep::KeysLeft { .. } => self.phase == Phase::Undoing,
             RunStep::Ending => self.phase == Phase::Grace && has_account,
             RunStep::Ended => self.phase == Phase::Ending || (self.phase == Phase::Grace && !has_account),
             RunStep::Resumed => self.failures > 0,
@@ -239,6 +266,8 @@ impl Run {
             RunStep::Ending => self.enter(Phase::Ending, now),
             RunStep::Ended => return false,
             RunStep::Resumed => self.next_try = now,
+            RunStep::KeyRequested { .. } => self.enter(Phase::Setting, now),
+            RunStep::KeyIssued { .. } | RunStep::KeyRevoked { .. } | RunStep::KeysLeft { .. } => {}
         }
         true
     }

@@ -3,6 +3,7 @@
 //! Two leaders may believe for a moment that they lead, and an outside system may do late what it was asked. So there is one rule: until
 //! all that was sent before has arrived or is lost, nothing is set outside but the new value, which is the same for whoever sets it.
 
+use super::issuing::{self, KeyAction, KeyFacts, KeysSeen};
 use super::run::{Account, Phase, Run, RunStep};
 use crate::ids::Stamp;
 
@@ -21,6 +22,8 @@ pub struct Facts {
     pub is_urgent: bool,
     /// An external store is to get the new value and does not have it yet, so its readers still use the old one.
     pub is_missing_in_store: bool,
+    /// Set if the target issues the new value.
+    pub keys: Option<KeyFacts>,
 }
 
 /// What a leader has seen outside since the last record of a rotation.
@@ -38,6 +41,8 @@ pub struct Seen {
     pub have_sessions_ended: bool,
     /// The outside system did not do what it was asked: what it said, and whether it said no.
     pub trouble: Option<(String, bool)>,
+    /// What a target that issues keys has answered.
+    pub keys: KeysSeen,
 }
 
 /// Whose password.
@@ -68,6 +73,8 @@ pub enum Action {
     Finish,
     /// Record a step.
     Record(RunStep),
+    /// Ask a target that issues keys.
+    Key(KeyAction),
 }
 
 /// What comes next at `now`.
@@ -75,6 +82,9 @@ pub enum Action {
 pub fn next(run: &Run, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
     if now < run.tried_from() {
         return Action::Rest;
+    }
+    if let Some(keys) = &facts.keys {
+        return issuing::next(run, (facts, keys), seen, now);
     }
     let is_overtaken = facts.newest != if run.is_finished() { run.version } else { run.beginning.from };
     let Some(account) = &run.beginning.account else {
@@ -105,14 +115,14 @@ pub fn next(run: &Run, facts: &Facts, seen: &Seen, now: Stamp) -> Action {
     }
 }
 
-fn is_over(run: &Run, facts: &Facts, now: Stamp) -> bool {
+pub(super) fn is_over(run: &Run, facts: &Facts, now: Stamp) -> bool {
     let is_due = now >= run.since.plus_ms(run.beginning.grace_ms.0);
     // A store extends even the longest grace period, but gives none to a rotation that has none.
     let is_extended = facts.is_missing_in_store && run.beginning.grace_ms.1 > 0;
     facts.is_urgent || (!is_extended && (now >= run.grace_ends() || (is_due && facts.is_read_by_all)))
 }
 
-fn give_up(facts: &Facts) -> Action {
+pub(super) fn give_up(facts: &Facts) -> Action {
     let did = if facts.is_deleted { "deleted" } else { "put" };
     Action::Record(RunStep::GivenUp { why: format!("somebody {did} v{} meanwhile", facts.newest) })
 }

@@ -4,6 +4,7 @@ use super::connection::Connection;
 use super::emergency::Emergency;
 use super::event::RotationEvent;
 use super::home::{Home, Wish};
+use super::ledger::KeyLedger;
 use super::run::{Asked, Beginning, Phase, Run, RunStep};
 use super::schedule::{Schedule, When};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
@@ -46,6 +47,8 @@ pub enum RotationPiece {
     Generated(EnvironmentName, SecretId, u64, Arc<Schedule>),
     /// Which versions were replaced in a rotation target.
     InTarget(EnvironmentName, SecretId, Range<u64>),
+    /// The keys that a target has issued for a secret.
+    Ledger(EnvironmentName, SecretId, Arc<KeyLedger>),
 }
 
 impl RotationState {
@@ -202,6 +205,11 @@ impl RotationState {
             run.finish(version, now);
             Ok(true)
         })?;
+        let home = self.of(environment);
+        let is_issued = home.runs.get(&run.0).is_some_and(|run| home.issuer_of(&run.beginning).is_some());
+        if let Some(ledger) = home.ledgers.get(&run.0).filter(|_| is_issued).map(|ledger| ledger.published(version)) {
+            self.swap(environment, digest, RotationPiece::Ledger(environment.clone(), run.0, Arc::new(ledger)));
+        }
         let generated = self.of(environment).generated.get(&run.0).filter(|(generated, _)| generated + 1 == version);
         if let Some((_, schedule)) = generated.cloned() {
             self.swap(environment, digest, RotationPiece::Generated(environment.clone(), run.0, version, schedule));
@@ -267,6 +275,9 @@ impl RotationState {
             }
             Ok(run.follow(step, now))
         })?;
+        if let Some(ledger) = KeyLedger::after(self.of(environment).ledgers.get(&secret).map(Arc::as_ref), step) {
+            self.swap(environment, digest, RotationPiece::Ledger(environment.clone(), secret, Arc::new(ledger)));
+        }
         if let (RunStep::Cancelled { .. }, Some(from)) = (step, from) {
             self.swap(environment, digest, RotationPiece::Kept(environment.clone(), secret, from, now));
         }
@@ -378,6 +389,9 @@ impl RotationState {
                 let gone = home.in_target.insert(secret, versions);
                 gone.map(|versions| RotationPiece::InTarget(name(), secret, versions))
             }
+            RotationPiece::Ledger(_, secret, ledger) => {
+                home.ledgers.insert(secret, ledger).map(|gone| RotationPiece::Ledger(name(), secret, gone))
+            }
             RotationPiece::Generated(_, secret, version, schedule) => {
                 let gone = home.generated.insert(secret, (version, schedule));
                 gone.map(|(version, schedule)| RotationPiece::Generated(name(), secret, version, schedule))
@@ -397,6 +411,7 @@ impl RotationState {
                 .chain((home.approvals > 0).then(|| RotationPiece::Approvals(name.clone(), home.approvals)))
                 .chain(home.emergencies.values().map(|row| RotationPiece::Emergency(name.clone(), row.clone())))
                 .chain(home.in_target.iter().map(|(secret, row)| RotationPiece::InTarget(name.clone(), *secret, row.clone())))
+                .chain(home.ledgers.iter().map(|(secret, row)| RotationPiece::Ledger(name.clone(), *secret, row.clone())))
                 .chain(home.kept.iter().map(|(secret, (version, at))| RotationPiece::Kept(name.clone(), *secret, *version, *at)))
                 .chain(
                     home.generated
@@ -418,6 +433,7 @@ impl RotationState {
             | RotationPiece::Read(name, ..)
             | RotationPiece::Generated(name, ..)
             | RotationPiece::InTarget(name, ..)
+            | RotationPiece::Ledger(name, ..)
             | RotationPiece::Kept(name, ..) => name.clone(),
         };
         self.place(&environment, piece);

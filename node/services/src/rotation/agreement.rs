@@ -125,7 +125,7 @@ fn changed(state: &State) -> BTreeMap<System, Vec<Value>> {
             let newest = secret.live().filter(|newest| newest.created_by.as_str() == FOUNDER);
             let outside = rotation.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
             let (Some(newest), Some(outside)) = (newest, outside) else { continue };
-            if rotation.connections.get(&outside.connection).is_some_and(|connection| !connection.is_paused) {
+            if rotation.connections.get(&outside.connection).is_some_and(|known| !known.is_paused && !known.kind.issues_keys()) {
                 let values = found.entry((name.clone(), outside.connection.clone())).or_default();
                 values.push((Reverse(newest.created), (secret.id, newest.number)));
             }

@@ -3,6 +3,7 @@
 use super::calendar::Calendar;
 use super::credential::Credential;
 use super::drawing::Recipe;
+use super::issuing::issuing_account;
 use super::outside::{earlier_values, newest_value, reach, reach_for_administrator, read};
 use super::steps::{Job, LATER_MS, Moved, SOON_MS, unsent};
 use super::whose::{SECOND, check, check_judged, check_spared, is_named, is_shown_by};
@@ -58,18 +59,7 @@ impl Rotator {
                 return self.later(SOON_MS);
             }
         }
-        let (account, candidate, failure) = match self.prepare(job, schedule, newest).await {
-            Ok((account, sealed)) => (account, Some(Box::new(sealed)), String::new()),
-            Err(why) => {
-                // Whose it is there is found out when it is drawn again.
-                let account = schedule.outside.as_ref().map(|outside| Account {
-                    connection: outside.connection.clone(),
-                    user: String::new(),
-                    other: String::new(),
-                });
-                (account, None, why)
-            }
-        };
+        let (account, candidate, failure) = self.first_try(job, schedule, newest).await;
         let asked = wish.map(|wish| wish.asked.clone());
         let ends_at_once = schedule.strategy == Strategy::Immediate || asked.as_ref().is_some_and(|asked| asked.is_emergency);
         let grace_ms = if ends_at_once { (0, 0) } else { (schedule.grace_ms_min, schedule.grace_ms_max) };
@@ -82,6 +72,30 @@ impl Rotator {
         }
         fault::hold("rotation: begun", job.secret.path.as_str()).await;
         moved
+    }
+
+    /// The account and the new value that a rotation begins with, or why it has no value. A target that issues keys is asked later.
+    async fn first_try(
+        &self,
+        job: &Job<'_>,
+        schedule: &Schedule,
+        newest: &Version,
+    ) -> (Option<Account>, Option<Box<Sealed>>, String) {
+        if let Some(account) = issuing_account(job, schedule) {
+            return (Some(account), None, String::new());
+        }
+        match self.prepare(job, schedule, newest).await {
+            Ok((account, sealed)) => (account, Some(Box::new(sealed)), String::new()),
+            Err(why) => {
+                // Whose it is there is found out when it is drawn again.
+                let account = schedule.outside.as_ref().map(|outside| Account {
+                    connection: outside.connection.clone(),
+                    user: String::new(),
+                    other: String::new(),
+                });
+                (account, None, why)
+            }
+        }
     }
 
     /// How long a rotation has to wait because of others that wait for the same outside system. Those that fail for reasons of their own, such
@@ -107,6 +121,10 @@ impl Rotator {
 
     /// Whether an outside system lets its administrator in.
     async fn lets_in(&self, job: &Job<'_>, connection: &Connection) -> bool {
+        if connection.kind.issues_keys() {
+            let Ok(issuer) = self.issuer(job, connection).await else { return false };
+            return issuer.check(&[]).await.is_ok();
+        }
         match self.reach(job, connection).await {
             Ok(outside) => outside.check(&[]).await.is_ok(),
             Err(_) => false,

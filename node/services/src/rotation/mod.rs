@@ -15,6 +15,8 @@ mod drawing;
 mod field_names;
 #[doc(hidden)]
 pub mod fuzzing;
+pub(crate) mod issuer;
+mod issuing;
 pub(crate) mod outside;
 mod placement;
 mod pulse;

@@ -22,20 +22,26 @@ use tokio::time::Instant;
 const EARLIER_MAX: usize = 16;
 
 /// Where a connection leads.
-pub(crate) fn place(connection: &Connection) -> Place {
+fn place(connection: &Connection) -> Result<Place, String> {
     let kind = match connection.kind {
         SystemKind::Postgres => Kind::Postgres,
         SystemKind::Mysql => Kind::Mysql,
         SystemKind::Redis => Kind::Redis,
         SystemKind::Webhook => Kind::Webhook,
+        SystemKind::KeyWebhook | SystemKind::AwsIam => {
+            return Err(format!("connection {} issues keys, and cannot set passwords or create users", connection.name));
+        }
     };
-    let tls = match &connection.tls {
+    Ok(Place { kind, address: connection.address.clone(), database: connection.database.clone(), tls: tls(connection) })
+}
+
+pub(super) fn tls(connection: &Connection) -> Tls {
+    match &connection.tls {
         SystemTls::Off => Tls::Off,
         SystemTls::Verified { authorities } => {
             Tls::Verified { ca_pem: Some(authorities.clone()).filter(|authorities| !authorities.is_empty()) }
         }
-    };
-    Place { kind, address: connection.address.clone(), database: connection.database.clone(), tls }
+    }
 }
 
 /// Who the cluster is there, by the value of the administrator's secret. A webhook needs nobody.
@@ -63,7 +69,7 @@ pub(crate) fn connect(
 ) -> Result<Box<dyn Outside>, String> {
     let clock = clock.clone();
     let webhooks = Webhooks { http: outgoing.builder()?, now_ms: Arc::new(move || clock.now().as_ms()) };
-    Ok(outgoing.system(place(connection), login, webhooks))
+    Ok(outgoing.system(place(connection)?, login, webhooks))
 }
 
 /// What an outside system does until then. A process that stood still looks at the clock before it goes on, and sends nothing late.
@@ -117,7 +123,7 @@ pub(super) async fn read_for(
     secret: SecretId,
     version: &Version,
 ) -> Result<Credential, String> {
-    if connection.kind != SystemKind::Webhook {
+    if !connection.kind.is_webhook() {
         return decrypt(engine, about, (secret, version), Purpose::Login.clearance(&version.seal)).await;
     }
     let (environment, connection) = (about.name.clone(), connection.name.clone());
@@ -198,6 +204,27 @@ pub(super) async fn reach_for_administrator(
     Ok(usual)
 }
 
+/// The admin secret of a connection, and its current value.
+///
+/// # Errors
+/// When there is none that opens.
+pub(super) async fn admin_value(
+    engine: &Engine,
+    view: &View,
+    environment: &EnvironmentName,
+    connection: &Connection,
+) -> Result<(SecretId, Credential), String> {
+    let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
+    let secret = connection.admin.as_ref().and_then(|path| home.secrets.get(path)).ok_or_else(|| no_admin_value(connection))?;
+    let version = newest_value(&secret.versions).ok_or_else(|| no_admin_value(connection))?;
+    Ok((secret.id, read(engine, &home.about, secret.id, version).await?))
+}
+
+fn no_admin_value(connection: &Connection) -> String {
+    let path = connection.admin.as_ref().map(ToString::to_string).unwrap_or_default();
+    format!("the admin secret of {}, {path}, has no value", connection.name)
+}
+
 /// Logins that may be the administrator's: the one that readers get and, while its own password changes, the new one.
 ///
 /// # Errors
@@ -208,17 +235,18 @@ async fn administrators(
     environment: &EnvironmentName,
     connection: &Connection,
 ) -> Result<Vec<Login>, String> {
-    let Some(path) = &connection.admin else { return Ok(vec![administrator(None)?]) };
+    if connection.admin.is_none() {
+        return Ok(vec![administrator(None)?]);
+    }
     let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
-    let missing = || format!("the admin secret of {}, {path}, has no value", connection.name);
-    let secret = home.secrets.get(path).ok_or_else(missing)?;
-    let version = newest_value(&secret.versions).ok_or_else(missing)?;
+    let missing = || no_admin_value(connection);
+    let (secret, current) = admin_value(engine, view, environment, connection).await?;
     let login = |credential: Credential| {
         let password = credential.password().ok_or_else(missing)?;
         Ok::<_, String>(Login { user: credential.user().unwrap_or_default(), password })
     };
-    let mut logins = vec![login(read(engine, &home.about, secret.id, version).await?)?];
-    let run = view.state.rotation().of(environment).runs.get(&secret.id);
+    let mut logins = vec![login(current)?];
+    let run = view.state.rotation().of(environment).runs.get(&secret);
     if let Some(candidate) = run.and_then(|run| run.beginning.candidate.as_ref()) {
         let payload: Option<&Payload> = candidate.payload.as_ref();
         let opened = payload.map(|payload| engine.sealing.open(&home.about, Purpose::Login.clearance(&candidate.seal), payload));

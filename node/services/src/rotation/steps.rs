@@ -2,6 +2,7 @@
 
 use super::calendar::Calendar;
 use super::credential::Credential;
+use super::issuing::{Issuing, issuing_account, step_of};
 use super::outside::{in_time, newest_value, read, read_for};
 use super::queue::Item;
 use super::readers::waits_for;
@@ -15,7 +16,9 @@ use node_domain::Command;
 use node_domain::command::Upkeep;
 use node_domain::decide::Purpose;
 use node_domain::ids::{ConnectionName, Stamp};
-use node_domain::rotation::{Account, Action, Connection, Facts, Home, Phase, RotationUpkeep, Run, RunStep, Seen, Whose, next};
+use node_domain::rotation::{
+    Account, Action, Connection, Facts, Home, KeysSeen, Phase, RotationUpkeep, Run, RunStep, Schedule, Seen, Whose, next,
+};
 use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, Version};
 use node_domain::state::Environment;
@@ -33,6 +36,7 @@ pub(super) const SOON_MS: u64 = 1_000;
 pub(super) const LATER_MS: u64 = 60_000;
 /// The limit of a call comes first: it says more than that of whoever sends it.
 const SLACK: Duration = Duration::from_millis(100);
+const OTHER_TARGET: &str = "its schedule now names a different rotation target";
 
 /// A secret on the bench, as one state has it.
 pub(super) struct Job<'a> {
@@ -97,20 +101,21 @@ impl Rotator {
 
     /// Has the cluster record something, if this node leads still and the state has not moved.
     pub(super) async fn record(&self, upkeep: RotationUpkeep, fresh: Seen) -> Moved {
-        let command = Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(upkeep))));
-        let (decided, view) = match self.engine.submit_here("rotation", command, PATIENCE).await {
-            Ok(recorded) => recorded,
-            Err(lost) => {
-                tracing::debug!(%lost, "a step of a rotation could not be recorded; it will be retried");
-                return self.later(SOON_MS);
+        match self.submit(upkeep).await {
+            // What this node decides next rests on what was recorded.
+            Ok(view) => Moved::On(view, fresh),
+            Err(why) => {
+                tracing::debug!(why, "a step of a rotation was not recorded; the rotation will be checked again");
+                self.later(SOON_MS)
             }
-        };
-        if let Err(rejection) = decided.answer {
-            tracing::debug!(%rejection, "a step of a rotation was outdated; the rotation will be checked again");
-            return self.later(SOON_MS);
         }
-        // What this node decides next rests on what was recorded.
-        Moved::On(view, fresh)
+    }
+
+    /// The state after a record, or why there may be no such record.
+    pub(super) async fn submit(&self, upkeep: RotationUpkeep) -> Result<Arc<View>, String> {
+        let command = Command::Upkeep(Box::new(Upkeep::Rotation(Box::new(upkeep))));
+        let (decided, view) = self.engine.submit_here("rotation", command, PATIENCE).await.map_err(|lost| lost.to_string())?;
+        decided.answer.map(|_| view).map_err(|rejection| rejection.to_string())
     }
 
     async fn go_on(&self, job: &Job<'_>, run: &Arc<Run>, seen: &mut Seen, term: &Term) -> Moved {
@@ -129,6 +134,9 @@ impl Rotator {
                 return self.later(SOON_MS);
             }
         };
+        if let (Some(account), Some(connection), true) = (account, connection, facts.keys.is_some()) {
+            return self.go_on_issuing(Issuing { job, run, account, connection }, &facts, seen, term).await;
+        }
         let now = self.clock.now();
         match next(run, &facts, seen, now) {
             Action::Rest => Moved::Rest(Some(next_look(run, seen, now))),
@@ -138,21 +146,27 @@ impl Rotator {
             effect => {
                 let is_end = effect == Action::Record(RunStep::Ended);
                 let (Some(account), Some(connection)) = (account, connection) else { return self.later(LATER_MS) };
-                let trouble = match self.act(job, (run, account, connection), effect, seen).await {
-                    Ok(()) if is_end => return self.step(job, run, RunStep::Ended).await,
-                    Ok(()) => return Moved::Seen,
-                    Err(Trouble::Deposed) => return self.later(SOON_MS),
-                    Err(Trouble::Unsent(why)) => (why, false),
-                    Err(Trouble::Refused(why)) => (why, true),
-                    Err(Trouble::Lost(why)) => {
-                        term.make_noisy(run.secret);
-                        (why, false)
-                    }
-                };
-                seen.trouble = Some(trouble);
-                Moved::Seen
+                match self.act(job, (run, account, connection), effect, seen).await {
+                    Ok(()) if is_end => self.step(job, run, RunStep::Ended).await,
+                    Ok(()) => Moved::Seen,
+                    Err(trouble) => self.note(trouble, run, seen, term),
+                }
             }
         }
+    }
+
+    /// Keeps what went wrong outside for the next decision.
+    pub(super) fn note(&self, trouble: Trouble, run: &Run, seen: &mut Seen, term: &Term) -> Moved {
+        seen.trouble = Some(match trouble {
+            Trouble::Deposed => return self.later(SOON_MS),
+            Trouble::Unsent(why) => (why, false),
+            Trouble::Refused(why) => (why, true),
+            Trouble::Lost(why) => {
+                term.make_noisy(run.secret);
+                (why, false)
+            }
+        });
+        Moved::Seen
     }
 
     /// Asks the outside system.
@@ -205,7 +219,7 @@ impl Rotator {
     }
 
     /// A password that is set but in no backup would lock a restored cluster out. Only a scheduled rotation is postponed for that.
-    async fn back_up_password(&self, job: &Job<'_>, run: &Run) -> Result<(), Trouble> {
+    pub(super) async fn back_up_password(&self, job: &Job<'_>, run: &Run) -> Result<(), Trouble> {
         let (backup, stamp) = (&self.engine.backup, job.view.state.stamp());
         let is_urgent = run.is_emergency() || job.rotation.is_urgent(run.secret);
         let is_saved = if is_urgent { backup.save_through(stamp).await } else { backup.save_within(stamp, PATIENCE).await };
@@ -239,15 +253,18 @@ impl Rotator {
         read_for(connection, &self.engine, &job.home.about, job.secret.id, version).await
     }
 
+    /// The new value, which readers do not have yet.
+    pub(super) fn candidate(&self, job: &Job<'_>, run: &Run) -> Result<Credential, String> {
+        let candidate = run.beginning.candidate.as_ref().ok_or("there is no new value")?;
+        let payload = candidate.payload.as_ref().ok_or("the new value is empty")?;
+        let opened = self.engine.sealing.open(&job.home.about, Purpose::Rotation.clearance(&candidate.seal), payload);
+        Credential::read(opened.map_err(|error| error.to_string())?, candidate.seal.structured)
+    }
+
     pub(super) async fn login(&self, job: &Job<'_>, run: &Run, account: &Account, whose: Whose) -> Result<Login, String> {
-        let credential = match (whose, &run.beginning.candidate) {
-            (Whose::New, Some(candidate)) => {
-                let payload = candidate.payload.as_ref().ok_or("the new value is empty")?;
-                let opened = self.engine.sealing.open(&job.home.about, Purpose::Rotation.clearance(&candidate.seal), payload);
-                Credential::read(opened.map_err(|error| error.to_string())?, candidate.seal.structured)?
-            }
-            (Whose::New, None) => return Err("there is no new value".to_owned()),
-            (Whose::Current, _) => {
+        let credential = match whose {
+            Whose::New => self.candidate(job, run)?,
+            Whose::Current => {
                 let version = newest_value(&job.secret.versions).ok_or("the secret has no value any more")?;
                 self.read_for(job, &account.connection, version).await?
             }
@@ -263,9 +280,11 @@ impl Rotator {
             is_deleted: job.secret.live().is_none(),
             is_urgent: job.rotation.is_urgent(run.secret),
             is_missing_in_store: job.view.state.areas().stores.of(&job.item.environment).lacking(job.secret).next().is_some(),
+            keys: self.key_facts(job, run)?,
             ..Facts::default()
         };
         if let Some(account) = &run.beginning.account
+            && facts.keys.is_none()
             && let Some(version) = newest_value(&job.secret.versions)
         {
             let current = read(&self.engine, &job.home.about, job.secret.id, version).await?;
@@ -280,45 +299,61 @@ impl Rotator {
         Ok(facts)
     }
 
-    async fn draw(&self, job: &Job<'_>, run: &Arc<Run>) -> Moved {
+    /// The value and the schedule of a waiting rotation, or what has become of it instead.
+    pub(super) async fn still_wanted<'a>(&self, job: &Job<'a>, run: &Run) -> Result<(&'a Version, &'a Schedule), Box<Moved>> {
+        let give_up = |why: &str| self.step(job, run, RunStep::GivenUp { why: why.to_owned() });
         let (Some(newest), Some(schedule)) = (job.secret.live(), job.rotation.schedule_on_request(job.secret)) else {
-            let why = "the secret no longer has a value or a rotation schedule".to_owned();
-            return self.step(job, run, RunStep::GivenUp { why }).await;
+            return Err(Box::new(give_up("the secret no longer has a value or a rotation schedule").await));
         };
         if let Some(why) = job.view.state.objection_to_run(&job.item.environment, job.secret, run.beginning.asked.as_ref()) {
-            return self.step(job, run, RunStep::GivenUp { why: why.to_owned() }).await;
+            return Err(Box::new(give_up(why).await));
+        }
+        let issuing = run.beginning.account.as_ref().filter(|_| job.rotation.issuer_of(&run.beginning).is_some());
+        if issuing_account(job, schedule).as_ref() != issuing {
+            return Err(Box::new(give_up(OTHER_TARGET).await));
         }
         // A scheduled change that is tried again obeys its schedule as it is now.
         if run.beginning.asked.is_none() {
             let now = self.clock.now();
             let opens = Calendar::of(schedule).map_or(now, |calendar| calendar.opening(now));
             if opens > now {
-                return Moved::Rest(Some(opens));
+                return Err(Box::new(Moved::Rest(Some(opens))));
             }
         }
+        Ok((newest, schedule.as_ref()))
+    }
+
+    async fn draw(&self, job: &Job<'_>, run: &Arc<Run>) -> Moved {
+        let (newest, schedule) = match self.still_wanted(job, run).await {
+            Ok(wanted) => wanted,
+            Err(moved) => return *moved,
+        };
         match self.prepare(job, schedule, newest).await {
             Ok((Some(account), sealed)) if run.beginning.account.is_some() => {
                 self.step(job, run, RunStep::Drawn { account, candidate: Box::new(sealed) }).await
             }
             Ok((None, sealed)) if run.beginning.account.is_none() => self.finish(job, run, Some(Box::new(sealed))).await,
-            Ok(_) => {
-                let why = "its schedule now names a different rotation target".to_owned();
-                self.step(job, run, RunStep::GivenUp { why }).await
-            }
+            Ok(_) => self.step(job, run, RunStep::GivenUp { why: OTHER_TARGET.to_owned() }).await,
             Err(why) => self.step(job, run, RunStep::Failed { why }).await,
         }
     }
 
-    async fn step(&self, job: &Job<'_>, run: &Run, step: RunStep) -> Moved {
+    pub(super) async fn step(&self, job: &Job<'_>, run: &Run, step: RunStep) -> Moved {
         match &step {
             RunStep::Failed { why } | RunStep::Refused { why } => {
                 metrics::counter!("holdfast_rotations_total", "outcome" => "failed").increment(1);
                 tracing::warn!(environment = %job.item.environment, secret = %job.secret.path, why, "a rotation failed; it will be retried");
             }
             RunStep::GivenUp { .. } => metrics::counter!("holdfast_rotations_total", "outcome" => "given-up").increment(1),
+            RunStep::KeyRevoked { .. } => metrics::counter!("holdfast_rotation_keys_total", "event" => "revoked").increment(1),
+            RunStep::KeysLeft { .. } => metrics::counter!("holdfast_rotation_keys_total", "event" => "left").increment(1),
             _ => {}
         }
-        let fresh = if matches!(step, RunStep::Drawn { .. }) { unsent() } else { Seen::default() };
+        let fresh = match step {
+            RunStep::Drawn { .. } => unsent(),
+            RunStep::KeyRequested { .. } => Seen { keys: KeysSeen { may_issue: true, ..KeysSeen::default() }, ..Seen::default() },
+            _ => Seen::default(),
+        };
         let point = match &step {
             RunStep::Drawn { .. } => "rotation: drawn",
             RunStep::Failed { .. } => "rotation: failed",
@@ -328,15 +363,15 @@ impl Rotator {
             RunStep::Ending => "rotation: ending",
             RunStep::Ended => "rotation: ended",
             RunStep::Resumed => "rotation: resumed",
+            RunStep::KeyRequested { .. } => "rotation: key requested",
+            RunStep::KeyIssued { .. } | RunStep::KeyRevoked { .. } | RunStep::KeysLeft { .. } => "rotation: key recorded",
         };
-        let (environment, secret, newest) = (job.item.environment.clone(), run.secret, job.secret.newest);
-        let step = RotationUpkeep::Step { environment, secret, run: run.id, turn: run.turn, newest, step };
-        let moved = self.record(step, fresh).await;
+        let moved = self.record(step_of(job, run, step), fresh).await;
         fault::hold(point, job.secret.path.as_str()).await;
         moved
     }
 
-    async fn finish(&self, job: &Job<'_>, run: &Run, sealed: Option<Box<Sealed>>) -> Moved {
+    pub(super) async fn finish(&self, job: &Job<'_>, run: &Run, sealed: Option<Box<Sealed>>) -> Moved {
         let (environment, secret) = (job.item.environment.clone(), run.secret);
         let upkeep = RotationUpkeep::Finish { environment, secret, run: run.id, turn: run.turn, sealed };
         let moved = self.record(upkeep, Seen::default()).await;
@@ -378,7 +413,7 @@ fn known_by_others<'a>(run: &Run, account: &'a Account, shut_out: &str) -> Vec<&
 }
 
 /// When to look again at a rotation that has nothing to do.
-fn next_look(run: &Run, seen: &Seen, now: Stamp) -> Stamp {
+pub(super) fn next_look(run: &Run, seen: &Seen, now: Stamp) -> Stamp {
     let soon = now.plus_ms(SOON_MS);
     if run.phase != Phase::Grace {
         // What is tried already waits for the end of the other of two users.

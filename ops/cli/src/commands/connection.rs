@@ -20,8 +20,11 @@ Examples:
   holdfast connection put orders-db -e production --kind postgres --address db:5432 --database orders --admin db/admin
   holdfast connection put cache -e production --kind redis --address cache:6379 --admin cache/admin --ca redis-ca.pem
   holdfast connection put crm -e production --kind webhook --address https://hooks.example.com/rotate --admin crm/hook
+  holdfast connection put mail -e production --kind key-webhook --address https://hooks.example.com/mail --admin mail/hook
+  holdfast connection put iam -e production --kind aws-iam --address https://iam.amazonaws.com --admin aws/rotator
 
-The admin secret has the fields username and password. It is optional for a webhook, where its password signs the requests.";
+The admin secret has the fields username and password. It is optional for a webhook, where its password signs the requests.
+A key-webhook requires that password. For aws-iam, the fields are access_key_id and secret_access_key.";
 
 /// Outside systems.
 #[derive(Subcommand)]
@@ -53,10 +56,10 @@ pub(crate) enum Command {
 pub(crate) struct Put {
     /// Name of the connection, such as orders-db.
     name: String,
-    /// postgres, mysql (MariaDB too), redis or webhook.
+    /// postgres, mysql (MariaDB too), redis or webhook; key-webhook or aws-iam for a target that issues keys.
     #[arg(long)]
     kind: String,
-    /// The server's host:port, or the URL of a webhook without a password.
+    /// The server's host:port, or the URL of a webhook or of IAM, without a password.
     #[arg(long, value_name = "HOST:PORT")]
     address: String,
     /// The database to log in to (default: the server's own).
@@ -114,8 +117,9 @@ impl Put {
         let sentence = if connection.is_paused {
             format!("connection {name} is at v{version}, and is not used until `holdfast connection check {name}` passes")
         } else {
+            let what = if ["key-webhook", "aws-iam"].contains(&connection.kind.as_str()) { "keys" } else { "passwords" };
             format!(
-                "connection {name} is at v{version}; use `holdfast rotate schedule --connection {name}` to rotate passwords there"
+                "connection {name} is at v{version}; use `holdfast rotate schedule --connection {name}` to rotate {what} there"
             )
         };
         session.out.done(&document(&connection), &sentence)

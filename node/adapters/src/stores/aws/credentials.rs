@@ -31,7 +31,7 @@ pub(super) struct Provider {
     config: Config,
 }
 
-fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u64>) -> Token {
+pub(super) fn keys(id: &str, secret: &str, session: Option<&str>, lifetime_s: Option<u64>) -> Token {
     let mut token = Token::new(secret, lifetime_s);
     (token.access_key_id, token.session_token) = (id.to_owned(), Zeroizing::new(session.unwrap_or_default().to_owned()));
     token

@@ -19,7 +19,11 @@ pub(super) struct Signer {
 
 impl Signer {
     pub(super) fn new(service: &'static str, settings: &StoreSettings, node: Node) -> Signer {
-        Signer { service, region: settings.option("region").unwrap_or_default().to_owned(), node }
+        Signer::in_region(service, settings.option("region").unwrap_or_default(), node)
+    }
+
+    pub(super) fn in_region(service: &'static str, region: &str, node: Node) -> Signer {
+        Signer { service, region: region.to_owned(), node }
     }
 
     /// Adds `headers`, whose names are in lower case, the body and the signature to a request for `url`.

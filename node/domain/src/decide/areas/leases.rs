@@ -74,7 +74,10 @@ impl Desk<'_> {
             self.state.check_feature(ACL_LEVEL, "a role with ALTER statements, or with a name of more than 40 characters")?;
         }
         if self.state.rotation.of(&environment).connections.contains_key(&role.connection) {
-            self.permit_entry(&environment, &role.connection)?;
+            if self.permit_entry(&environment, &role.connection)?.kind.issues_keys() {
+                let name = &role.connection;
+                return Err(Rejection::invalid(format!("connection {name} issues keys for rotation, and cannot create users")));
+            }
         } else {
             // It gives nothing until there is this connection. See `permit_waiting_roles`.
             self.permit_connection(&environment, &role.connection)?;

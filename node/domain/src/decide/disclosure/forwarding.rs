@@ -145,7 +145,7 @@ fn permit(
     secret: &Secret,
     destination: &Destination<'_>,
 ) -> Result<(), Rejection> {
-    let is_database = matches!(destination, Destination::Connection { kind, .. } if *kind != SystemKind::Webhook);
+    let is_database = matches!(destination, Destination::Connection { kind, .. } if !kind.is_webhook());
     let mut permit = desk.gate().admit(environment, &secret.path).map(drop);
     if permit.is_ok() && !is_database {
         permit = desk.check_unconditional(Capability::Read, environment, Scope::Path(secret.path.as_str()));
@@ -163,7 +163,7 @@ fn permit(
 fn check_webhook_schedule(desk: &Desk<'_>, event: &Event) -> Result<(), Rejection> {
     match event {
         Event::Rotation(RotationEvent::SchedulePut { environment, schedule })
-            if connection_of(desk.state, environment, schedule).is_some_and(|to| to.kind == SystemKind::Webhook) =>
+            if connection_of(desk.state, environment, schedule).is_some_and(|to| to.kind.is_webhook()) =>
         {
             desk.check_unconditional(Capability::Read, environment, Scope::of(&schedule.target))
         }

@@ -24,7 +24,9 @@ pub(super) fn of_event(state: &State, context: &Context, token: Option<&Token>, 
     match event {
         Event::Keys(event) => of_keys(state, token, event),
         Event::Recovery(event) => of_recovery(state, event),
-        Event::Rotation(event) => of_rotation(state, context, event).or_else(|| of_emergency(state, event)),
+        Event::Rotation(event) => {
+            of_rotation(state, context, event).or_else(|| of_emergency(state, event)).or_else(|| of_left_keys(state, event))
+        }
         Event::Repair(RepairEvent::Repair { node, part, step }) => of_repair(state, node, *part, step),
         Event::Identity(IdentityEvent::LoginFailed { user: Some(name), cause, .. }) if locks(state, context, name, *cause) => {
             let text = format!("{name} failed to log in too often and is temporarily locked out");
@@ -156,6 +158,18 @@ fn of_rotation(state: &State, context: &Context, event: &RotationEvent) -> Optio
     let text = format!("{what} (`holdfast rotate resume {path} -e {environment}` retries now): {why}");
     let text = with_manual(&text, "operate/alerts.md#a-secret-does-not-change");
     alert(state, AlertKind::Rotation, severity, &format!("{environment}:{path} {}", severity.word()), text)
+}
+
+/// The rotation ends after this, so nothing else would name these keys.
+fn of_left_keys(state: &State, event: &RotationEvent) -> Option<Event> {
+    let RotationEvent::RunStepped { environment, path, step: RunStep::KeysLeft { ids }, .. } = event else { return None };
+    let text = format!(
+        "a rotation of {path} in {environment} may have left a key behind, and Holdfast cannot prove that it created it. If nobody \
+         else did, delete it in the rotation target: {}",
+        ids.join(", ")
+    );
+    let text = limits::cut(text, limits::ALERT_TEXT_BYTES_MAX);
+    alert(state, AlertKind::Rotation, Severity::Warning, &format!("{environment}:{path} key left"), text)
 }
 
 /// Raises a critical alert when an emergency rotation ends without a new value. The leaked value may still be in use then.

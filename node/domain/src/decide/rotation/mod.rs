@@ -6,6 +6,7 @@ mod detachment;
 mod emergency;
 mod entry;
 mod generated;
+mod issuing;
 mod moving;
 mod upkeep;
 mod visibility;
@@ -119,6 +120,7 @@ impl Desk<'_> {
     fn put_connection(&self, environment: EnvironmentName, connection: Connection) -> Decided {
         self.permit_connection(&environment, &connection.name)?;
         connection.check()?;
+        self.state.check_connection_kind(&environment, &connection)?;
         if [&connection.address, &connection.database].into_iter().any(|text| holds_token(text)) {
             return Err(Rejection::invalid(
                 "the address contains what looks like a token, which would be recorded in the journal: remove it",
@@ -172,7 +174,7 @@ impl Desk<'_> {
         let known = one.and_then(|path| self.state.environment(&environment).ok()?.secret(path).ok());
         schedule.check(known.map(|secret| secret.about.kind))?;
         if let Some(outside) = &schedule.outside {
-            self.permit_entry(&environment, &outside.connection)?;
+            issuing::check_schedule(&schedule, self.permit_entry(&environment, &outside.connection)?)?;
         }
         self.permit_changing(&environment, &schedule.target, schedule.outside.is_some())?;
         if let Some(authority) = &schedule.generator.authority {

@@ -30,6 +30,11 @@ pub(in crate::decide) fn upkeep(state: &State, context: &Context, command: &Rota
         RotationUpkeep::Begin { environment, secret, schedule, beginning, failure } => {
             bench(environment, *secret)?.begin(schedule, beginning, failure)?
         }
+        // Whatever has happened since the request, this key exists and belongs to the secret.
+        RotationUpkeep::Step { environment, secret, run, step: step @ RunStep::KeyIssued { label, .. }, .. } => {
+            let bench = bench(environment, *secret)?;
+            bench.step(bench.requester(*run, label)?, step)?
+        }
         RotationUpkeep::Step { environment, secret, run, turn, newest, step } => {
             let bench = bench(environment, *secret)?;
             let run = bench.run(*run, *turn)?;
@@ -78,6 +83,14 @@ impl<'a> Bench<'a> {
         let run = self.state.rotation.of(self.environment).runs.get(&self.secret.id);
         let run = run.filter(|run| run.id == id).ok_or_else(|| Rejection::not_found("rotation", id))?;
         if run.turn == turn { Ok(run) } else { Err(self.moved(format!("step {} of its rotation", run.turn), format!("{turn}"))) }
+    }
+
+    /// The rotation whose request with this label has no answer yet.
+    fn requester(&self, id: u64, label: &str) -> Result<&'a Run, Rejection> {
+        let home = self.state.rotation.of(self.environment);
+        let is_open = home.ledgers.get(&self.secret.id).is_some_and(|ledger| ledger.issued.is_none() && ledger.label() == label);
+        let run = home.runs.get(&self.secret.id).filter(|run| run.id == id && is_open);
+        run.map(Arc::as_ref).ok_or_else(|| Rejection::not_found("open request for a key of rotation", id))
     }
 
     /// A deleted version passes too: a rotation tries it to find out what its target accepts.
@@ -140,6 +153,8 @@ impl<'a> Bench<'a> {
         let run = self.state.revision.0 + 1;
         match given {
             Some(sealed) => events.extend(self.version(run, sealed, events.len())?),
+            // The target is asked for the value in a step of its own.
+            None if failure.is_empty() && home.issuer_of(beginning).is_some() => {}
             None if beginning.candidate.is_none() => {
                 let step = RunStep::Failed { why: brief(failure) };
                 events.push(self.stepped(run, step));

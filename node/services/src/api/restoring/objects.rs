@@ -197,6 +197,7 @@ fn of_rotation(piece: &RotationPiece) -> Reported {
         | RotationPiece::Emergency(..)
         | RotationPiece::Kept(..)
         | RotationPiece::Generated(..)
+        | RotationPiece::Ledger(..)
         | RotationPiece::InTarget(..) => None,
     }
 }

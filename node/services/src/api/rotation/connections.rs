@@ -3,8 +3,9 @@
 use super::{rotation, warnings};
 use crate::api::convert;
 use crate::request::{Asked, Call, Caller, Reply, ServiceContext, served};
+use crate::rotation::issuer::connect_issuer;
 use crate::rotation::outside::{administrator, connect, reach};
-use node_adapters::{Fault, Outside};
+use node_adapters::{Fault, KeyIssuer, Outside};
 use node_core::status::Refused;
 use node_domain::areas::offboarding::{ItemId, ItemKind};
 use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
@@ -54,6 +55,12 @@ impl Findings {
         Ok(Findings { missing, unneeded: privileges })
     }
 
+    async fn of_issuer(issuer: &dyn KeyIssuer, home: &Home, name: &ConnectionName) -> Result<Findings, Fault> {
+        let users = users(home, name);
+        let missing = issuer.check(&users.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        Ok(Findings { missing, unneeded: Vec::new() })
+    }
+
     fn warnings(&self) -> Vec<String> {
         self.unneeded.iter().map(|privilege| format!("before rotating other users or creating leases: {privilege}")).collect()
     }
@@ -79,9 +86,20 @@ impl ConnectionsService {
             None => None,
         };
         let name = &connection.name;
+        let home = done.view.state.rotation().of(environment);
+        let unusable = |why: String| Rejection::invalid(format!("connection {name}: {why}"));
+        let failed = |fault: Fault| match fault {
+            Fault::Refused(why) => Rejection::invalid(format!("{name} refuses all logins: {why}")),
+            Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
+        };
+        if connection.kind.issues_keys() {
+            return Ok(match connect_issuer(connection, value, &self.0.outgoing, &self.0.authn.clock) {
+                Ok(issuer) => Findings::of_issuer(&*issuer, home, name).await.map_err(failed),
+                Err(why) => Err(unusable(why)),
+            });
+        }
         // While the administrator's password is rotated, as after a restore to that moment, only the new one may work. It is sent only to
         // the stored connection.
-        let home = done.view.state.rotation().of(environment);
         let is_stored = home.connections.get(name).is_some_and(|stored| **stored == *connection);
         let run = readable.as_ref().and_then(|found| home.runs.get(&found.secret));
         let outside = if is_stored && run.is_some_and(|run| run.beginning.candidate.is_some()) {
@@ -91,12 +109,9 @@ impl ConnectionsService {
         };
         let outside = match outside {
             Ok(outside) => outside,
-            Err(why) => return Ok(Err(Rejection::invalid(format!("connection {name}: {why}")))),
+            Err(why) => return Ok(Err(unusable(why))),
         };
-        Ok(Findings::of(&*outside, &done.view.state, environment, connection).await.map_err(|fault| match fault {
-            Fault::Refused(why) => Rejection::invalid(format!("{name} refuses all logins: {why}")),
-            Fault::Away(why) => Rejection::invalid(format!("{name} was not reached from node {}: {why}", self.0.node_id)),
-        }))
+        Ok(Findings::of(&*outside, &done.view.state, environment, connection).await.map_err(failed))
     }
 
     /// The command that keeps the connection, and the rights that its administrator lacks for rotations. Where the message wants no check,
@@ -110,6 +125,10 @@ impl ConnectionsService {
             Ok(parsed) => parsed,
             Err(rejection) => return Ok(Err(rejection)),
         };
+        // An older leader could not decode the command, so it is not forwarded.
+        if let Err(rejection) = self.0.view().state.check_connection_level(connection.kind) {
+            return Ok(Err(rejection));
+        }
         let mut lacking = Findings::default();
         if !message.unchecked {
             match self.missing(caller, message, (&environment, &connection)).await? {

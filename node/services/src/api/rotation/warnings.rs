@@ -22,13 +22,17 @@ pub(crate) fn of_write(state: &State, environment: &EnvironmentName, path: &str)
 
 fn kind_of_write(state: &State, environment: &EnvironmentName, path: &str) -> Option<WriteWarning> {
     let (secret, home) = (connected(state, environment, path)?, state.rotation().of(environment));
+    let outside = home.schedule(secret).and_then(|schedule| schedule.outside.as_ref());
+    if outside.is_some_and(|outside| home.issuer(&outside.connection).is_some()) {
+        return Some(WriteWarning::IssuedByConnection);
+    }
     if home.runs.get(&secret.id).is_some_and(|run| run.beginning.account.is_some() && run.phase != Phase::Waiting) {
         return Some(WriteWarning::RotationInProgress);
     }
     if home.administered_by(&secret.path).next().is_some() {
         return Some(WriteWarning::UsedByConnection);
     }
-    home.schedule(secret)?.outside.as_ref().map(|_| WriteWarning::RotatedByConnection)
+    outside.map(|_| WriteWarning::RotatedByConnection)
 }
 
 /// The warning for the version that has just been added to a secret, in the state after it.
@@ -46,8 +50,9 @@ pub(crate) fn of_removal(state: &State, environment: &EnvironmentName, path: &st
             "a connection logs in with {path}. While its newest version is destroyed, no rotation runs and no lease ends there"
         ));
     }
-    home.schedule(secret)?.outside.as_ref()?;
-    Some(format!("{path} is not rotated while it has no value, and its last password stays valid in the database"))
+    let is_issued = home.issuer(&home.schedule(secret)?.outside.as_ref()?.connection).is_some();
+    let left = if is_issued { "key stays valid at its issuer" } else { "password stays valid in the database" };
+    Some(format!("{path} is not rotated while it has no value, and its last {left}"))
 }
 
 /// The warning for what has just been done to a secret, in the state after it.

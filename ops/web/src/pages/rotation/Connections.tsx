@@ -25,10 +25,17 @@ interface Connection {
 
 const urlOf = (environment: string) => api`/environments/${environment}/connections`;
 
+/** The kinds whose address is a URL, with what their admin secret contains. */
+const ADMIN_HINTS: Record<string, string | undefined> = {
+  webhook: "Optional: the path of a secret whose field password signs the requests.",
+  "key-webhook": "The path of a secret whose field password signs the requests. The webhook issues each new key.",
+  "aws-iam": "The path of a secret with the fields access_key_id and secret_access_key, of a user who may manage access keys.",
+};
+
 function ConnectionDialog({ environment, saved }: { environment: string; saved?: Connection }) {
   const [kind, setKind] = useState(saved?.kind ?? "postgres");
   const [isPlain, setPlain] = useState(saved?.tls_off ?? false);
-  const isWebhook = kind === "webhook";
+  const hasUrl = kind in ADMIN_HINTS;
   async function submit(form: FormValues) {
     const name = saved?.name ?? form.text("name");
     checkUnchanged("connection", name, (await get<{ connections: Connection[] }>(urlOf(environment))).connections, saved);
@@ -48,7 +55,7 @@ function ConnectionDialog({ environment, saved }: { environment: string; saved?:
         <Field
           label="Kind"
           name="kind"
-          options={[...new Set(["postgres", "mysql", "redis", "webhook", kind])]}
+          options={[...new Set(["postgres", "mysql", "redis", ...Object.keys(ADMIN_HINTS), kind])]}
           initial={kind}
           onChoice={setKind}
         />
@@ -58,20 +65,19 @@ function ConnectionDialog({ environment, saved }: { environment: string; saved?:
           label="Address"
           name="address"
           initial={saved?.address}
-          placeholder={isWebhook ? "https://…" : "host:port"}
+          placeholder={hasUrl ? "https://…" : "host:port"}
           required
         />
-        {!isWebhook && <Field label="Database" name="database" initial={saved?.database} placeholder="optional" />}
+        {!hasUrl && <Field label="Database" name="database" initial={saved?.database} placeholder="optional" />}
       </div>
       <Field
         label="Admin secret"
         name="admin"
         initial={saved?.admin}
-        required={!isWebhook}
+        required={kind !== "webhook"}
         hint={
-          isWebhook
-            ? "Optional: the path of a secret whose field password signs the requests."
-            : `The path of a secret in ${environment} with the fields username and password, of a user who may change passwords.`
+          ADMIN_HINTS[kind] ??
+          `The path of a secret in ${environment} with the fields username and password, of a user who may change passwords.`
         }
       />
       <Checkbox checked={isPlain} onChange={setPlain}>

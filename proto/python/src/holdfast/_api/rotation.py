@@ -32,13 +32,15 @@ class AsyncRotation:
         strategy: Literal["immediate", "graceful", "two-users"] | None = None,
         grace: Duration | None = None,
         connection: str | None = None,
+        user: str | None = None,
         generate: Literal["password", "token", "ssh-key"] | None = None,
     ) -> None:
         """Creates or replaces the schedule of a secret, or of a folder if `path` ends in `/`.
 
         Pass one of `every`, `cron`, `after_read` and `before_expiry_days`. The old value stays valid for exactly `grace`.
-        `connection` names the database or webhook that must accept the new value. Without one, a folder's schedule skips
-        values that Holdfast did not generate, unless `generate` says what to replace them with.
+        `connection` names the database or webhook that must accept the new value, or that issues it; `user` is whose password
+        or keys change there. Without a connection, a folder's schedule skips values that Holdfast did not generate, unless
+        `generate` says what to replace them with.
         """
         if sum(when is not None for when in (every, cron, after_read, before_expiry_days)) != 1:
             raise ValueError("pass exactly one of every, cron, after_read and before_expiry_days")
@@ -54,6 +56,7 @@ class AsyncRotation:
             "grace_ms_min": _wire.milliseconds(grace),
             "grace_ms_max": _wire.milliseconds(grace),
             "connection": connection,
+            "user": user,
             "generator": {"kind": generate} if generate else None,
         }
         answer = await self._transport.call("PUT", self._transport.route("schedules"), body)

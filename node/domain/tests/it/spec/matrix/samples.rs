@@ -354,6 +354,9 @@ samples! {
         rotation::begin("live", "next"),
         rotation::step("live", RunStep::Ended),
     ))),
+    RotationKeyRequest => Itself(rotation::issuing::begun(rotation::issuing::requested())),
+    RotationKeyIssue => Itself(rotation::issuing::begun(with_root(rotation::issuing::requested(), rotation::issuing::issued()))),
+    RotationKeyRevoke => Itself(rotation::issuing::begun(rotation::issuing::revoked())),
     RotationRead => Beside(
         Box::new(full_world().and(done(rotation::ask(rotation::put_schedule(rotation::schedule(
             rotation::of("live"),

@@ -90,6 +90,7 @@ ways! {
         ConnectionList ConnectionDelete ScheduleList ScheduleDelete RotationNow RotationResume RotationCancel
         RotationApprove RotationReject
         RotationBegin RotationFail RotationUndo RotationFinish RotationEnd RotationRead
+        RotationKeyRequest RotationKeyIssue RotationKeyRevoke
         CredsRoleList CredsRoleDelete CredsMade LeaseList LeaseRenew LeaseRevoke LeaseForget LeaseExpire LeaseFail LeaseEnd
         TransitCreate TransitRead TransitList TransitConfigure TransitRotate TransitTrim TransitDelete TransitEncrypt TransitRewrap
         TransitDataKey TransitSign TransitVerify TransitHmac

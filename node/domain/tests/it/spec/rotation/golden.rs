@@ -44,6 +44,10 @@ fn name_of_step(step: &RunStep) -> &'static str {
         RunStep::Ended => "Ended",
         RunStep::Resumed => "Resumed",
         RunStep::Cancelled { .. } => "Cancelled",
+        RunStep::KeyRequested { .. } => "KeyRequested",
+        RunStep::KeyIssued { .. } => "KeyIssued",
+        RunStep::KeyRevoked { .. } => "KeyRevoked",
+        RunStep::KeysLeft { .. } => "KeysLeft",
     }
 }
 
@@ -151,6 +155,23 @@ fn events() -> Vec<(String, RotationEvent)> {
     named
 }
 
+fn events_of_issuing() -> Vec<(String, RotationEvent)> {
+    let steps = [
+        RunStep::KeyRequested { ledger: Box::new(issuing::ledger()) },
+        RunStep::KeyIssued { label: "tag-1".into(), id: "new".into() },
+        RunStep::KeyRevoked { id: "old".into() },
+        RunStep::KeysLeft { ids: vec!["unproven".into()] },
+    ];
+    let (secret, run) = (SecretId(70_000), 70_001);
+    let stepped = |step| RotationEvent::RunStepped { environment: environment(HOME), path: path("db/a"), secret, run, step };
+    let put = |kind: SystemKind| {
+        let connection = Box::new(Connection { kind, ..*connection(None) });
+        (format!("ConnectionPut/{}", kind.word()), RotationEvent::ConnectionPut { environment: environment(HOME), connection })
+    };
+    let named = steps.map(stepped).into_iter().map(|event| (name(&event), event));
+    named.chain([SystemKind::KeyWebhook, SystemKind::AwsIam].map(put)).collect()
+}
+
 #[test]
 fn the_bytes_of_every_event_of_rotation_never_drift() {
     let line = |(name, event): (String, RotationEvent)| {
@@ -160,7 +181,7 @@ fn the_bytes_of_every_event_of_rotation_never_drift() {
         assert!(bytes.len() <= event.size_hint(), "{name}");
         (name, hex(&bytes))
     };
-    assert_golden("rotation_events", &events().into_iter().map(line).collect::<Vec<_>>());
+    assert_golden("rotation_events", &events().into_iter().chain(events_of_issuing()).map(line).collect::<Vec<_>>());
 }
 
 #[test]
@@ -181,6 +202,7 @@ fn the_bytes_of_every_piece_of_rotation_never_drift() {
         ("Kept", RotationPiece::Kept(place(), SecretId(70_000), 12, Stamp(5))),
         ("Generated", RotationPiece::Generated(place(), SecretId(70_000), 12, Arc::new(schedule(of("db/a"), When::Never)))),
         ("InTarget", RotationPiece::InTarget(place(), SecretId(70_000), 3..12)),
+        ("Ledger", RotationPiece::Ledger(place(), SecretId(70_000), Arc::new(issuing::ledger()))),
     ];
     let line =
         |(name, piece): (&str, RotationPiece)| (name.to_owned(), hex(&codec::encode(Kind::StatePiece, &Piece::Rotation(piece))));

@@ -5,6 +5,7 @@ mod custody;
 pub(crate) mod emergency;
 pub(crate) mod entry;
 mod golden;
+pub(crate) mod issuing;
 mod levels;
 mod paths;
 mod steps;

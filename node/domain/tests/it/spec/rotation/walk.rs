@@ -3,16 +3,22 @@
 //! A leader goes by the state as it stood at its last record, or when it began to lead. In the end exactly one password works outside, and it
 //! is the one that readers get. From wherever a rotation can come, it can come to its end by itself.
 
+mod issuing;
+
 use node_domain::ids::{ConnectionName, PrincipalName, SecretId, Stamp};
 use node_domain::rotation::{Account, Action, Asked, Beginning, Facts, Phase, Run, RunStep, Seen, Whose, next};
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::testing;
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::fmt::Debug;
+use std::hash::Hash;
 
 /// A password of a user, by number.
 type Login = (&'static str, u8);
 
 const LATE: Stamp = Stamp(u64::MAX);
+/// A walk that gets this far is in a loop that counts.
+const PLACES_MAX: usize = 1_000_000;
 
 /// Something that was sent and may still arrive.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -336,27 +342,36 @@ impl World {
 
 /// Goes everywhere from the beginning; holds each place against `check`.
 fn walk(two: bool, start: World, check: impl Fn(&World)) -> usize {
-    let mut after: HashMap<World, Vec<World>> = HashMap::new();
-    let mut ahead = VecDeque::from([start]);
-    while let Some(world) = ahead.pop_front() {
-        if after.contains_key(&world) {
-            continue;
-        }
-        check(&world);
+    let ways = |world: &World| {
+        check(world);
         if world.log.run.is_none() {
             assert!(world.in_flight.is_empty(), "it has ended, and something may still arrive: {world:?}");
             assert!(world.readers_log_in(), "readers are shut out: {world:?}");
             assert_eq!(world.outside.len(), 1, "more than one user logs in: {world:?}");
         }
-        let ways = [world.act(two), world.depose(two), world.linger(two), world.interfere(two), world.wait()].concat();
+        [world.act(two), world.depose(two), world.linger(two), world.interfere(two), world.wait()].concat()
+    };
+    explore(start, ways, |world| world.log.run.is_none())
+}
+
+/// Visits every place that `ways` leads to, and requires that each can reach an end. Returns how many there are.
+fn explore<W: Clone + Debug + Eq + Hash>(start: W, ways: impl Fn(&W) -> Vec<W>, is_end: impl Fn(&W) -> bool) -> usize {
+    let mut after: HashMap<W, Vec<W>> = HashMap::new();
+    let mut ahead = VecDeque::from([start]);
+    while let Some(world) = ahead.pop_front() {
+        if after.contains_key(&world) {
+            continue;
+        }
+        let ways = ways(&world);
         ahead.extend(ways.iter().cloned());
         after.insert(world, ways);
+        assert!(after.len() < PLACES_MAX, "the walk does not end");
     }
     // From the ends backwards: whatever is not met cannot come to one.
-    let mut before: HashMap<&World, Vec<&World>> = HashMap::new();
+    let mut before: HashMap<&W, Vec<&W>> = HashMap::new();
     after.iter().for_each(|(world, ways)| ways.iter().for_each(|way| before.entry(way).or_default().push(world)));
-    let mut ending: Vec<&World> = after.keys().filter(|world| world.log.run.is_none()).collect();
-    let mut ends: std::collections::HashSet<&World> = ending.iter().copied().collect();
+    let mut ending: Vec<&W> = after.keys().filter(|world| is_end(world)).collect();
+    let mut ends: std::collections::HashSet<&W> = ending.iter().copied().collect();
     while let Some(world) = ending.pop() {
         ending.extend(before.get(world).into_iter().flatten().copied().filter(|earlier| ends.insert(earlier)));
     }

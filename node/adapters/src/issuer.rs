@@ -1,0 +1,125 @@
+//! Outside systems that choose the value of a key themselves, and the limits that hold for all of them.
+
+use storage_crypto::SecretBytes;
+
+use crate::bounded::{QUOTED_MIN, within};
+use crate::{Answer, Fault};
+
+/// Most keys of one user. Their ids are recorded before each request.
+const KEYS_MAX: usize = 256;
+/// Longest id of a key.
+const ID_BYTES_MAX: usize = 128;
+/// Longest value of a key.
+const SECRET_BYTES_MAX: usize = 16 << 10;
+
+/// A system that issues keys. Every call ends within [`Fault::LIMIT`], and all but `issue` may be repeated.
+pub trait KeyIssuer: Send + Sync {
+    /// Authenticates as the administrator, and answers with what is missing to rotate the keys of `users`.
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>>;
+
+    /// All keys of `user`, whoever created them.
+    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList>;
+
+    /// Creates a key, with `label` if the system keeps labels. After any fault, the key may exist.
+    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> Answer<'a, Key>;
+
+    /// The id of `key` if it works now. Its own `id` is empty unless the system needs that to authenticate.
+    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> Answer<'a, Option<String>>;
+
+    /// Deletes a key. It succeeds if there is no such key.
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()>;
+}
+
+/// A key with its value.
+#[derive(Debug)]
+pub struct Key {
+    /// The system's name for it. It is recorded in the audit log.
+    pub id: String,
+    /// What authenticates.
+    pub secret: SecretBytes,
+}
+
+/// The keys of one user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyList {
+    /// The id of each, and its label if the system says.
+    pub keys: Vec<(String, Option<String>)>,
+    /// The most keys that the user can have.
+    pub limit: Option<usize>,
+}
+
+impl Key {
+    /// Refuses what cannot be stored, or would put the value into the audit log. The text quotes nothing.
+    pub(crate) fn checked(self) -> Result<Key, String> {
+        if self.secret.expose().trim_ascii().is_empty() {
+            return Err("an empty key".to_owned());
+        }
+        if self.secret.len() > SECRET_BYTES_MAX {
+            return Err(format!("a key of more than {} KiB", SECRET_BYTES_MAX >> 10));
+        }
+        self.check_name(&self.id)?;
+        Ok(self)
+    }
+
+    /// Refuses an id for this key that is invalid or reveals it.
+    pub(crate) fn check_name(&self, id: &str) -> Result<(), String> {
+        check_id(id)?;
+        let secret = String::from_utf8_lossy(self.secret.expose());
+        if id == secret || (secret.len() >= QUOTED_MIN && id.contains(&*secret)) {
+            return Err("an id that contains the key, which would be recorded in the audit log".to_owned());
+        }
+        Ok(())
+    }
+}
+
+impl KeyList {
+    /// Refuses what cannot be recorded. The text quotes nothing.
+    pub(crate) fn checked(self) -> Result<KeyList, String> {
+        if self.keys.len() > KEYS_MAX {
+            return Err(format!("more than {KEYS_MAX} keys"));
+        }
+        self.keys.iter().try_for_each(|(id, _)| check_id(id))?;
+        Ok(self)
+    }
+}
+
+fn check_id(id: &str) -> Result<(), String> {
+    if (1..=ID_BYTES_MAX).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Ok(());
+    }
+    Err(format!("an id that is not 1 to {ID_BYTES_MAX} visible ASCII characters"))
+}
+
+/// An issuer behind a time limit, whose panic fails only the call.
+pub(crate) struct BoundedIssuer<T> {
+    pub(crate) issuer: T,
+    /// Its name in errors.
+    pub(crate) server: &'static str,
+}
+
+impl<T: KeyIssuer> KeyIssuer for BoundedIssuer<T> {
+    fn check<'a>(&'a self, users: &'a [&'a str]) -> Answer<'a, Vec<String>> {
+        Box::pin(within(self.server, self.issuer.check(users)))
+    }
+
+    fn list<'a>(&'a self, user: &'a str) -> Answer<'a, KeyList> {
+        Box::pin(within(self.server, self.issuer.list(user)))
+    }
+
+    fn issue<'a>(&'a self, user: &'a str, label: &'a str) -> Answer<'a, Key> {
+        Box::pin(within(self.server, self.issuer.issue(user, label)))
+    }
+
+    fn test<'a>(&'a self, user: &'a str, key: &'a Key) -> Answer<'a, Option<String>> {
+        Box::pin(within(self.server, self.issuer.test(user, key)))
+    }
+
+    fn revoke<'a>(&'a self, user: &'a str, id: &'a str) -> Answer<'a, ()> {
+        Box::pin(within(self.server, self.issuer.revoke(user, id)))
+    }
+}
+
+/// The fault for a successful reply that is of no use. The reply may contain a key, so `what` never quotes it.
+pub(crate) fn malformed(server: &str, step: &str, what: &str) -> Fault {
+    Fault::Refused(format!("{server} answered {step} with {what}"))
+}

@@ -1,0 +1,46 @@
+//! What a connection that issues keys allows, and what it refuses because it would have no effect there.
+
+use crate::ids::EnvironmentName;
+use crate::operation::ISSUING_LEVEL;
+use crate::rejection::Rejection;
+use crate::rotation::{Connection, Generator, Schedule, Strategy, SystemKind};
+use crate::state::State;
+
+impl State {
+    /// Refuses a kind of connection that not every member can read yet.
+    ///
+    /// # Errors
+    /// `Conflict` while a node of an older release is a member.
+    pub fn check_connection_level(&self, kind: SystemKind) -> Result<(), Rejection> {
+        if kind.issues_keys() { self.check_feature(ISSUING_LEVEL, "a connection that issues keys") } else { Ok(()) }
+    }
+
+    /// Schedules and rotations were checked for the kind that their connection had.
+    pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
+        self.check_connection_level(new.kind)?;
+        match self.rotation.of(environment).connections.get(&new.name) {
+            Some(old) if old.kind != new.kind && (old.kind.issues_keys() || new.kind.issues_keys()) => {
+                Err(Rejection::invalid(format!(
+                    "connection {} cannot change from {} to {}: delete it first, or use another name",
+                    new.name,
+                    old.kind.word(),
+                    new.kind.word()
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+pub(super) fn check_schedule(schedule: &Schedule, connection: &Connection) -> Result<(), Rejection> {
+    let has_user = schedule.outside.as_ref().is_some_and(|outside| !outside.user.is_empty());
+    let why = match connection.kind {
+        kind if !kind.issues_keys() => return Ok(()),
+        _ if schedule.strategy == Strategy::TwoUsers => "the old key works during the grace period: use the strategy graceful",
+        _ if schedule.generator != Generator::default() => "Holdfast generates nothing: omit the generator's options",
+        // A user that came from the value would let every writer obtain the keys of any user.
+        SystemKind::AwsIam if !has_user => "the schedule must be for one secret, and name its IAM user with `--user`",
+        _ => return Ok(()),
+    };
+    Err(Rejection::invalid(format!("connection {} issues keys, so {why}", connection.name)))
+}

@@ -1,0 +1,366 @@
+//! The same walk for a target that issues keys: every order of two leaders, lost replies, late effects, slow keys and people.
+//!
+//! At every moment readers have a key that works, and no key of anybody else is revoked. In the end no other key of Holdfast is left,
+//! unless the target has no labels and a person was told its id.
+
+use super::{LATE, account, explore, sealed};
+use node_domain::ids::{SecretId, Stamp};
+use node_domain::rotation::{
+    Action, Beginning, Facts, KeyAction, KeyFacts, KeyLedger, KeyValue, KeysSeen, ListedKey, Listing, Phase, Run, RunStep, Seen,
+    Tested, next,
+};
+use node_domain::testing;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The key in the secret when the rotation begins.
+const FIRST: &str = "first";
+/// A key that somebody else creates for the same user.
+const FOREIGN: &str = "foreign";
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Effect {
+    /// The id that the key gets, and its label.
+    Issue(String, String),
+    Revoke(String),
+}
+
+/// What the records amount to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Log {
+    /// The phase, whether it is given up, and the version that it made.
+    run: Option<(Phase, bool, u64)>,
+    ledger: KeyLedger,
+    /// The key that waits to be published.
+    candidate: Option<String>,
+    /// The key that readers get, and its version.
+    current: (String, u64),
+}
+
+/// What one leader goes by.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Leader {
+    known: Log,
+    seen: Seen,
+    /// The key that it has received and not stored yet.
+    received: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct World {
+    log: Log,
+    leader: Leader,
+    /// A leader that has not heard of its successor. None of its records is accepted.
+    rival: Option<Leader>,
+    /// The target's keys, with their labels.
+    keys: BTreeMap<String, String>,
+    /// Like IAM, the target has no labels and room for two keys.
+    is_iam: bool,
+    /// A new key that does not work yet.
+    slow: Option<String>,
+    in_flight: Vec<Effect>,
+    /// Keys that a person was told about.
+    named: BTreeSet<String>,
+    /// How many more of each there may be.
+    faults: u8,
+    leaders: u8,
+    people: u8,
+}
+
+impl Log {
+    fn run(&self) -> Option<Run> {
+        let (phase, is_given_up, version) = self.run?;
+        let (account, candidate) = (Some(account(false)), self.candidate.as_ref().map(|_| sealed()));
+        let beginning = Beginning { from: 1, due: Stamp(0), asked: None, grace_ms: (0, 1), account, candidate };
+        Some(Run { phase, is_given_up, version, ..testing::begin(1, SecretId(1), beginning, Stamp(0)) })
+    }
+
+    fn follow(&mut self, step: &RunStep) {
+        let mut run = self.run().expect("a step is of a run");
+        assert!(run.allows(step), "{step:?} in {self:?}");
+        self.run = testing::follow(&mut run, step, Stamp(0)).then_some((run.phase, run.is_given_up, run.version));
+        if let Some(ledger) = KeyLedger::after(Some(&self.ledger), step) {
+            self.ledger = ledger;
+        }
+        self.candidate = run.beginning.candidate.and(self.ledger.issued.clone());
+    }
+}
+
+impl Leader {
+    fn new(log: &Log, is_quiet: bool) -> Leader {
+        Leader { known: log.clone(), seen: Seen { is_quiet, ..Seen::default() }, received: None }
+    }
+
+    fn next(&self) -> Option<Action> {
+        let keys = Some(KeyFacts { ledger: self.known.ledger.clone(), spread_ms: 1 });
+        Some(next(&self.known.run()?, &Facts { newest: self.known.current.1, keys, ..Facts::default() }, &self.seen, LATE))
+    }
+
+    fn effect(&self, action: &KeyAction) -> Option<Effect> {
+        match action {
+            KeyAction::Issue => Some(Effect::Issue(format!("new{}", self.known.ledger.attempt), self.known.ledger.label())),
+            KeyAction::Revoke(id) => Some(Effect::Revoke(id.clone())),
+            KeyAction::List | KeyAction::Test(_) => None,
+        }
+    }
+}
+
+impl World {
+    fn new(is_iam: bool, (faults, leaders, people): (u8, u8, u8)) -> World {
+        let ledger = KeyLedger::new(account(false), "address".into(), "tag".into());
+        let log = Log { run: Some((Phase::Waiting, false, 0)), ledger, candidate: None, current: (FIRST.into(), 1) };
+        let (leader, keys) = (Leader::new(&log, true), BTreeMap::from([(FIRST.to_owned(), String::new())]));
+        let (in_flight, named) = (Vec::new(), BTreeSet::new());
+        World { log, leader, rival: None, keys, is_iam, slow: None, in_flight, named, faults, leaders, people }
+    }
+
+    fn works(&self, id: &String) -> bool {
+        self.keys.contains_key(id) && self.slow.as_ref() != Some(id)
+    }
+
+    fn has_room(&self) -> bool {
+        !self.is_iam || self.keys.len() < 2
+    }
+
+    /// Whether the target did it.
+    fn land(&mut self, effect: &Effect) -> bool {
+        match effect {
+            Effect::Issue(..) if !self.has_room() => return false,
+            Effect::Issue(id, label) => assert_eq!(self.keys.insert(id.clone(), label.clone()), None, "it was requested twice"),
+            Effect::Revoke(id) => {
+                assert_ne!(id, FOREIGN, "{self:?}");
+                self.keys.remove(id);
+            }
+        }
+        true
+    }
+
+    /// The leader after the target has answered it.
+    fn answer(&mut self, mut leader: Leader, action: &KeyAction) -> Leader {
+        let is_done = leader.effect(action).is_some_and(|effect| self.land(&effect));
+        match action {
+            KeyAction::List => {
+                let listed =
+                    |(id, label): (&String, &String)| ListedKey { id: id.clone(), label: (!self.is_iam).then(|| label.clone()) };
+                leader.seen.keys.listing =
+                    Some(Listing { keys: self.keys.iter().map(listed).collect(), limit: self.is_iam.then_some(2) });
+            }
+            KeyAction::Test(value) => {
+                let id = match value {
+                    KeyValue::New => leader.known.candidate.clone().expect("a new value is there while it is needed"),
+                    KeyValue::Current => leader.known.current.0.clone(),
+                    KeyValue::Replaced => FIRST.to_owned(),
+                };
+                leader.seen.keys.tested.push((*value, if self.works(&id) { Tested::Works(id) } else { Tested::Fails }));
+            }
+            KeyAction::Issue if is_done => leader.received = Some(format!("new{}", leader.known.ledger.attempt)),
+            KeyAction::Issue => leader.seen.trouble = Some(("no room".into(), true)),
+            KeyAction::Revoke(id) => (leader.seen.keys.revoked, leader.seen.keys.listing) = (Some(id.clone()), None),
+        }
+        leader.seen.keys.may_issue = false;
+        leader
+    }
+
+    /// A call, in every way that it can go.
+    fn ask(&self, action: &KeyAction) -> Vec<World> {
+        let mut done = self.clone();
+        done.leader = done.answer(self.leader.clone(), action);
+        if self.faults == 0 {
+            return vec![done];
+        }
+        let mut refused = World { faults: self.faults - 1, ..self.clone() };
+        (refused.leader.seen.trouble, refused.leader.seen.keys.may_issue) = (Some(("trouble".into(), true)), false);
+        let lost = self.leader.effect(action).map(|effect| {
+            let mut lost = refused.clone();
+            lost.in_flight.push(effect);
+            lost.leader.seen.is_quiet = false;
+            lost
+        });
+        let slow = done.leader.received.clone().map(|id| World { slow: Some(id), faults: self.faults - 1, ..done.clone() });
+        [done, refused].into_iter().chain(lost).chain(slow).collect()
+    }
+
+    /// The leader reads the state again.
+    fn look(mut self) -> World {
+        self.leader = Leader::new(&self.log, self.leader.seen.is_quiet);
+        self
+    }
+
+    /// The leader records a step, unless the log has a record that it has not read.
+    fn record(&self, step: &RunStep) -> World {
+        let mut after = self.clone();
+        if self.log != self.leader.known {
+            return after.look();
+        }
+        after.log.follow(step);
+        match step {
+            RunStep::Failed { why } => after.named.extend(self.keys.keys().filter(|id| why.contains(id.as_str())).cloned()),
+            RunStep::KeysLeft { ids } => after.named.extend(ids.iter().cloned()),
+            _ => {}
+        }
+        after = after.look();
+        after.leader.seen.keys = KeysSeen { may_issue: matches!(step, RunStep::KeyRequested { .. }), ..KeysSeen::default() };
+        after
+    }
+
+    /// The id of a received key is recorded whatever has happened since. Its value follows, unless the rotation was given up.
+    fn store(&self, id: &str) -> World {
+        let mut after = self.clone();
+        if self.log.ledger.issued.is_none() {
+            after.log.follow(&RunStep::KeyIssued { label: self.log.ledger.label(), id: id.to_owned() });
+            return after;
+        }
+        if self.log.run.is_some_and(|(phase, ..)| phase == Phase::Setting) {
+            after.log.follow(&RunStep::Drawn { account: account(false), candidate: sealed() });
+        }
+        after.look()
+    }
+
+    fn finish(&self) -> World {
+        let mut after = self.clone();
+        if self.log == self.leader.known {
+            let current = (self.log.candidate.clone().expect("there is a new value"), 2);
+            after.log =
+                Log { run: Some((Phase::Grace, false, 2)), ledger: self.log.ledger.published(2), candidate: None, current };
+        }
+        after.look()
+    }
+
+    fn act(&self) -> Vec<World> {
+        if let Some(id) = &self.leader.received {
+            return vec![self.store(id)];
+        }
+        vec![match self.leader.next() {
+            Some(Action::Key(action)) => return self.ask(&action),
+            Some(Action::Record(step)) => self.record(&step),
+            Some(Action::Finish) => self.finish(),
+            Some(Action::Rest) | None => self.clone().look(),
+            Some(other) => panic!("{other:?} is for passwords"),
+        }]
+    }
+
+    /// Another node leads, while the one before goes on for a moment.
+    fn depose(&self) -> Vec<World> {
+        if self.log.run.is_none() || self.leaders == 0 || self.rival.is_some() {
+            return Vec::new();
+        }
+        let (leader, rival) = (Leader::new(&self.log, false), Some(self.leader.clone()));
+        vec![World { leader, rival, leaders: self.leaders - 1, ..self.clone() }]
+    }
+
+    fn linger(&self) -> Vec<World> {
+        let Some(rival) = &self.rival else { return Vec::new() };
+        let gone = World { rival: None, ..self.clone() };
+        let Some(Action::Key(action)) = rival.next() else { return vec![gone] };
+        let (mut late, mut on) = (gone.clone(), self.clone());
+        late.in_flight.extend(rival.effect(&action));
+        on.rival = Some(on.answer(rival.clone(), &action));
+        vec![gone, late, on]
+    }
+
+    /// Somebody creates a key of their own, or cancels the rotation.
+    fn interfere(&self) -> Vec<World> {
+        let Some(run) = self.log.run().filter(|_| self.people > 0) else { return Vec::new() };
+        let calm = World { people: self.people - 1, ..self.clone() };
+        let mut foreign = calm.clone();
+        foreign.keys.insert(FOREIGN.to_owned(), "theirs".to_owned());
+        let step = RunStep::Cancelled { why: String::new() };
+        let cancelled = run.allows(&step).then(|| {
+            let mut cancelled = calm.clone();
+            cancelled.log.follow(&step);
+            cancelled
+        });
+        self.has_room().then_some(foreign).into_iter().chain(cancelled).collect()
+    }
+
+    /// What was sent arrives or is lost, a slow key begins to work, and a person deletes a key that was named.
+    fn wait(&self) -> Vec<World> {
+        let mut worlds = Vec::new();
+        for at in 0..self.in_flight.len() {
+            let mut lost = self.clone();
+            let effect = lost.in_flight.remove(at);
+            let mut landed = lost.clone();
+            landed.land(&effect);
+            worlds.extend([lost, landed]);
+        }
+        let mut calm = World { slow: None, ..self.clone() };
+        calm.leader.seen.is_quiet |= self.in_flight.is_empty() && self.rival.is_none();
+        let mut tidy = World { named: BTreeSet::new(), ..self.clone() };
+        tidy.keys.retain(|id, _| !self.named.contains(id));
+        worlds.extend([calm, tidy]);
+        worlds
+    }
+
+    /// Returns the worlds that can follow.
+    fn checked(&self) -> Vec<World> {
+        assert!(self.works(&self.log.current.0), "readers have a key that does not work: {self:?}");
+        assert!(self.is_iam || self.named.is_empty(), "a target with labels needs no person: {self:?}");
+        if self.log.run.is_some() {
+            return [self.act(), self.depose(), self.linger(), self.interfere(), self.wait()].concat();
+        }
+        let is_known = |id: &String| *id == self.log.current.0 || id == FOREIGN || self.named.contains(id);
+        assert!(self.keys.keys().all(is_known), "a key is left over: {self:?}");
+        assert!(self.in_flight.is_empty(), "it has ended, and something may still arrive: {self:?}");
+        [self.linger(), self.wait()].concat()
+    }
+}
+
+#[test]
+fn whatever_goes_wrong_readers_have_a_working_key_and_none_is_left_over() {
+    for is_iam in [false, true] {
+        // Faults, changes of leader, and people.
+        for budget in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
+            let (rivals, lost) = (Cell::new(0), Cell::new(0));
+            let ways = |world: &World| {
+                let is_lost = |id: &String| id.starts_with("new") && !world.log.ledger.owned.contains(id);
+                let is_undoing = world.log.run.is_some_and(|(phase, ..)| phase == Phase::Undoing);
+                rivals.set(rivals.get() + usize::from(world.rival.is_some()));
+                lost.set(lost.get() + usize::from(is_undoing && world.keys.keys().any(is_lost)));
+                world.checked()
+            };
+            explore(World::new(is_iam, budget), ways, |world| world.log.run.is_none());
+            assert!(
+                rivals.get() > 20 && lost.get() > 2,
+                "{budget:?}: {rivals:?} places with two leaders, {lost:?} with a lost key"
+            );
+        }
+    }
+}
+
+/// The world once the leader has done all that it can by itself.
+fn settled(mut world: World) -> World {
+    (0..100).for_each(|_| world = world.act().remove(0));
+    world
+}
+
+#[test]
+fn a_full_target_gives_up_an_owned_key_and_never_a_foreign_one() {
+    let mut full = World::new(true, (0, 0, 0));
+    full.keys.insert("other".to_owned(), String::new());
+    let stopped = settled(full.clone());
+    assert_eq!((&stopped.keys, Vec::from_iter(stopped.named.iter().map(String::as_str))), (&full.keys, vec!["other"]));
+    full.log.ledger.owned.push("other".to_owned());
+    assert_eq!(Vec::from_iter(settled(full.look()).keys.into_keys()), ["new1"]);
+}
+
+#[test]
+fn the_old_key_is_kept_while_the_published_one_does_not_work() {
+    let mut world = World::new(false, (0, 0, 0));
+    while world.log.current.1 == 1 {
+        world = world.act().remove(0);
+    }
+    world.slow = Some("new1".to_owned());
+    let stopped = settled(world);
+    assert!(stopped.keys.contains_key(FIRST) && stopped.log.run.is_some(), "{stopped:?}");
+    assert_eq!(settled(World { slow: None, ..stopped }).keys.len(), 1);
+}
+
+#[test]
+fn a_key_that_was_not_adopted_is_not_revoked_and_the_rotation_does_not_end_while_it_works() {
+    let mut world = World { slow: Some(FIRST.to_owned()), ..World::new(false, (0, 0, 0)) };
+    while world.log.current.1 == 1 {
+        world = world.act().remove(0);
+    }
+    let stopped = settled(World { slow: None, ..world });
+    assert!(stopped.keys.contains_key(FIRST) && stopped.named.contains(FIRST) && stopped.log.run.is_some(), "{stopped:?}");
+}
