@@ -10,7 +10,7 @@ import pytest
 from team import ADMIN
 from testkit import Person
 
-USAGE, NOT_FOUND, DENIED, PARTIAL = 2, 3, 4, 9
+USAGE, NOT_FOUND, DENIED, NOT_AUTHENTICATED, PARTIAL = 2, 3, 4, 5, 9
 SECRET = "production:ledger/names"
 # Neither her address nor her full name is a valid principal.
 ORLA = Person("orla", "oidc", ["ledger"], full_name="Orla O'Neil", email="orla+work@example.org")
@@ -37,7 +37,7 @@ def join(company, *people):
         company.login(person.name)
 
 
-def failure(company, command, code, who=ADMIN):
+def output(company, command, code, who=ADMIN):
     done = company.attempt(who, f"holdfast {command}")
     assert done.returncode == code, f"{command}\n{done.stdout}\n{done.stderr}"
     return done.stdout + done.stderr
@@ -62,19 +62,19 @@ def namesakes(company):
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_an_unknown_name_is_an_error(company, command):
-    said = failure(company, command.format("nobody@example.org"), NOT_FOUND)
+    said = output(company, command.format("nobody@example.org"), NOT_FOUND)
     assert "person nobody@example.org does not exist" in said and "holdfast entity list" in said
 
 
 @pytest.mark.parametrize("command", [*COMMANDS, "entity get {}", "group put names --member {}"])
 def test_an_ambiguous_name_lists_the_candidates(company, namesakes, command):
-    said = failure(company, command.format("'Kim Lee'"), USAGE)
+    said = output(company, command.format("'Kim Lee'"), USAGE)
     assert all(person.email in said for person in namesakes)
 
 
 @pytest.mark.parametrize("command", [*(one for one in COMMANDS if not one.startswith("lease list")), "entity get {}"])
 def test_a_caller_without_permission_learns_nothing_about_a_name(company, namesakes, command):
-    said = failure(company, command.format("'Kim Lee'"), DENIED, who=ORLA.name)
+    said = output(company, command.format("'Kim Lee'"), DENIED, who=ORLA.name)
     assert "kim1" not in said and "ambiguous" not in said
 
 
@@ -100,9 +100,15 @@ def test_other_commands_find_her_by_her_address(company, orla):
     assert SHOWN in company.sh(ADMIN, "holdfast entity list") and SHOWN in company.sh(ADMIN, "holdfast token list")
 
 
+def test_a_job_is_silenced_before_its_first_run_with_a_warning(company):
+    assert "no login or token has the name nightly" in output(
+        company, "detect silence volume --principal nightly --reason new", 0
+    )
+
+
 def test_a_name_that_she_can_choose_gives_no_permission(company):
     entity = company.json(ADMIN, f"holdfast entity get {ORLA.email}")["name"]
-    assert "can choose the name" in failure(company, f"group put names --member {shlex.quote(ORLA.full_name)}", USAGE)
+    assert "can choose the name" in output(company, f"group put names --member {shlex.quote(ORLA.full_name)}", USAGE)
     assert company.json(ADMIN, f"holdfast group put names --member {ORLA.email}")["members"] == [entity]
     assert company.json(ADMIN, f"holdfast group remove names {ORLA.email}")["members"] == []
 
@@ -137,12 +143,27 @@ def test_a_likely_duplicate_is_a_gap_until_someone_decides(company, decision):
 
     reads, [gap] = seen()
     assert reads == 0 and other in gap
-    assert f"duplicate:{other}" in failure(company, f"offboard {first.name} --revoke --only tokens --yes", PARTIAL)
+    assert f"duplicate:{other}" in output(company, f"offboard {first.name} --revoke --only tokens --yes", PARTIAL)
     company.sh(ADMIN, f"holdfast offboard {first.name} --revoke --except duplicate --except entity --except login --yes")
 
     [pair] = pairs()
     company.sh(ADMIN, pair[f"{decision}_command"])
     assert pairs() == [] and seen() == (1 if decision == "link" else 0, [])
+
+
+def test_one_of_two_linked_logins_is_unlinked_by_its_own_name(company):
+    join(company, Person("rae", "oidc"), Person("r-old", "ldap"))
+    assert len(company.json(ADMIN, "holdfast entity link rae@example.org r-old")["aliases"]) == 2
+    assert [alias["mount"] for alias in company.json(ADMIN, "holdfast entity unlink rae@example.org r-old")["aliases"]] == [
+        "oidc"
+    ]
+
+
+def test_an_empty_entity_with_her_address_does_not_hide_her_from_offboarding(company):
+    leaver = Person("sue", "oidc", ["ledger"])
+    join(company, leaver)
+    company.sh(ADMIN, f"holdfast entity put {leaver.email}; holdfast offboard {leaver.email} --revoke --yes")
+    output(company, f"get {SECRET}", NOT_AUTHENTICATED, who=leaver.name)
 
 
 def test_a_profile_says_whether_it_survives_an_outage_of_the_provider(company, orla):
