@@ -5,5 +5,7 @@
 . "$(dirname "$0")/../testkit/kit.sh"
 
 install_bao
+# Without npm, the tests say that they were not run.
+tool oidc-provider > /dev/null || [ $? = 3 ]
 HOLDFAST_BIN=$bin PYTHONPATH=$PYTHONPATH:cluster-tests/drills/pipelines "$(tool python-tools)/bin/python" -B -m pytest \
     -p no:cacheprovider --verbose --tb=short -rs --basetemp "$home/pytest" cluster-tests/journeys "$@"

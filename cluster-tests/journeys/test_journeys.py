@@ -48,6 +48,8 @@ def assert_rotated(team, paths):
 
 
 def test_set_up_a_team(team):
+    team.sh("root", "holdfast token lookup", code=5)
+    assert team.company.json(ADMIN, "holdfast audit query --operation journal.archived")["records"]
     assert "bank-key" in team.sh("ana", "holdfast ls shop/")
     team.sh("ana", "holdfast get shop/bank-key -o raw", code=4)
     assert team.sh("dana", "holdfast get shop/bank-key -o raw") == team.values["shop/bank-key"]
