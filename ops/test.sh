@@ -17,7 +17,7 @@ cd "$(dirname "$0")/.."
 exclusive=(build rust timing)
 # Then three lanes run side by side. The last has a lower priority, so it holds the phases without deadlines.
 first_lane=(aws rotation chaos sdk journeys web sync recovery)
-second_lane=(delivery evidence)
+second_lane=(delivery evidence issuing)
 third_lane=(doctests verify scripts packages alerts scan released newcomer tour compat)
 phases=("${exclusive[@]}" "${first_lane[@]}" "${second_lane[@]}" "${third_lane[@]}")
 # The first seven do not fit the time budget. The others need micromamba or Debian unstable, and download several hundred MB.
@@ -53,6 +53,7 @@ phase_newcomer() { cluster-tests/drills/newcomer.sh; }
 phase_tour() { cluster-tests/drills/tour.sh; }
 phase_compat() { cluster-tests/drills/compat.sh 1 500; }
 phase_rotation() { logged cluster-tests/drills/rotation.sh short; }
+phase_issuing() { logged cluster-tests/issuing/run.sh; }
 phase_chaos() { cluster-tests/drills/chaos-smoke.sh 10s; }
 phase_sdk() { logged ops/checks/python-sdk.sh -rfEs; }
 phase_delivery() { logged python3 -B -m unittest discover -s ops/cli/e2e; }

@@ -19,6 +19,14 @@ def schedule_of(client, path):
     return next(one for one in schedules if one["path"] == path)
 
 
+def test_a_schedule_names_the_user_whose_keys_a_connection_issues(root):
+    root.put("aws/rotator", {"access_key_id": "AKIDTEST", "secret_access_key": "not-a-secret"})
+    iam = {"kind": "aws-iam", "address": "https://127.0.0.1:9", "admin": "aws/rotator", "unchecked": True}
+    root.request("PUT", f"/environments/{root.environment}/connections/iam", json=iam)
+    root.rotation.schedule("aws/app", every="never", connection="iam", user="app")
+    assert schedule_of(root, "aws/app")["user"] == "app"
+
+
 def test_on_access_rotates_after_every_read_and_only_then(root):
     secrets, values = FEDzkSecretsManager(root), set()
     secrets.store_secret("key", "first")

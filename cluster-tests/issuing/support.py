@@ -1,0 +1,81 @@
+"""A cluster whose rotations can be watched and held at a step."""
+
+import json
+import ssl
+import urllib.request
+from typing import Any
+
+from testkit import Cluster, until
+
+Json = dict[str, Any]
+
+
+class RotatingCluster(Cluster):
+    """Its commands run in `production`."""
+
+    def __init__(self, size: int) -> None:
+        super().__init__(size)
+        self.held = self.home / "held"
+        self.held.mkdir()
+        # On one machine, a new leader need not wait 19 seconds for what the old one has sent.
+        variables = {"HOLDFAST_HOLD": str(self.held), "HOLDFAST_FAULT": "rotation: nothing arrives late"}
+        self.node_variables = dict.fromkeys(self.ids, variables)
+        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca_file))
+        self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
+
+    def wait_for_features(self) -> None:
+        super().wait_for_features()
+        # Only now: it would hide the record that the kit waits for.
+        self.variables["HOLDFAST_ENV"] = "production"
+
+    def get(self, route: str) -> Json:
+        """Asks the running nodes in turn, until one answers."""
+
+        def answer() -> Json:
+            for node in list(self.nodes):
+                url = f"https://{self.address(node)}/api/v1/environments/production/{route}"
+                request = urllib.request.Request(url, headers={"authorization": f"Bearer {self.root_token}"})
+                try:
+                    with self._opener.open(request, timeout=30) as response:
+                        return json.load(response)
+                except OSError:
+                    continue
+            return {}
+
+        return until(f"a node answers {route}", answer)
+
+    def status(self, path: str) -> Json:
+        return self.get(f"rotations?folder={path}")["rotations"][0]
+
+    def wait_for_version(self, path: str, version: int) -> None:
+        """Waits until the rotation that makes this version has revoked the old key."""
+
+        def has_ended() -> bool:
+            status = self.status(path)
+            return status["state"] == "waiting" and int(status["version"]) == version
+
+        until(f"{path} is at v{version}", has_ended, pause=0.15)
+
+    def wait_for_failure(self, path: str, state: str = "failed", count: int = 1) -> str:
+        def failure() -> str:
+            status = self.status(path)
+            return status["last_failure"] if status["state"] == state and status["failures"] >= count else ""
+
+        return until(f"the rotation of {path} has failed {count} times, and its state is {state}", failure, pause=0.15)
+
+    def rotate(self, path: str, *flags: str) -> None:
+        self.run("rotate", "now", path, "--yes", *flags)
+
+    def kill_leader_with_an_unrecorded_key(self, path: str) -> None:
+        """Starts a rotation, and kills the leader after the target has replied."""
+        point, leader = self.held / "point", self.leader()
+        point.write_text("rotation: issued")
+        self.rotate(path)
+        until("a key is issued", (self.held / path.replace("/", "-")).exists)
+        self.kill(leader)
+        point.unlink()
+
+    def written(self) -> str:
+        """All that operators and auditors get to see."""
+        audit, alerts = self.run("audit", "query", "--limit", "1000", "-o", "json"), self.run("alert", "list", "-o", "json")
+        return audit + alerts + "".join(self.log(node).read_text() for node in self.ids)

@@ -1,0 +1,133 @@
+"""Rotation through the manual's key webhook, on a real cluster."""
+
+import json
+import sys
+import threading
+import unittest
+import urllib.error
+import urllib.request
+from http.server import ThreadingHTTPServer
+
+from support import RotatingCluster
+from testkit import REPOSITORY, until
+
+sys.path.append(str(REPOSITORY / "ops/docs/use"))
+import key_webhook
+
+SIGNING_KEY = "signs the requests"
+
+
+class Webhook(key_webhook.Webhook):
+    """Remembers each key, and can spoil the reply that contains it."""
+
+    def __init__(self):
+        super().__init__(key_webhook.Vendor(), SIGNING_KEY.encode())
+        self.values, self.spoil = [], {}
+
+    def reply(self, timestamp, signature, body):
+        status, reply = super().reply(timestamp, signature, body)
+        request = json.loads(body)
+        if request["step"] == "issue":
+            self.values.append(json.loads(reply)["key"])
+            return self.spoil.pop(request["user"], lambda whole: (status, whole))(reply)
+        return status, reply
+
+
+class KeyWebhookTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.webhook = Webhook()
+        cls.vendor = cls.webhook.vendor
+        server = ThreadingHTTPServer(("127.0.0.1", 0), key_webhook.handler(cls.webhook))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        cls.addClassCleanup(server.server_close)
+        cls.addClassCleanup(server.shutdown)
+        cls.url = f"http://127.0.0.1:{server.server_port}"
+        cls.cluster = cls.enterClassContext(RotatingCluster(3))
+        cls.cluster.run("put", "hook", "-", stdin=SIGNING_KEY)
+        cls.cluster.run("connection", "put", "vendor", "--kind=key-webhook", "--address", cls.url, "--no-tls", "--admin=hook")
+        cls.cluster.run("rotate", "schedule", "keys/", "--every=monthly", "--connection=vendor", "--grace-max=1s")
+
+    def tearDown(self):
+        written = self.cluster.written()
+        self.assertEqual([value for value in self.webhook.values if value in written], [])
+
+    def enter(self, path):
+        """Stores a key that a person has created at the vendor."""
+        with self.webhook.lock:
+            _, value = self.vendor.create_key(path, "entered")
+        self.cluster.run("put", path, "-", stdin=value)
+        return value
+
+    def value(self, path):
+        return self.cluster.get(f"secrets/{path}")["value"]
+
+    def keys(self, path):
+        with self.webhook.lock:
+            return {key["value"] for key in self.vendor.keys.values() if key["user"] == path}
+
+    def works(self, value):
+        request = urllib.request.Request(self.url, headers={"authorization": f"Bearer {value}"})
+        try:
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30).close()
+        except urllib.error.HTTPError as error:
+            error.close()
+            return False
+        return True
+
+    def test_no_call_fails_through_ten_rotations_and_a_killed_leader_and_an_emergency_ends_the_leaked_key(self):
+        cluster, path = self.cluster, "keys/mail"
+        self.enter(path)
+        _, foreign = self.vendor.create_key(path, "a colleague's")
+        calls, done = [], threading.Event()
+
+        def application():
+            while not done.wait(0.1):
+                value = self.value(path)
+                calls.append((value, self.works(value)))
+
+        thread = threading.Thread(target=application)
+        thread.start()
+        try:
+            for version in range(2, 12):
+                until("the application uses the current key", lambda: calls and calls[-1][0] == self.value(path))
+                if version == 6:
+                    cluster.kill_leader_with_an_unrecorded_key(path)
+                    lost = self.webhook.values[-1]
+                    cluster.launch()
+                    self.assertIn("interrupted", cluster.wait_for_failure(path))
+                    self.assertFalse(self.works(lost))
+                    cluster.run("rotate", "resume", path)
+                else:
+                    cluster.rotate(path)
+                cluster.wait_for_version(path, version)
+                self.assertEqual(self.keys(path), {self.value(path), foreign})
+        finally:
+            done.set()
+            thread.join()
+        self.assertEqual([call for call in calls if not call[1]], [])
+        self.assertEqual(len({value for value, _ in calls}), 11)
+
+        leaked = self.value(path)
+        cluster.run("rotate", "schedule", path, "--every=monthly", "--connection=vendor")
+        cluster.rotate(path, "--emergency", "--reason=it is in a public repository")
+        cluster.wait_for_version(path, 12)
+        self.assertEqual((self.works(leaked), self.keys(path)), (False, {self.value(path), foreign}))
+
+    def test_a_useless_reply_fails_with_its_cause_and_its_key_is_revoked(self):
+        cases = {
+            "an empty body": lambda whole: (200, b""),
+            "more than 64 KiB": lambda whole: (200, whole + b" " * 70_000),
+            "not a JSON object": lambda whole: (200, whole[:-1]),
+            "502 Bad Gateway": lambda whole: (502, whole),
+            "rule short refuses": lambda whole: (200, whole.replace(b'"sk_', b'"' + b"x" * 100 + b"sk_")),
+        }
+        paths = {cause: f"keys/spoiled/{number}" for number, cause in enumerate(cases)}
+        self.cluster.run("rule", "put", "short", "--path=keys/spoiled/*", "--max-length=64")
+        old = {path: self.enter(path) for path in paths.values()}
+        self.webhook.spoil = {paths[cause]: spoil for cause, spoil in cases.items()}
+        self.cluster.rotate("--folder=keys/spoiled")
+        for cause, path in paths.items():
+            with self.subTest(cause):
+                self.assertIn(cause, self.cluster.wait_for_failure(path))
+                self.assertEqual((self.value(path), self.keys(path)), (old[path], {old[path]}))
