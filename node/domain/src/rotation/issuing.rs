@@ -153,11 +153,16 @@ impl<'a> Turn<'a> {
         if let Some(id) = issued.or_else(|| new().find(|key| ledger.has_labelled(key)).map(|key| &key.id)) {
             return Ok(revoke(id));
         }
+        // Writing another value does not end a leaked key.
+        let is_replaced = self.run.is_emergency() && self.is_overtaken();
+        if let Some(id) = self.surplus(listing, written).next().filter(|_| is_replaced) {
+            return Ok(revoke(id));
+        }
         let unproven = new().filter(|key| ledger.issued.is_none() && key.label.is_none());
         let ids: Vec<String> = unproven.map(|key| key.id.clone()).collect();
         Ok(if ids.is_empty() {
             Action::Record(RunStep::Undone)
-        } else if self.run.is_given_up || self.is_overtaken() {
+        } else if self.run.is_given_up || self.run.is_emergency() || self.is_overtaken() {
             Action::Record(RunStep::KeysLeft { ids })
         } else {
             failed(format!(

@@ -10,6 +10,7 @@ use node_domain::ids::EnvironmentName;
 use node_domain::rotation::{Connection, SystemKind};
 use std::sync::Arc;
 use storage_crypto::secret_bytes::SecretBytes;
+use zeroize::Zeroizing;
 
 /// The fields of an access key, named as in the credential of a store.
 const ACCESS_KEY_ID: &str = "access_key_id";
@@ -73,11 +74,11 @@ pub(super) fn key_in(kind: SystemKind, value: &Credential) -> Option<Key> {
     (!key.secret.is_empty()).then_some(key)
 }
 
-/// The value with another key, and its other fields as they are.
+/// The value with another key, and its other fields as they are. `is_key`: the target has recognized what [`key_in`] finds in it.
 ///
 /// # Errors
 /// When it has no clear place for one.
-pub(super) fn with_key(kind: SystemKind, value: &Credential, key: &Key) -> Result<Renewed, String> {
+pub(super) fn with_key(kind: SystemKind, (value, is_key): (&Credential, bool), key: &Key) -> Result<Renewed, String> {
     if kind == SystemKind::AwsIam {
         // Under other names, the old key would be neither adopted nor replaced.
         if value.field(ACCESS_KEY_ID).is_none() || value.field(SECRET_ACCESS_KEY).is_none() {
@@ -85,6 +86,10 @@ pub(super) fn with_key(kind: SystemKind, value: &Credential, key: &Key) -> Resul
         }
         let secret = std::str::from_utf8(key.secret.expose()).map_err(|_| "the issued key is not text".to_owned())?;
         return value.with_fields(&[(ACCESS_KEY_ID, key.id.as_str()), (SECRET_ACCESS_KEY, secret)]);
+    }
+    // A key may be a URL or have several lines, which a password never does.
+    if is_key && matches!(value, Credential::Text(text) if value.password().as_ref() == Some(text)) {
+        return Ok((Zeroizing::new(key.secret.expose().to_vec()), false));
     }
     let (bytes, structured) = value.with_password(None, &key.secret)?;
     if value.field(KEY_ID).is_none() {

@@ -10,6 +10,7 @@ use node_adapters::{Key, KeyIssuer};
 use node_core::engine::View;
 use node_core::engine::rules::Candidate;
 use node_core::fault;
+use node_domain::decide::FOUNDER;
 use node_domain::rotation::{
     Account, Action, Connection, Facts, KeyAction, KeyFacts, KeyLedger, KeyValue, KeysSeen, ListedKey, Listing, Phase,
     RotationUpkeep, Run, RunStep, Schedule, Seen, SystemKind, Tested, next,
@@ -41,12 +42,16 @@ impl Rotator {
                 if let Err(moved) = self.still_wanted(job, run).await {
                     return *moved;
                 }
-                match self.check_issuable(at).await {
+                match check_not_signing(job) {
                     Ok(()) => self.ask_issuer(at, KeyAction::List, &mut seen.keys).await,
                     Err(why) => Err(Trouble::Unsent(why)),
                 }
             }
             Action::Key(action) => self.ask_issuer(at, action, &mut seen.keys).await,
+            Action::Record(RunStep::KeyRequested { ledger }) => match self.check_request(at, &ledger).await {
+                Ok(()) => return self.step(job, run, RunStep::KeyRequested { ledger }).await,
+                Err(why) => Err(Trouble::Unsent(why)),
+            },
             Action::Record(step) => return self.step(job, run, step).await,
             Action::Finish => match self.back_up_password(job, run).await {
                 Ok(()) => return self.finish(job, run, None).await,
@@ -68,6 +73,10 @@ impl Rotator {
             run.phase != Phase::Waiting || (ledger.account == *account && ledger.address == connection.address)
         };
         let ledger = match job.rotation.ledgers.get(&run.secret).filter(|ledger| applies(ledger)) {
+            // The address has changed during a failing rotation. The same ids may be other keys there, so only labels are proof.
+            Some(ledger) if ledger.address != connection.address => {
+                KeyLedger { owned: Vec::new(), current: None, ..KeyLedger::clone(ledger) }
+            }
             Some(ledger) => KeyLedger::clone(ledger),
             None => {
                 let tag = Token { prefix: "holdfast-".to_owned(), length: 16, alphabet: Alphabet::Hex };
@@ -78,25 +87,12 @@ impl Rotator {
         Ok(Some(KeyFacts { ledger, spread_ms: if connection.kind == SystemKind::AwsIam { IAM_SPREAD_MS } else { 0 } }))
     }
 
-    /// Refuses before a key is requested that could not be stored, or whose predecessor others depend on.
-    async fn check_issuable(&self, at: Issuing<'_>) -> Result<(), String> {
-        let Issuing { job, run, connection, .. } = at;
-        let signing = job.rotation.administered_by(&job.secret.path).find(|known| known.kind.is_webhook());
-        if let Some(webhook) = signing {
-            let name = &webhook.name;
-            return Err(format!(
-                "connection {name} signs its requests with this secret: give it its own schedule, with `--never`"
-            ));
-        }
-        let shared = job.view.state.same_values(&job.item.environment, job.secret);
-        if let Some(other) = shared.first().filter(|_| run.beginning.asked.is_none()) {
-            return Err(format!(
-                "{} holds the same key, so its readers would be locked out: give it its own key, or run `holdfast rotate now {}`",
-                other.path, job.secret.path
-            ));
-        }
-        let trial = Key { id: "id".to_owned(), secret: "value".to_owned().into() };
-        with_key(connection.kind, &self.current_value(job).await?, &trial).map(drop)
+    /// Refuses to request a key that could not be stored, or whose predecessor others depend on.
+    async fn check_request(&self, at: Issuing<'_>, ledger: &KeyLedger) -> Result<(), String> {
+        check_unshared(at, ledger)?;
+        let (current, trial) =
+            (self.current_value(at.job).await?, Key { id: "id".to_owned(), secret: "value".to_owned().into() });
+        with_key(at.connection.kind, (&current, ledger.current.is_some()), &trial).map(drop)
     }
 
     pub(super) async fn issuer(&self, job: &Job<'_>, connection: &Connection) -> Result<Box<dyn KeyIssuer>, String> {
@@ -190,7 +186,12 @@ impl Rotator {
 
     fn seal_key(&self, at: Issuing<'_>, view: &View, (current, key): (&Credential, &Key)) -> Result<Sealed, String> {
         let (environment, secret) = (&at.job.item.environment, at.job.secret);
-        let (plaintext, structured) = with_key(at.connection.kind, current, key)?;
+        let is_key = at.job.rotation.ledgers.get(&secret.id).is_some_and(|ledger| ledger.current.is_some());
+        let (plaintext, structured) = with_key(at.connection.kind, (current, is_key), key)?;
+        let stored = key_in(at.connection.kind, &Credential::read(plaintext.to_vec().into(), structured)?);
+        if stored.is_none_or(|stored| stored.secret != key.secret) {
+            return Err("it has the form of a connection string: keep it in a field named password".to_owned());
+        }
         let candidate = Candidate { environment, path: &secret.path, kind: secret.about.kind, plaintext: &plaintext, structured };
         let checked = self.rules.check(&view.state.guard().rules, &candidate);
         let home = view.state.environment(environment).map_err(|rejection| rejection.to_string())?;
@@ -214,6 +215,33 @@ impl Rotator {
         };
         let Some(version) = version else { return Ok(None) };
         Ok(key_in(connection.kind, &self.read_for(job, &connection.name, version).await?))
+    }
+}
+
+fn check_not_signing(job: &Job<'_>) -> Result<(), String> {
+    let signing = job.rotation.administered_by(&job.secret.path).find(|known| known.kind.is_webhook());
+    let Some(webhook) = signing else { return Ok(()) };
+    Err(format!("connection {} signs its requests with this secret: give it its own schedule, with `--never`", webhook.name))
+}
+
+/// A person's request revokes a key that is shared within its environment. Only an emergency reaches into another one.
+fn check_unshared(at: Issuing<'_>, ledger: &KeyLedger) -> Result<(), String> {
+    let Issuing { job, run, .. } = at;
+    if run.is_emergency() {
+        return Ok(());
+    }
+    let holders = job.view.state.holders_of_key(&job.item.environment, job.secret, ledger);
+    if holders.iter().any(|(environment, _)| **environment != job.item.environment) {
+        let why = "a secret in another environment holds the same key, so its readers would be locked out: give each its own key";
+        return Err(why.to_owned());
+    }
+    let is_requested = run.beginning.asked.as_ref().is_some_and(|asked| asked.by.as_str() != FOUNDER);
+    match holders.first() {
+        Some((_, other)) if !is_requested => Err(format!(
+            "{} holds the same key, so its readers would be locked out: give it its own key, or run `holdfast rotate now {}`",
+            other.path, job.secret.path
+        )),
+        _ => Ok(()),
     }
 }
 

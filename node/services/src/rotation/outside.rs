@@ -79,7 +79,7 @@ pub(crate) fn connect(
 pub(crate) async fn in_time<T>(until: Instant, effect: Answer<'_, T>) -> Result<T, Fault> {
     tokio::select! {
         biased;
-        () = tokio::time::sleep_until(until) => Err(Fault::Away("this node was stalled for too long: the step will be retried".to_owned())),
+        () = tokio::time::sleep_until(until) => Err(Fault::Away("the target did not answer in time, or this node was stalled: the step will be retried".to_owned())),
         done = effect => done,
     }
 }

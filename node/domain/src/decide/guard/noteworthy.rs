@@ -190,9 +190,17 @@ fn of_emergency(state: &State, event: &RotationEvent) -> Option<Event> {
         }
         _ => return None,
     };
+    let home = state.rotation.of(environment);
+    let is_issued = matches!(event, RotationEvent::RunStepped { secret, .. }
+        if home.runs.get(secret).is_some_and(|run| home.issuer_of(&run.beginning).is_some()));
+    let unless = if is_issued {
+        "the old key may still work. Revoke it at its issuer, or if it is still the current value"
+    } else {
+        "unless the value was replaced in another way"
+    };
     let text = format!(
-        "the emergency rotation of {path} in {environment} did not happen ({why}): unless the value was replaced in another \
-         way, run `holdfast rotate now {path} -e {environment} --emergency` with a reason"
+        "the emergency rotation of {path} in {environment} did not happen ({why}): {unless}, run \
+         `holdfast rotate now {path} -e {environment} --emergency` with a reason"
     );
     alert(state, AlertKind::Rotation, Severity::Critical, &format!("{environment}:{path} emergency ended"), text)
 }

@@ -1,9 +1,10 @@
 //! What a connection that issues keys allows, and what it refuses because it would have no effect there.
 
+use super::is_at_work_by;
 use crate::ids::EnvironmentName;
 use crate::operation::ISSUING_LEVEL;
 use crate::rejection::Rejection;
-use crate::rotation::{Connection, Generator, Schedule, Strategy, SystemKind};
+use crate::rotation::{Connection, Generator, Phase, Run, Schedule, Strategy, SystemKind};
 use crate::state::State;
 
 impl State {
@@ -18,13 +19,24 @@ impl State {
     /// Schedules and rotations were checked for the kind that their connection had.
     pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
         self.check_connection_level(new.kind)?;
-        match self.rotation.of(environment).connections.get(&new.name) {
+        let home = self.rotation.of(environment);
+        // A rotation that fails may do so because the target has moved.
+        let holds_keys = |run: &Run| is_at_work_by(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;
+        match home.connections.get(&new.name) {
             Some(old) if old.kind != new.kind && (old.kind.issues_keys() || new.kind.issues_keys()) => {
                 Err(Rejection::invalid(format!(
                     "connection {} cannot change from {} to {}: delete it first, or use another name",
                     new.name,
                     old.kind.word(),
                     new.kind.word()
+                )))
+            }
+            Some(old)
+                if old.kind.issues_keys() && old.address != new.address && home.runs.values().any(|run| holds_keys(run)) =>
+            {
+                Err(Rejection::invalid(format!(
+                    "connection {} cannot change its address while a rotation has keys to revoke there: wait until that has ended",
+                    new.name
                 )))
             }
             _ => Ok(()),

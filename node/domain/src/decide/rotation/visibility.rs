@@ -4,7 +4,7 @@ use crate::decide::{Desk, FOUNDER};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::{Asking, Capability, ROOT};
 use crate::rejection::Rejection;
-use crate::rotation::RotationCommand;
+use crate::rotation::{KeyLedger, RotationCommand};
 use crate::secret::Secret;
 use crate::state::State;
 use std::sync::Arc;
@@ -54,6 +54,37 @@ impl State {
                 && self.was_put_by_a_reader_of(&other.path, environment, secret)
         };
         others.filter_map(|other| home.secret_by_id(other)).filter(is_no_guess).collect()
+    }
+
+    /// Other secrets, in any environment, that hold the current key of `ledger`: by their own ledger, or by an equal value as in
+    /// [`same_values`](State::same_values).
+    #[must_use]
+    pub fn holders_of_key(
+        &self,
+        environment: &EnvironmentName,
+        secret: &Secret,
+        ledger: &KeyLedger,
+    ) -> Vec<(&EnvironmentName, &Arc<Secret>)> {
+        let Some(key) = ledger.key_of(secret.newest) else { return Vec::new() };
+        let mut holders = Vec::new();
+        for (name, home) in self.rotation.homes() {
+            for (id, known) in home.ledgers.iter().filter(|(_, known)| known.address == ledger.address) {
+                let other = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(*id));
+                let other = other.filter(|other| other.live().is_some() && known.key_of(other.newest) == Some(key));
+                holders.extend(other.map(|other| (name, other)));
+            }
+        }
+        let value = secret.live().and_then(|newest| newest.reuse);
+        for (id, name) in value.into_iter().flat_map(|value| self.reuse.known(value)).take(SAME_VALUES_MAX) {
+            let Some(other) = self.environments.get(name).and_then(|secrets| secrets.secret_by_id(id)) else { continue };
+            if self.was_put_by_a_reader_of(&secret.path, environment, other)
+                && self.was_put_by_a_reader_of(&other.path, name, secret)
+            {
+                holders.push((name, other));
+            }
+        }
+        holders.retain(|(name, other)| *name != environment || other.id != secret.id);
+        holders
     }
 
     /// Whether whoever put the newest value of `secret` may read what stands at `path`. Holdfast itself draws values and guesses none.

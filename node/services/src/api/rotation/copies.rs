@@ -56,6 +56,25 @@ pub(super) fn of_exposed(caller: &Caller, done: &Done, rotated: &[ValueAt<'_>], 
     lines
 }
 
+/// Other secrets that hold a key which one of these rotations will revoke.
+pub(super) fn of_revoked(caller: &Caller, done: &Done, rotated: &[ValueAt<'_>]) -> Vec<String> {
+    let state = &done.view.state;
+    let Ok(token) = caller.token_of_answer(&done.view) else { return Vec::new() };
+    let mut issued = rotated.to_vec();
+    issued.retain(|value| {
+        let home = state.rotation().of(value.environment);
+        let outside = home.schedule(value.secret).and_then(|schedule| schedule.outside.as_ref());
+        outside.is_some_and(|outside| home.issuer(&outside.connection).is_some())
+    });
+    let mut copies = state.copies_of(&caller.asking(&done.view, token), &issued);
+    copies.retain(|(value, copy)| matches!(copy, ValueCopy::Secret(other) if other.secret.id != value.secret.id));
+    copies
+        .iter()
+        .take(NAMED_MAX)
+        .map(|(value, copy)| format!("{}, which stops working when that key is revoked", sentence(value, copy)))
+        .collect()
+}
+
 impl Reads {
     /// Adds the copies to an error that says that there is nothing to rotate, which would otherwise suggest that nothing is exposed.
     pub(super) fn explain(&self, caller: &Caller, refused: Refused) -> Refused {

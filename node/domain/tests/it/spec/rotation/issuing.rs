@@ -91,6 +91,18 @@ fn the_ledger_follows_a_key_from_its_request_until_readers_have_it() {
 }
 
 #[test]
+fn the_address_stays_while_a_rotation_has_keys_there_unless_that_fails() {
+    let moved = || {
+        let (address, database) = ("https://other.example.org".to_owned(), String::new());
+        let connection = Connection { kind: SystemKind::KeyWebhook, address, database, ..*connection(Some("vendor-admin")) };
+        ask(RotationCommand::PutConnection { environment: environment(HOME), connection: Box::new(connection) })
+    };
+    let world = given([]).when("nobody", begun(requested())).then_is_done();
+    assert!(world.clone().when("root", moved()).rejection().to_string().contains("cannot change its address"));
+    assert!(world.when("nobody", step(AT, failed())).when("root", moved()).answer.is_ok());
+}
+
+#[test]
 fn an_issued_key_is_recorded_once_even_if_the_rotation_was_cancelled_meanwhile() {
     let world = given([]).when("nobody", begun(requested())).then_is_done();
     let late = { issued()(&mut world.clone()) };
