@@ -3,6 +3,8 @@
 import json
 import ssl
 import urllib.request
+from collections.abc import Generator
+from contextlib import contextmanager
 from typing import Any
 
 from testkit import Cluster, until
@@ -66,14 +68,22 @@ class RotatingCluster(Cluster):
     def rotate(self, path: str, *flags: str) -> None:
         self.run("rotate", "now", path, "--yes", *flags)
 
-    def kill_leader_with_an_unrecorded_key(self, path: str) -> None:
-        """Starts a rotation, and kills the leader after the target has replied."""
-        point, leader = self.held / "point", self.leader()
+    @contextmanager
+    def holding_an_unrecorded_key(self, path: str, *flags: str) -> Generator[None, None, None]:
+        """Starts a rotation, and holds the leader after the target has replied."""
+        point = self.held / "point"
         point.write_text("rotation: issued")
-        self.rotate(path)
-        until("a key is issued", (self.held / path.replace("/", "-")).exists)
-        self.kill(leader)
-        point.unlink()
+        try:
+            self.rotate(path, *flags)
+            until("a key is issued", (self.held / path.replace("/", "-")).exists)
+            yield
+        finally:
+            point.unlink()
+
+    def kill_leader_with_an_unrecorded_key(self, path: str) -> None:
+        leader = self.leader()
+        with self.holding_an_unrecorded_key(path):
+            self.kill(leader)
 
     def written(self) -> str:
         """All that operators and auditors get to see."""

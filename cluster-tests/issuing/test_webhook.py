@@ -1,6 +1,7 @@
 """Rotation through the manual's key webhook, on a real cluster."""
 
 import json
+import subprocess
 import sys
 import threading
 import unittest
@@ -22,7 +23,7 @@ class Webhook(key_webhook.Webhook):
 
     def __init__(self):
         super().__init__(key_webhook.Vendor(), SIGNING_KEY.encode())
-        self.values, self.spoil = [], {}
+        self.values, self.spoil, self.unlabelled = [], {}, set()
 
     def reply(self, timestamp, signature, body):
         status, reply = super().reply(timestamp, signature, body)
@@ -30,6 +31,8 @@ class Webhook(key_webhook.Webhook):
         if request["step"] == "issue":
             self.values.append(json.loads(reply)["key"])
             return self.spoil.pop(request["user"], lambda whole: (status, whole))(reply)
+        if request["step"] == "list" and request["user"] in self.unlabelled:
+            return status, json.dumps({"keys": [{"id": key["id"]} for key in json.loads(reply)["keys"]]}).encode()
         return status, reply
 
 
@@ -131,3 +134,62 @@ class KeyWebhookTest(unittest.TestCase):
             with self.subTest(cause):
                 self.assertIn(cause, self.cluster.wait_for_failure(path))
                 self.assertEqual((self.value(path), self.keys(path)), (old[path], {old[path]}))
+
+    def test_a_key_that_another_secret_holds_is_not_revoked_unnoticed(self):
+        cluster = self.cluster
+        cluster.run("put", "keys/shared", "-", "-e", "staging", stdin=self.enter("keys/shared"))
+        cluster.rotate("keys/shared")
+        self.assertIn("another environment holds the same key", cluster.wait_for_failure("keys/shared"))
+
+        cluster.run("put", "copy", "-", stdin=self.enter("keys/copied"))
+        asked = subprocess.run(
+            ["holdfast", "rotate", "now", "keys/copied"], env=cluster.variables, capture_output=True, text=True
+        )
+        self.assertRegex(asked.stderr, "production:copy v1 still has the value .* stops working")
+        cluster.wait_for_version("keys/copied", 2)
+
+        # Other fields make the values differ, but a rotation has recorded whose key it is.
+        fields = {"api_key": self.value("keys/copied"), "region": "us"}
+        cluster.run("put", "us", "-", "--json", "-e", "staging", stdin=json.dumps(fields))
+        cluster.run("put", "hook", "-", "-e", "staging", stdin=SIGNING_KEY)
+        cluster.run(
+            "connection", "put", "v", "--kind=key-webhook", "--address", self.url, "--no-tls", "--admin=hook", "--env=staging"
+        )
+        cluster.run("rotate", "schedule", "us", "--every=monthly", "--connection=v", "--user=keys/copied", "--env=staging")
+        cluster.rotate("us", "--env=staging")
+        until("it stops", lambda: "holds the same key" in cluster.run("rotate", "status", "--env=staging", "-o", "json"))
+
+    def test_an_emergency_passes_a_lost_reply_without_labels_and_names_its_key(self):
+        cluster, path = self.cluster, "keys/unlabelled"
+        leaked = self.enter(path)
+        self.webhook.unlabelled.add(path)
+        self.webhook.spoil[path] = lambda whole: (200, b"")
+        cluster.rotate(path, "--emergency", "--reason=leak")
+        cluster.wait_for_failure(path)
+        cluster.run("rotate", "resume", path)
+        cluster.wait_for_version(path, 2)
+        self.assertFalse(self.works(leaked))
+        self.assertIn(f"{path} in production may have left a key behind", cluster.run("alert", "list", "-o", "json"))
+
+    def test_a_write_during_an_emergency_does_not_save_the_leaked_key(self):
+        cluster, path = self.cluster, "keys/overtaken"
+        self.enter(path)
+        with cluster.holding_an_unrecorded_key(path, "--emergency", "--reason=leak"):
+            written = self.enter(path)
+        cluster.wait_for_version(path, 2)
+        self.assertEqual(self.keys(path), {written})
+
+    def test_a_key_that_is_a_url_rotates_again(self):
+        path = "keys/url"
+        self.enter(path)
+
+        def as_url(whole):
+            reply = json.loads(whole)
+            reply["key"] = self.vendor.keys[reply["id"]]["value"] = f"https://hooks.example.test/{reply['key']}"
+            return 200, json.dumps(reply).encode()
+
+        for version in 2, 3:
+            self.webhook.spoil[path] = as_url
+            self.cluster.rotate(path, "--emergency", "--reason=leak")
+            self.cluster.wait_for_version(path, version)
+        self.assertEqual(self.keys(path), {self.value(path)})
