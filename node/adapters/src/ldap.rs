@@ -87,9 +87,18 @@ pub struct Person {
     pub alias: String,
     /// The names of his groups.
     pub groups: Vec<String>,
-    /// The user's full name and email address. Empty if the entry has none, or they may not be read.
+    /// What else the user's entry says.
+    pub contact: Contact,
+}
+
+/// Attributes of a user's entry. Each is empty if the entry lacks it, or it may not be read.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Contact {
+    /// `entryUUID`, or Active Directory's `objectGUID` in hexadecimal.
+    pub entry_id: String,
+    /// `displayName`, or else `cn`.
     pub full_name: String,
-    /// See `full_name`.
+    /// `mail`.
     pub email: String,
 }
 
@@ -205,15 +214,22 @@ impl Directory {
         } else {
             self.groups_of(&mut session, &found.entry, &found.listed).await?
         };
-        let (full_name, email) = self.contact_of(&mut session, &found.entry).await;
-        Ok(Some(Person { name: found.name, alias: found.alias, groups: groups.into_iter().collect(), full_name, email }))
+        let contact = self.contact_of(&mut session, &found.entry).await;
+        Ok(Some(Person { name: found.name, alias: found.alias, groups: groups.into_iter().collect(), contact }))
     }
 
-    /// The full name and email address in an entry. No permission follows from them, so a failure does not refuse the login.
-    async fn contact_of(&self, session: &mut Session, entry: &str) -> (String, String) {
-        let found = session.search(self.itself(entry, "displayName cn mail")).await.unwrap_or_default();
-        let first = |attribute| found.first().and_then(|entry| session::values(entry, attribute).into_iter().next());
-        (first("displayName").or_else(|| first("cn")).unwrap_or_default(), first("mail").unwrap_or_default())
+    /// A failure does not refuse the login, which has been checked by now.
+    async fn contact_of(&self, session: &mut Session, entry: &str) -> Contact {
+        let found = session.search(self.itself(entry, "displayName cn mail entryUUID objectGUID")).await.unwrap_or_default();
+        let Some(entry) = found.first() else { return Contact::default() };
+        let first = |attribute| session::values(entry, attribute).into_iter().next();
+        let guid =
+            entry.attributes.iter().filter(|own| own.atype.eq_ignore_ascii_case("objectGUID")).find_map(|own| own.vals.first());
+        Contact {
+            entry_id: first("entryUUID").or_else(|| guid.map(|bytes| storage_crypto::hex::encode(bytes))).unwrap_or_default(),
+            full_name: first("displayName").or_else(|| first("cn")).unwrap_or_default(),
+            email: first("mail").unwrap_or_default(),
+        }
     }
 
     /// A session with the first server that answers: one that answers soon, or else any.

@@ -40,6 +40,8 @@ impl EntitiesService {
             let metadata = message.metadata.clone();
             Action::PutEntity(EntitySettings { policies, disabled: *disabled, metadata, if_version: *if_version })
         });
+        let missed = if *disabled { self.names(&caller).why_hiding(name).await } else { None };
+        let action = missed.map_or(action, |why| Err(Rejection::invalid(why)));
         let done = submit(&self.0, &caller, &message, name, action).await?;
         let remaining = leavers::remaining_of_entity(&done.view.state, name, |item| leavers::visible_to(&caller, &done, item));
         Ok(v1::Entity { warnings: remaining.into_iter().collect(), ..show(&done, name)? })
@@ -66,7 +68,9 @@ impl EntitiesService {
         let (caller, message) = self.0.receive_change(call, Operation::EntityDelete);
         let name = self.names(&caller).entity(&message.name, Effect::Other).await;
         let action = name.clone().map(|_| Action::DeleteEntity);
-        let done = submit(&self.0, &caller, &message, &name.unwrap_or_default(), action).await?;
+        let (name, before) = (name.unwrap_or_default(), self.0.view());
+        let done = submit(&self.0, &caller, &message, &name, action).await?;
+        warn_of_enabled_logins(&caller, (&before.state, &done.view.state), &name);
         Ok(v1::DeleteEntityResponse { index: done.index })
     }
 
@@ -90,7 +94,10 @@ impl EntitiesService {
             };
             Ok::<_, Rejection>((name, Action::Unlink(alias)))
         };
-        self.submit_and_show(&caller, &message, parse.await).await
+        let (parsed, before) = (parse.await, self.0.view());
+        let entity = self.submit_and_show(&caller, &message, parsed).await?;
+        warn_of_enabled_logins(&caller, (&before.state, &self.0.view().state), &entity.name);
+        Ok(entity)
     }
 
     async fn merge(&self, call: Call<v1::MergeEntitiesRequest>) -> Reply<v1::Entity> {
@@ -155,4 +162,15 @@ fn show(done: &Done, name: &str) -> Reply<v1::Entity> {
     let state = &done.view.state;
     let entity = state.areas().entities.named(false, name).and_then(|entry| Views::of(state).entity(entry));
     Ok(entity.ok_or_else(|| Rejection::not_found("entity", name))?)
+}
+
+/// A disabled entity is all that keeps out a person whom their identity provider still knows.
+fn warn_of_enabled_logins(caller: &Caller, (before, after): (&State, &State), entity: &str) {
+    let entities = &before.areas().entities;
+    let aliases = entities.named(false, entity).into_iter().flat_map(|entry| entities.aliases_of(entry.id));
+    for login in aliases.flat_map(|(_, alias)| &alias.principals) {
+        if !before.can_log_in(login) && after.can_log_in(login) {
+            caller.warn(format!("{} can log in again: only the disabled entity kept them out", after.label(login)));
+        }
+    }
 }

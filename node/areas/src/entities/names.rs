@@ -8,6 +8,9 @@ use node_domain::{Rejection, State, limits};
 use node_services::api::people;
 use node_services::request::{Caller, ServiceContext};
 
+/// Each such check looks at all people, and a group can have thousands of members.
+const EMPTY_ENTITIES_CHECKED: usize = 16;
+
 /// What a command does to the entity that it names.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
@@ -26,6 +29,10 @@ impl Names<'_> {
     /// The name of the entity that `name` means, if the caller may know it. Otherwise `name`.
     pub(super) async fn entity(&self, name: &str, effect: Effect) -> Result<String, Rejection> {
         if self.is_entity(name) {
+            // Linking a login is how such an entity gets its person.
+            if effect == Effect::Other {
+                self.warn_if_hiding(name).await;
+            }
             return Ok(name.to_owned());
         }
         match people::resolve(self.services, self.caller, |state| entity_name(state, name, effect)).await {
@@ -65,18 +72,50 @@ impl Names<'_> {
 
     async fn entities(&self, (folder, target): (&str, &str), names: &[String]) -> Result<Vec<String>, Rejection> {
         let mut found = names.to_vec();
-        if names.len() > limits::GROUP_MEMBERS_MAX || names.iter().all(|name| self.is_entity(name)) {
+        if names.len() > limits::GROUP_MEMBERS_MAX {
+            return Ok(found);
+        }
+        if names.iter().all(|name| self.is_entity(name)) {
+            for name in names.iter().filter(|name| self.is_empty_entity(name)).take(EMPTY_ENTITIES_CHECKED) {
+                self.warn_if_hiding(name).await;
+            }
             return Ok(found);
         }
         // Each name is compared with all people.
         self.check_may(folder, target).await?;
-        for name in &mut found {
+        for name in found.iter_mut().filter(|name| !self.is_entity(name)) {
             *name = self.entity(name, Effect::Gain).await?;
             if !self.is_entity(name) {
                 break;
             }
         }
         Ok(found)
+    }
+
+    /// Why a command on the entity of this name misses the person of that name: the entity has no login, and they have another one.
+    pub(super) async fn why_hiding(&self, name: &str) -> Option<String> {
+        if !self.is_empty_entity(name) || self.check_may(ENTITIES_FOLDER, "").await.is_err() {
+            return None;
+        }
+        let view = self.services.view();
+        let person = view.state.find_person(name).ok().flatten().filter(|person| person.matched != NameMatch::Principal)?;
+        let login = person.principals.first()?;
+        Some(format!(
+            "the entity {name} has no login, and is not the entity of {}: name that one as {login}",
+            view.state.label(login)
+        ))
+    }
+
+    async fn warn_if_hiding(&self, name: &str) {
+        if let Some(why) = self.why_hiding(name).await {
+            self.caller.warn(why);
+        }
+    }
+
+    fn is_empty_entity(&self, name: &str) -> bool {
+        let view = self.services.view();
+        let entities = &view.state.areas().entities;
+        entities.named(false, name).is_some_and(|entry| entities.aliases_of(entry.id).next().is_none())
     }
 
     fn is_entity(&self, name: &str) -> bool {

@@ -94,8 +94,8 @@ impl Views<'_> {
     }
 }
 
-fn profile(LoginProfile { principal, provider, attributes, updated }: &LoginProfile) -> v1::LoginProfile {
-    let Attributes { name, username, email, email_verified, groups, factors, mfa } = attributes.clone();
+fn profile(LoginProfile { principal, provider, attributes, updated, .. }: &LoginProfile) -> v1::LoginProfile {
+    let Attributes { name, username, email, email_verified, groups, factors, mfa, .. } = attributes.clone();
     v1::LoginProfile {
         principal: principal.to_string(),
         provider: provider.clone(),

@@ -14,18 +14,19 @@ impl ProtectionService {
         let (caller, message) = self.0.receive(call, Operation::ProtectionList);
         let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
         let state = &done.view.state;
-        let (known, now) = (&state.areas().protection, state.stamp());
-        let logins = match message.principal.as_str() {
-            "" => None,
-            name => Some(people::logins(&self.0, &caller, state, name, Reach::Disk).await?),
-        };
-        let wanted = known.measures().rev().filter(|measure| message.include_ended || measure.is_active(now));
-        let wanted = wanted.filter(|measure| logins.as_ref().is_none_or(|logins| logins.contains(&measure.principal)));
-        Ok(v1::ListMeasuresResponse {
-            measures: wanted.map(|measure| show(measure, state)).collect(),
-            principals: logins.iter().flatten().map(ToString::to_string).collect(),
-            index: done.index,
-        })
+        let wanted =
+            state.areas().protection.measures().rev().filter(|measure| message.include_ended || measure.is_active(state.stamp()));
+        Ok(v1::ListMeasuresResponse { measures: wanted.map(|measure| show(measure, state)).collect(), index: done.index })
+    }
+
+    pub(super) async fn list_of_person(&self, call: Call<v1::ListPersonMeasuresRequest>) -> Reply<v1::ListMeasuresResponse> {
+        let (caller, message) = self.0.receive(call, Operation::ProtectionList);
+        let done = self.0.submit(&caller, &message, Ok(protection(ProtectionCommand::ListMeasures))).await?;
+        let state = &done.view.state;
+        let logins = people::logins(&self.0, &caller, state, &message.principal, Reach::Disk).await?;
+        let active = state.areas().protection.measures().rev().filter(|measure| measure.is_active(state.stamp()));
+        let theirs = active.filter(|measure| logins.contains(&measure.principal));
+        Ok(v1::ListMeasuresResponse { measures: theirs.map(|measure| show(measure, state)).collect(), index: done.index })
     }
 
     pub(super) async fn lift(&self, call: Call<v1::LiftMeasureRequest>) -> Reply<v1::Measure> {

@@ -45,6 +45,7 @@ served! {
 served! {
     protection_server::Protection for ProtectionService {
         list(v1::ListMeasuresRequest) -> v1::ListMeasuresResponse;
+        list_of_person(v1::ListPersonMeasuresRequest) -> v1::ListMeasuresResponse;
         lift(v1::LiftMeasureRequest) -> v1::Measure;
     }
 }

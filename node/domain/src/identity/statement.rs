@@ -16,7 +16,7 @@ pub struct ProviderLogin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProviderReport {
     /// The provider has authenticated the user.
-    Stated(Statement),
+    Stated(Box<Statement>),
     /// Why the node did not accept the login, for the audit log.
     Refused(String),
 }
@@ -39,6 +39,8 @@ pub struct Statement {
 /// A user as their provider describes them. Texts that it did not state are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attributes {
+    /// What an LDAP directory identifies the entry by, whatever it is named: its `entryUUID` or `objectGUID`.
+    pub entry_id: String,
     /// The full name.
     pub name: String,
     /// The account name.

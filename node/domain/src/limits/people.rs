@@ -6,6 +6,8 @@ pub const PROFILES_MAX: usize = 100_000;
 pub const PROFILE_TEXT_BYTES_MAX: usize = 256;
 /// Most bytes of group names in a profile. With more, it has none, and the groups count as unknown.
 pub const PROFILE_GROUPS_BYTES_MAX: usize = 32 << 10;
+/// Most former names in a profile. Beyond it, the oldest and the newest stay.
+pub const PROFILE_FORMER_NAMES_MAX: usize = 8;
 /// Most authentication methods in a profile.
 pub const PROFILE_FACTORS_MAX: usize = 16;
 /// Most pairs of logins that were declared different people.

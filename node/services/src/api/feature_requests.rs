@@ -68,7 +68,7 @@ convert::asked_of_system! { v1::GetOffboardingRequest: name, v1::ApplyOffboardin
 convert::asked_of_system! { v1::ListPipelinesRequest, v1::ListPipelineRunsRequest }
 convert::asked_of_system! {
     v1::ListDetectionRulesRequest, v1::SilenceDetectionRequest, v1::UnsilenceDetectionRequest, v1::ListCanariesRequest,
-    v1::ReplayDetectionRequest, v1::ListMeasuresRequest,
+    v1::ReplayDetectionRequest, v1::ListMeasuresRequest, v1::ListPersonMeasuresRequest,
 }
 
 /// `Message: field by function`, where the function turns the field into the subject of its records.

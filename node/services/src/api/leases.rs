@@ -116,11 +116,14 @@ impl LeasesService {
         });
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = parsed?;
+        let (state, token) = (&done.view.state, caller.token_of_answer(&done.view)?);
         let logins = match message.principal.as_str() {
             "" => None,
-            name => Some(people::logins(&self.0, &caller, &done.view.state, name, Reach::Disk).await?),
+            name if people::may_look_up(state, &caller.asking(&done.view, token), name) => {
+                Some(people::logins(&self.0, &caller, state, name, Reach::Disk).await?)
+            }
+            name => Some(people::literal(&caller, name)?),
         };
-        let (state, token) = (&done.view.state, caller.token_of_answer(&done.view)?);
         let sight = state.sight(&caller.asking(&done.view, token), &environment);
         let after = cursor::decode(&message.cursor);
         let known = state.areas().leases.under(&environment, &message.prefix, &after);

@@ -8,6 +8,7 @@ use crate::api::audit::offloaded;
 use crate::request::{Caller, ServiceContext};
 use node_core::archive::{PastSearch, UnrestoredSearch};
 use node_domain::ids::PrincipalName;
+use node_domain::policy::{Asking, Capability};
 use node_domain::state::{Duplicate, FoundPerson, NameMatch};
 use node_domain::{Command, Rejection, State};
 use proto::v1;
@@ -66,6 +67,26 @@ pub async fn logins(
     Ok(Logins::from([literal]))
 }
 
+/// Whether a caller may learn whom a name means, or that nobody has it: they audit or manage identities, or it is their own.
+pub fn may_look_up(state: &State, asking: &Asking<'_>, name: &str) -> bool {
+    let may = |capability| state.authorize(asking, capability, None, "").is_ok();
+    may(Capability::Audit)
+        || may(Capability::Identities)
+        || state.find_person(name).ok().flatten().is_some_and(|found| found.principals.contains(&asking.token.principal))
+}
+
+/// A name as a principal, for a caller who may not look people up.
+///
+/// # Errors
+/// If it is not a valid principal.
+pub fn literal(caller: &Caller, name: &str) -> Result<Logins, Rejection> {
+    if !name.contains('/') {
+        caller
+            .warn("this name was compared with principals only: finding a person by another name needs `audit` or `identities`");
+    }
+    Ok(Logins::from([PrincipalName::parse(name)?]))
+}
+
 /// Whether a record within `reach` has this actor. The archive includes the records that a restore left behind. `None` if
 /// not all of them could be searched.
 pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, reach: Reach) -> Option<bool> {
@@ -110,7 +131,7 @@ pub async fn has_acted(services: &ServiceContext, principal: &PrincipalName, rea
     (archive.first_seq() <= 1 && !is_test_copy).then_some(false)
 }
 
-/// Why an answer about these logins may not be about the whole person: one gap for each likely duplicate.
+/// Why an answer about these logins may not be about exactly this person: one gap for each likely duplicate or reassigned name.
 pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
     let others = state.duplicates_of(logins).into_iter().filter(|duplicate| !logins.contains(&duplicate.logins[1]));
     let gap = |Duplicate { logins: [_, other], reason }: Duplicate| {
@@ -121,7 +142,13 @@ pub fn duplicate_gaps(state: &State, logins: &Logins) -> Vec<v1::CoverageGap> {
         );
         v1::CoverageGap { kind: "duplicate".to_owned(), text, ..Default::default() }
     };
-    others.map(gap).collect()
+    let reassigned = logins.iter().filter_map(|login| {
+        let to_ms = state.areas().people.profile(login)?.reassigned?.as_ms();
+        let text =
+            format!("the directory has given the name of {login} to another person, so its earlier records are someone else's");
+        Some(v1::CoverageGap { kind: "duplicate".to_owned(), to_ms, text, ..Default::default() })
+    });
+    others.map(gap).chain(reassigned).collect()
 }
 
 /// Resolves the names of a command before it is submitted. A node that fails catches up first: the person may just have logged in.

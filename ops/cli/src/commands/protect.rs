@@ -52,13 +52,23 @@ impl Command {
     }
 }
 
-async fn fetch(client: &Client, include_ended: bool, principal: &str) -> Result<v1::ListMeasuresResponse, Failure> {
-    let listed = client.protection().list(v1::ListMeasuresRequest { include_ended, principal: principal.to_owned() }).await;
-    listed.doing(|| "list the protective measures".to_owned())
+async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>, Failure> {
+    let listed = client.protection().list(v1::ListMeasuresRequest { include_ended }).await;
+    Ok(listed.doing(|| "list the protective measures".to_owned())?.measures)
+}
+
+async fn fetch_of_person(client: &Client, name: &str) -> Result<Vec<v1::Measure>, Failure> {
+    match client.protection().list_of_person(v1::ListPersonMeasuresRequest { principal: name.to_owned() }).await {
+        // A node of an earlier release knows only principals.
+        Err(error) if error.code == tonic::Code::Unimplemented => {
+            Ok(fetch(client, false).await?.into_iter().filter(|measure| measure.principal == name).collect())
+        }
+        listed => Ok(listed.doing(|| format!("list the protective measures of {name}"))?.measures),
+    }
 }
 
 async fn list(session: &Session, all: bool) -> Result<(), Failure> {
-    let measures = fetch(&session.client().await?, all, "").await?.measures;
+    let measures = fetch(&session.client().await?, all).await?;
     let row = |measure: &v1::Measure| {
         let action = match measure.action.as_str() {
             "seal" => format!("seal {}", measure.environment),
@@ -78,10 +88,7 @@ async fn list(session: &Session, all: bool) -> Result<(), Failure> {
 async fn lift(session: &Session, id: Option<u64>, principal: Option<String>, reason: String) -> Result<(), Failure> {
     let (client, mut ids) = (session.client().await?, Vec::from_iter(id));
     if let Some(principal) = principal {
-        let listed = fetch(&client, false, &principal).await?;
-        // A node of an earlier release lists everyone's measures.
-        let is_meant = |measure: &&v1::Measure| measure.principal == principal || listed.principals.contains(&measure.principal);
-        ids.extend(listed.measures.iter().filter(is_meant).map(|measure| measure.id));
+        ids.extend(fetch_of_person(&client, &principal).await?.iter().map(|measure| measure.id));
         if ids.is_empty() {
             let failure = Failure::new(Exit::NotFound, "nothing was lifted", format!("{principal} has no active measure"));
             return Err(failure.next("run `holdfast protect list` to see the active measures"));

@@ -38,6 +38,8 @@ service! {
     calls {
         /// Lists measures, the newest first.
         list(ListMeasuresRequest) -> ListMeasuresResponse;
+        /// Lists the active measures that one person has caused.
+        list_of_person(ListPersonMeasuresRequest) -> ListMeasuresResponse;
         /// Ends a measure now.
         lift(LiftMeasureRequest) -> Measure;
     }

@@ -62,6 +62,8 @@ class SecretReads:
     version: int
     count: int
     last_at: datetime
+    # The person behind an OIDC or LDAP principal, such as `ana@example.org (oidc)`.
+    display_name: str | None = None
 
 
 @dataclass(frozen=True)
@@ -93,7 +95,7 @@ class AuditSummary:
 
     counts: dict[tuple[str, str], int]
     oldest_seq: int
-    coverage: Coverage = field(default_factory=lambda: parse_coverage(None), compare=False)
+    coverage: Coverage = field(default_factory=lambda: parse_coverage(None))
 
 
 @dataclass(frozen=True)

@@ -29,6 +29,8 @@ class Entity:
     version: int
     created_at: datetime
     updated_at: datetime
+    # The person behind an OIDC or LDAP login, such as `ana@example.org (oidc)`.
+    display_name: str | None = None
 
 
 @dataclass(frozen=True)

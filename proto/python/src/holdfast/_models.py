@@ -117,6 +117,8 @@ class AuditRecord:
     program: str | None = None
     # A JSON object that says what was changed, issued or reported.
     detail: str | None = None
+    # The person behind an OIDC or LDAP actor, such as `ana@example.org (oidc)`.
+    actor_name: str | None = None
 
 
 @dataclass(frozen=True)

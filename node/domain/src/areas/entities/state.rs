@@ -94,9 +94,11 @@ impl Entities {
         matches!(self.keys.get_next(&Key::login(true, "", "")), Some((Key::Login { .. }, _)))
     }
 
-    /// Whether a group has an alias at this mount or issuer.
-    pub(crate) fn has_group_aliases_at(&self, provider: &str) -> bool {
-        matches!(self.keys.get_next(&Key::login(true, provider, "")), Some((Key::Login { mount, .. }, _)) if mount == provider)
+    /// The aliases of groups at this mount or issuer.
+    pub(crate) fn group_aliases_at<'a>(&'a self, provider: &'a str) -> impl Iterator<Item = &'a Alias> {
+        let from_here = self.keys.range(Key::login(true, provider, "")..);
+        let here = from_here.take_while(move |(key, _)| matches!(key, Key::Login { mount, .. } if mount == provider));
+        here.filter_map(|(_, id)| Some(self.alias(*id)?.1))
     }
 
     /// The alias of this name at a mount.

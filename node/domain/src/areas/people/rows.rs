@@ -23,7 +23,11 @@ pub struct LoginProfile {
     pub provider: String,
     /// What the provider stated.
     pub attributes: Attributes,
-    /// When that last changed.
+    /// Email addresses and usernames that it had before, oldest first. A provider may give them to someone else.
+    pub former_names: Vec<String>,
+    /// When another person got this LDAP name, and with it the principal.
+    pub reassigned: Option<Stamp>,
+    /// When any of this last changed.
     pub updated: Stamp,
 }
 

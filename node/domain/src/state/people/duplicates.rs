@@ -48,11 +48,11 @@ impl State {
         self.one_per_pair_of_people(found)
     }
 
-    /// The likely duplicates among those who can log in: at most `LISTED_DUPLICATES_MAX`.
+    /// The likely duplicates of which at least one can log in: at most `LISTED_DUPLICATES_MAX`.
     #[must_use]
     pub fn duplicates(&self) -> Vec<Duplicate> {
         let mut index: BTreeMap<String, Vec<PrincipalName>> = BTreeMap::new();
-        for (login, names) in self.personal_logins().filter(|(login, _)| self.can_log_in(login)) {
+        for (login, names) in self.personal_logins().filter(|(login, _)| self.identity.login_source(login).is_some()) {
             for key in index_keys(names).collect::<BTreeSet<_>>() {
                 index.entry(key).or_default().push(login.clone());
             }
@@ -61,7 +61,17 @@ impl State {
             let numbered = logins.iter().enumerate();
             numbered.flat_map(move |(at, one)| logins[at + 1..].iter().take(NEIGHBOURS_MAX).map(move |other| (one, other)))
         });
+        let pairs = pairs.filter(|(one, other)| self.can_log_in(one) || self.can_log_in(other));
         self.one_per_pair_of_people(pairs.filter_map(|(one, other)| self.duplicate(one, other)))
+    }
+
+    /// A login whose entity is disabled, and that has this email address. It looks at all people.
+    pub(crate) fn disabled_login_with(&self, email: &str) -> Option<PrincipalName> {
+        let entities = &self.areas.entities;
+        let logins = (entities.has_disabled() && !email.is_empty()).then(|| self.personal_logins());
+        let mut disabled =
+            logins.into_iter().flatten().filter(|(login, names)| entities.is_disabled(login) && !names.is_unverified);
+        disabled.find(|(_, names)| shared([names.email, names.account], [email]).is_some()).map(|(login, _)| login)
     }
 
     /// Whether the user or provider of a login still exists, and nothing disables it.
@@ -89,7 +99,10 @@ impl State {
     fn what_is_shared(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
         let (a, b) = (self.login_names(one)?, self.login_names(other)?);
         if let Some(name) = shared(account_names(a), account_names(b)) {
-            return Some(format!("both have the {} {name}", if name.contains('@') { "email address" } else { "name" }));
+            let is_former = a.former.iter().chain(b.former).any(|former| former.eq_ignore_ascii_case(name));
+            let (verb, kind) =
+                (if is_former { "have had" } else { "have" }, if name.contains('@') { "email address" } else { "name" });
+            return Some(format!("both {verb} the {kind} {name}"));
         }
         // One provider tells its own users apart, so namesakes there are two people.
         if self.provider_path(one) == self.provider_path(other) {
@@ -102,22 +115,23 @@ impl State {
     }
 }
 
-fn account_names(names: LoginNames<'_>) -> [&str; 3] {
-    [names.email, names.account, names.username]
+/// Former names count too. Otherwise changing an address would end the rule, and a reused address would hide its first owner.
+fn account_names(names: LoginNames<'_>) -> impl Iterator<Item = &str> {
+    [names.email, names.account, names.username].into_iter().chain(names.former.iter().map(String::as_str))
 }
 
 /// The parts of its email addresses before the `@`.
-fn mailboxes(names: LoginNames<'_>) -> [&str; 3] {
-    account_names(names).map(|name| name.split_once('@').map_or("", |(mailbox, _)| mailbox))
+fn mailboxes(names: LoginNames<'_>) -> impl Iterator<Item = &str> {
+    account_names(names).filter_map(|name| Some(name.split_once('@')?.0))
 }
 
 /// Two logins can be alike only if they share one of these.
 fn index_keys(names: LoginNames<'_>) -> impl Iterator<Item = String> {
-    let all = account_names(names).into_iter().chain(mailboxes(names)).chain([names.full_name, names.subject]);
+    let all = account_names(names).chain(mailboxes(names)).chain([names.full_name, names.subject]);
     all.filter(|name| !name.is_empty()).map(str::to_lowercase)
 }
 
-fn shared<'a, const N: usize>(ones: [&'a str; N], others: [&str; N]) -> Option<&'a str> {
-    let others = others.map(str::to_lowercase);
+fn shared<'a>(ones: impl IntoIterator<Item = &'a str>, others: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let others: Vec<String> = others.into_iter().map(str::to_lowercase).collect();
     ones.into_iter().find(|name| !name.is_empty() && others.contains(&name.to_lowercase()))
 }

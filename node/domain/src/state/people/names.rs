@@ -15,6 +15,8 @@ pub(super) struct LoginNames<'a> {
     pub(super) is_unverified: bool,
     pub(super) username: &'a str,
     pub(super) full_name: &'a str,
+    /// Earlier email addresses and usernames.
+    pub(super) former: &'a [String],
     /// The subject of an OIDC login, as its principal spells it.
     pub(super) subject: &'a str,
 }
@@ -79,6 +81,7 @@ impl State {
             is_unverified: stated.email_verified == Some(false) && !stated.email.is_empty(),
             username: &stated.username,
             full_name: &stated.name,
+            former: &profile.former_names,
             ..names
         })
     }

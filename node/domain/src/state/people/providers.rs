@@ -80,11 +80,15 @@ impl State {
         let has_arrived = |profile: &LoginProfile| {
             profile.attributes.groups.is_some() && self.issuer_of(&profile.principal).is_some_and(|own| own.name == issuer.name)
         };
-        let mut aliases = entities.entries().filter_map(|entry| entry.alias()).filter(|alias| alias.is_of_group);
-        let denies = |alias: &Alias| {
-            providers.contains(&alias.mount) && entities.policies_of(alias.of).iter().any(|name| self.has_denials(name))
-        };
-        self.areas.people.profiles().any(has_arrived) || !aliases.any(denies)
+        let mut aliases = providers.iter().flat_map(|provider| entities.group_aliases_at(provider));
+        let denies = |alias: &Alias| entities.policies_of(alias.of).iter().any(|name| self.has_denials(name));
+        !aliases.any(denies) || self.areas.people.profiles().any(has_arrived)
+    }
+
+    /// Whether a principal may be another person than at `since`: its role has another provider, or its LDAP name was reassigned.
+    pub(crate) fn is_someone_else(&self, principal: &PrincipalName, since: Stamp) -> bool {
+        self.issuer_of(principal).is_some_and(|issuer| self.has_other_provider(issuer, since))
+            || self.areas.people.profile(principal).is_some_and(|profile| profile.reassigned > Some(since))
     }
 
     /// Whether an issuer has got another provider or other keys after `since`, so that its subjects may be other people now.

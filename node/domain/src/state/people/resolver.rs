@@ -31,7 +31,7 @@ pub enum NameMatch {
     Principal,
     /// It is the name of an entity or an alias, an LDAP name, or an email address.
     Name,
-    /// The user may have chosen it: a username, a full name, or an address that is not verified.
+    /// The user may have chosen it: a username, a full name, an address that is not verified, or a former name.
     SelfAsserted,
     /// It is a principal of an issuer or certificate role, but the state knows of no such login. It may be mistyped.
     Unseen,
@@ -160,7 +160,8 @@ impl State {
         } else if is_shown_so() {
             Some(if has_trusted_email || is_of_directory() { NameMatch::Name } else { NameMatch::SelfAsserted })
         } else {
-            (is(names.email) || is(names.full_name)).then_some(NameMatch::SelfAsserted)
+            (is(names.email) || is(names.full_name) || names.former.iter().any(|name| is(name)))
+                .then_some(NameMatch::SelfAsserted)
         }
     }
 

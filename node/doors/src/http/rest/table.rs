@@ -271,6 +271,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     delete("/environments/{environment}/canaries/{*path}", "Detection.RemoveCanary"),
     post("/detection/replay", "Detection.Replay"),
     get("/protection/measures", "Protection.List"),
+    get("/protection/person-measures", "Protection.ListOfPerson"),
     post("/protection/measures/{id}/lift", "Protection.Lift"),
     get("/value-rules", "ValueRules.List"),
     put_field("/value-rules/{name}", "ValueRules.Put", "rule"),

@@ -71,7 +71,7 @@ fn show(done: &Done, environment: &EnvironmentName, emergency: &Emergency) -> v1
     let (asked_by, approved_by) =
         (emergency.asked_by.to_string(), Vec::from_iter(approved_by.into_iter().map(ToString::to_string)));
     v1::Emergency {
-        display_names: people::display_names(state, approved_by.iter().chain([&asked_by])),
+        display_name: people::display_name(state, &asked_by),
         id: emergency.id,
         environment: environment.to_string(),
         paths: emergency.paths.iter().map(ToString::to_string).collect(),

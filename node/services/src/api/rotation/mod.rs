@@ -104,7 +104,8 @@ impl RotationsService {
         let caller = caller.again().doing(Operation::AuditQuery);
         let command = Command::Audit { operation: caller.operation, subject: format!("what {reader} has read") };
         let asked = self.0.submit(&caller, message, Ok(command)).await?;
-        let since = Stamp(message.from_ms.saturating_mul(1000));
+        // Archived reads are not counted. They are reported as a gap, and the later ones are rotated all the same.
+        let since = journal_index::countable(&self.0.engine, Stamp(message.from_ms.saturating_mul(1000)));
         let logins = people::logins(&self.0, &caller, &asked.view.state, &message.seen_by, Reach::Archive).await?;
         let mut seen = Vec::new();
         for login in &logins {
@@ -330,6 +331,8 @@ fn answered(
         answer.warnings.extend(rotated.iter().filter_map(|value| warnings::of_exposed(state, value)));
         answer.warnings.extend(copies::of_exposed(caller, done, &rotated, reads));
         answer.warnings.extend(reads.iter().flat_map(|reads| reads.gaps.iter().cloned()));
+    } else {
+        answer.warnings.extend(copies::of_revoked(caller, done, &rotated));
     }
     answer
 }

@@ -187,6 +187,11 @@ fn threshold(profile: &v1::BreakGlassProfile) -> String {
 
 /// Whether the profile works while an identity provider is down, and what would make it work.
 fn during_outage(profile: &v1::BreakGlassProfile) -> String {
+    let mut named = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.requesters);
+    // A server of an earlier release sends neither field.
+    if profile.providers_needed.is_empty() && profile.display_names.is_empty() && named.any(|name| name.starts_with("jwt/")) {
+        return "Whether it works while an identity provider is down is not known yet.".to_owned();
+    }
     if profile.providers_needed.is_empty() {
         return "It works while any one identity provider is down.".to_owned();
     }

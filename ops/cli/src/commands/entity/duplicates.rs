@@ -33,7 +33,10 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
         }
         Ok(())
     })?;
-    if pairs.iter().any(|pair| pair.logins.iter().all(|login| !login.entity.is_empty())) {
+    if !pairs.is_empty() {
+        session.out.note("users can choose some of their names: before you link two logins, ask their owner, because each gains the other's access");
+    }
+    if pairs.iter().any(|pair| pair.link_command().starts_with("holdfast entity merge")) {
         session.out.note("`holdfast entity merge` deletes the second entity with its own policies; its logins and groups move");
     }
     Ok(())
@@ -66,6 +69,8 @@ impl Pair {
             }
             (entity, "") => link(entity, second),
             ("", entity) => link(entity, first),
+            // Entities with logins at one mount cannot be merged.
+            (entity, _) if mount(first).is_some() && mount(first) == mount(second) => link(entity, second),
             (kept, merged) => format!("holdfast entity merge {} {}", shell_word(kept), shell_word(merged)),
         }
     }
@@ -87,6 +92,12 @@ impl Pair {
             "distinct_command": self.distinct_command(),
         })
     }
+}
+
+/// The auth mount in a principal such as `jwt/oidc.people/00u1`.
+fn mount(login: &v1::DuplicateLogin) -> Option<&str> {
+    let role = login.principal.strip_prefix("jwt/")?.split('/').next()?;
+    Some(role.rsplit_once('.').map_or("", |(mount, _)| mount))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use proto_client::{Client, v1};
+use proto_text::shell_word;
 
 use super::report::Step;
 use crate::{
@@ -74,6 +75,13 @@ impl Reads {
 
     pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed("rotate", "secrets", why)).collect();
+        if self.counted_from_ms > 0 {
+            let why = format!(
+                "their reads are not counted: find them with `holdfast audit query --actor {}`, and rotate those secrets",
+                shell_word(name)
+            );
+            steps.push(Step::failed("rotate", "secrets in archived audit records", why));
+        }
         for (environment, principal) in &self.places {
             let request = v1::RotateNowRequest {
                 environment: environment.clone(),

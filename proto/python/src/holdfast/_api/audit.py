@@ -84,10 +84,13 @@ class AsyncAudit:
         return AuditList(reads, answer.get("coverage"))
 
     async def seen(self, principal: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
-        """What a principal has read, in all environments."""
+        """What a person has read by all their logins, in all environments. A name with a slash selects one principal."""
         query = _wire.query({"principal": principal, "from": _wire.format_time(since)})
         answer = await self._transport.call("GET", f"/audit/seen{query}")
-        return AuditList((parse(SecretReads, one, principal=principal) for one in answer["secrets"]), answer.get("coverage"))
+        names = answer.get("display_names", {})
+        logins = ((one, one.get("principal") or principal) for one in answer["secrets"])
+        reads = (parse(SecretReads, one, principal=login, display_name=names.get(login, "")) for one, login in logins)
+        return AuditList(reads, answer.get("coverage"))
 
     async def access(
         self,

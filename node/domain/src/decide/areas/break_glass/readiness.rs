@@ -55,7 +55,7 @@ pub(super) fn is_present(state: &State, profile: &Profile, name: &PrincipalName)
     let is_disabled = state.areas.entities.of_principal(name).is_some_and(|(_, entity)| entity.disabled);
     match state.identity.login_source(name).filter(|_| !is_disabled) {
         Some(LoginSource::User(user)) => !user.disabled && user.created <= profile.updated,
-        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive() && !state.has_other_provider(issuer, profile.updated),
+        Some(LoginSource::Issuer(issuer)) => issuer.is_interactive() && !state.is_someone_else(name, profile.updated),
         _ => false,
     }
 }
@@ -120,8 +120,10 @@ fn why_unavailable(state: &State, profile: &Profile, Approver { name, ssh_keys }
 
 fn why_absent(state: &State, profile: &Profile, part: &str, name: &PrincipalName) -> String {
     let label = state.label(name);
-    if state.issuer_of(name).is_some_and(|issuer| state.has_other_provider(issuer, profile.updated)) {
-        return format!("the {part} {label} has another identity provider than when the profile was written: write it again");
+    if state.is_someone_else(name, profile.updated) {
+        return format!(
+            "the {part} {label} has another identity provider or LDAP entry than when the profile was written: write it again"
+        );
     }
     format!("the {part} {label} was disabled or deleted")
 }

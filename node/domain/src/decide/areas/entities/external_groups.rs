@@ -32,7 +32,7 @@ impl State {
             return Err(Rejection::NotLoggedIn("the token of this login was revoked meanwhile: log in again".into()));
         };
         let (known, providers) = (&self.areas.entities, self.group_providers(issuer));
-        if !providers.iter().any(|provider| known.has_group_aliases_at(provider)) {
+        if !providers.iter().any(|provider| known.group_aliases_at(provider).next().is_some()) {
             return Ok(Vec::new());
         }
         let reported = reported_groups(self, issuer, sync.groups.iter().flatten());

@@ -6,6 +6,7 @@ use crate::areas::entities::{
     Group, GroupSettings, NamedCommand, Owned, Provider,
 };
 use crate::decide::{Decided, Desk};
+use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;
 use crate::policy::Capability;
@@ -74,16 +75,26 @@ fn link(desk: &Desk<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId
         }
     };
     let is_other = |(other, _): &Owned<'_, Alias>| found.is_none_or(|found| found.id != other.id);
-    if known.aliases_of(entity.id).filter(is_other).any(|(_, other)| other.mount == alias.mount) {
-        let name = entity.name();
-        return Err(Rejection::invalid(format!(
-            "{name} already has a login at the auth mount of {principal}: unlink that first"
-        )));
-    }
+    let mut changes = Vec::new();
+    let (found, alias) = match known.aliases_of(entity.id).filter(is_other).find(|(_, other)| other.mount == alias.mount) {
+        None => (found, alias),
+        // A person whose provider has given them a new subject.
+        Some((entry, own)) if state.issuer_of(principal).is_some_and(Issuer::is_of_browser) => {
+            changes.extend(found.map(|found| Change::Drop(found.id)));
+            (Some(entry), Alias { principals: [own.principals.clone(), alias.principals].concat(), ..own.clone() })
+        }
+        Some(_) => {
+            let name = entity.name();
+            return Err(Rejection::invalid(format!(
+                "{name} already has a login at the auth mount of {principal}: unlink that first"
+            )));
+        }
+    };
     if alias.principals.len() > limits::ALIAS_PRINCIPALS_MAX {
         return Err(Rejection::Limit(format!("an alias can have at most {} principals", limits::ALIAS_PRINCIPALS_MAX)));
     }
-    Ok(vec![put(found, id, About::Alias(alias))])
+    changes.push(put(found, id, About::Alias(alias)));
+    Ok(changes)
 }
 
 fn unlink(known: &Entities, entity: &Entry, wanted: &AliasRef) -> Plan {

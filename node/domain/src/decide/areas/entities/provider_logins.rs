@@ -1,6 +1,7 @@
 //! Ties a JWT, OIDC or LDAP login to its entity and groups, in the decision that admits it.
 //!
-//! A person is their subject at their provider, whichever role they use. An email address joins two subjects only if both have verified it.
+//! A person is their subject at their provider, whichever role they use. Providers reuse names, so a name joins two subjects only in the cases of
+//! `may_use_name`.
 
 use super::external_groups::reported_groups;
 use super::logins::met;
@@ -49,26 +50,38 @@ impl AuthenticatedUser<'_> {
         Ok(records.map(|(operation, changes)| changed_event(operation, self.principal.as_str(), changes)).collect())
     }
 
-    /// Refuses a login that would get around a disabled entity or a deny rule, by another role or by an address that is not verified.
+    /// Refuses a login that would get around a disabled entity or a deny rule, by another role, another subject or another provider.
     fn check_not_evading(&self, state: &State) -> Result<(), Rejection> {
         let known = &state.areas.entities;
         let is_of_person = |other: &Issuer| state.identifies_people(self.issuer) || state.identifies_people(other);
         if known.has_disabled() && self.other_roles(state).any(|(role, login)| is_of_person(role) && known.is_disabled(&login)) {
             return Err(refused("the entity that they have through another role is disabled"));
         }
-        let Some((entry, alias)) = self.named_alias(state).filter(|(_, alias)| !self.may_use_name(state, Some(alias))) else {
+        if known.login_of(self.principal).is_some()
+            || !state.identifies_people(self.issuer)
+            || self.alias_by_subject(state).is_some()
+        {
             return Ok(());
-        };
-        let is_own =
-            known.login_of(self.principal).or_else(|| self.alias_by_subject(state)).is_some_and(|(own, _)| own.id == entry.id);
-        let is_restricted = known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled)
-            || known.policies_of(alias.of).iter().any(|name| state.has_denials(name));
-        if is_restricted && !is_own {
-            return Err(refused(
-                "their email address is not verified, and belongs to an entity that is disabled or has deny rules",
-            ));
         }
-        Ok(())
+        let named = self.named_alias(state).map(|(_, alias)| alias);
+        let is_restricted = |alias: &Alias| {
+            known.entity(alias.of).is_some_and(|(_, entity)| entity.disabled)
+                || known.policies_of(alias.of).iter().any(|name| state.has_denials(name))
+        };
+        let why = match named {
+            Some(alias) if self.may_use_name(state, named) && alias.principals.is_empty() => return Ok(()),
+            Some(alias) if !self.may_use_name(state, named) && is_restricted(alias) => {
+                "their name belongs to an entity that is disabled or has deny rules".to_owned()
+            }
+            _ => match state.disabled_login_with(&self.statement.attributes.email) {
+                Some(other) => format!("{other} has the same email address, and is disabled"),
+                None => return Ok(()),
+            },
+        };
+        let principal = self.principal;
+        Err(refused(&format!(
+            "{why}. If this is another person, run `holdfast entity put NAME` and `holdfast entity link NAME {principal}`"
+        )))
     }
 
     fn plan_link(&self, state: &State, has_groups: bool) -> Result<Vec<Change>, Rejection> {
@@ -119,23 +132,25 @@ impl AuthenticatedUser<'_> {
         roles.filter_map(|role| Some((role, jwt_principal(&role.name, self.subject).ok()?)))
     }
 
-    /// Whether the stated name may create an alias, or select this one. If a provider does not say whether it has verified an address, the
-    /// role's author has vouched for it, but it joins no two subjects.
+    /// Whether the stated name may create an alias, or select this one.
+    ///
+    /// An address that the provider calls unverified does neither. If the provider does not say, the role's author has vouched for it, but it
+    /// joins no two subjects. In a browser, another subject of the same provider is another person, unless the role has moved to a new
+    /// provider since that one last logged in.
     fn may_use_name(&self, state: &State, named: Option<&Alias>) -> bool {
-        if !state.names_by_email(self.issuer) {
-            return true;
-        }
-        let is_same_subject = |login: &PrincipalName| {
-            state.issuer_of(login).is_none_or(|role| jwt_principal(&role.name, self.subject).is_ok_and(|own| own == *login))
+        let (by_email, verified) = (state.names_by_email(self.issuer), self.statement.attributes.email_verified);
+        let may_share = |login: &PrincipalName| {
+            let Some(role) = state.issuer_of(login) else { return true };
+            if jwt_principal(&role.name, self.subject).is_ok_and(|own| own == *login) {
+                return true;
+            }
+            let profile = state.areas.people.profile(login);
+            let is_verified = verified == Some(true) && profile.is_none_or(|other| other.attributes.email_verified == Some(true));
+            let is_another =
+                self.issuer.is_of_browser() && profile.is_some_and(|other| !state.has_other_provider(role, other.updated));
+            (is_verified || !by_email) && !is_another
         };
-        let is_verified =
-            |login| state.areas.people.profile(login).is_none_or(|other| other.attributes.email_verified == Some(true));
-        let mut others = named.into_iter().flat_map(|alias| &alias.principals).filter(|login| !is_same_subject(login));
-        match self.statement.attributes.email_verified {
-            Some(false) => false,
-            None => others.next().is_none(),
-            Some(true) => others.all(is_verified),
-        }
+        !(by_email && verified == Some(false)) && named.into_iter().flat_map(|alias| &alias.principals).all(may_share)
     }
 
     /// Roles with different user claims would rename a shared alias in turns.

@@ -28,7 +28,10 @@ pub(in crate::decide) fn profile_records(
     let is_full = known.is_none() && people.profiles().len() >= limits::PROFILES_MAX;
     let oldest = is_full.then(|| people.profiles().min_by_key(|profile| profile.updated)).flatten();
     let forgotten = oldest.map(|oldest| PeopleEvent::ProfileForgotten(oldest.principal.clone()));
-    let profile = LoginProfile { principal: principal.clone(), provider, attributes, updated: now };
+    let former_names = known.map(|known| former_names(known, &attributes)).unwrap_or_default();
+    let reassigned =
+        known.and_then(|known| is_another_person(&known.attributes, &attributes).then_some(now).or(known.reassigned));
+    let profile = LoginProfile { principal: principal.clone(), provider, attributes, former_names, reassigned, updated: now };
     forgotten.into_iter().chain([PeopleEvent::ProfileSet(Arc::new(profile))]).map(recorded).collect()
 }
 
@@ -38,13 +41,35 @@ pub(in crate::decide) fn refusal_record(subject: &str, cause: &str) -> Event {
     recorded(PeopleEvent::LoginRefused { subject, cause })
 }
 
+fn former_names(known: &LoginProfile, current: &Attributes) -> Vec<String> {
+    let is_same = |one: &String, other: &String| one.to_lowercase() == other.to_lowercase();
+    let mut names: Vec<String> = Vec::new();
+    for name in known.former_names.iter().chain([&known.attributes.email, &known.attributes.username]) {
+        if !name.is_empty() && !names.iter().chain([&current.email, &current.username]).any(|other| is_same(name, other)) {
+            names.push(name.clone());
+        }
+    }
+    // Changing a name again and again does not push out the first ones.
+    while names.len() > limits::PROFILE_FORMER_NAMES_MAX {
+        names.remove(limits::PROFILE_FORMER_NAMES_MAX / 2);
+    }
+    names
+}
+
+/// A migration of the directory changes only the id, and a marriage only the names.
+fn is_another_person(before: &Attributes, after: &Attributes) -> bool {
+    let has_other_id = !before.entry_id.is_empty() && before.entry_id != after.entry_id;
+    has_other_id && (&before.name, &before.email) != (&after.name, &after.email)
+}
+
 /// A login without a name, for example while the provider's userinfo is down, does not make the person nameless.
 fn with_earlier_names(mut stated: Attributes, earlier: Option<&Attributes>) -> Attributes {
     let Some(earlier) = earlier else { return stated };
     if stated.email.is_empty() {
         (stated.email, stated.email_verified) = (earlier.email.clone(), earlier.email_verified);
     }
-    for (own, earlier) in [(&mut stated.name, &earlier.name), (&mut stated.username, &earlier.username)] {
+    let names = [(&mut stated.name, &earlier.name), (&mut stated.username, &earlier.username)];
+    for (own, earlier) in names.into_iter().chain([(&mut stated.entry_id, &earlier.entry_id)]) {
         if own.is_empty() {
             own.clone_from(earlier);
         }
@@ -59,6 +84,7 @@ fn bounded(stated: &Attributes) -> Attributes {
     // Group names are compared with those in roles, so they keep their characters. Providers list them in any order.
     let sorted = |groups: &Vec<String>| Vec::from_iter(groups.iter().cloned().map(without_tokens).collect::<BTreeSet<_>>());
     Attributes {
+        entry_id: text(&stated.entry_id),
         name: text(&stated.name),
         username: text(&stated.username),
         email: text(&stated.email),

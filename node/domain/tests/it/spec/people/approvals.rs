@@ -52,6 +52,19 @@ fn the_same_subject_at_another_provider_is_not_the_approver() {
 }
 
 #[test]
+fn a_reassigned_ldap_name_is_not_the_approver_but_a_migrated_or_renamed_entry_is() {
+    for (entry_id, email, warnings) in
+        [("2", "other@example.org", true), ("2", "lea@example.org", false), ("1", "other@example.org", false)]
+    {
+        let world = team().and(done(ldap_entry("lea", &[], "lea@example.org", "1")));
+        let world =
+            world.and(done(put_profile(profile_of(ANA, &[BEN, CAT, LEA])))).and(done(ldap_entry("lea", &[], email, entry_id)));
+        let found = world.state.break_glass_warnings(world.state.areas().break_glass.profiles().next().unwrap());
+        assert_eq!(found.iter().any(|warning| warning.contains("LDAP entry")), warnings, "{entry_id} {email}: {found:?}");
+    }
+}
+
+#[test]
 fn writing_a_role_again_with_the_same_provider_keeps_its_approvers() {
     requested(team()).and(done(oidc_role("people", PROVIDER))).and(done(sso("ben"))).when("ben", approve()).then_is_done();
 }

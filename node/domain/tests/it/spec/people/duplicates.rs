@@ -47,6 +47,12 @@ fn linking_or_separating_two_logins_settles_it() {
 }
 
 #[test]
+fn changing_an_address_again_and_again_does_not_settle_it() {
+    let renamed = |world: World, number| world.and(done(sso_as("ana", "people", stated(&format!("other{number}")))));
+    assert_eq!(reasons(&(0..12).fold(with_two_logins(), renamed)), ["both have the name ana"]);
+}
+
+#[test]
 fn nobody_separates_their_own_logins() {
     let denial = with_two_logins().when("ana", distinct("ana", ANA)).rejection();
     assert!(denial.is_denial() && denial.to_string().contains("another administrator must decide"), "{denial}");

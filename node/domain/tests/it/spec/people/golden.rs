@@ -14,7 +14,14 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
     let (name, username) = ("Ana".to_owned(), "a".to_owned());
     let attributes =
         Attributes { name, username, groups: Some(vec!["ops".into()]), factors: vec!["otp".into()], mfa: true, ..stated("ana") };
-    let profile = Arc::new(LoginProfile { principal: principal(ANA), provider: "oidc".into(), attributes, updated: Stamp(5) });
+    let profile = Arc::new(LoginProfile {
+        principal: principal(ANA),
+        provider: "oidc".into(),
+        attributes,
+        former_names: vec!["b".into()],
+        reassigned: Some(Stamp(4)),
+        updated: Stamp(5),
+    });
     let pair = Arc::new(DistinctPair { logins: [principal("ana"), principal(ANA)], created: Stamp(6) });
     let role = Arc::new(RoleHistory {
         issuer: called("idp"),

@@ -8,6 +8,7 @@ use node_domain::operation::STANDBY_LEVEL;
 use node_domain::policy::{Conditions, Rule};
 use node_domain::review::{AccessReview, Requests};
 
+const EVE: &str = "jwt/oidc.people/00ueve";
 const NOT_ACCEPTED: &str = "the identity provider's token was not accepted";
 
 fn operations(events: &[Event]) -> Vec<&'static str> {
@@ -81,15 +82,35 @@ fn the_audit_log_has_the_cause_of_a_refusal_and_the_client_does_not() {
 }
 
 #[test]
-fn an_address_joins_two_subjects_only_if_both_have_verified_it() {
+fn a_reused_address_gets_nothing_of_its_first_owner_until_someone_links_them() {
+    let world = company().and(done(sso("ana"))).and(done(sso_as("eve", "people", stated("ana"))));
+    assert_ne!(entity_id(&world, ANA).unwrap(), entity_id(&world, EVE).unwrap());
+    assert_eq!(world.state.duplicates().len(), 1);
+    let world = world.and(done(on_entity(ANA, Action::Link(principal(EVE))))).and(done(sso_as("eve", "people", stated("ana"))));
+    assert_eq!(entity_id(&world, ANA).unwrap(), entity_id(&world, EVE).unwrap());
+}
+
+#[test]
+fn after_a_move_to_another_provider_an_address_joins_two_subjects_only_if_both_have_verified_it() {
     for first in [Some(true), None, Some(false)] {
         for second in [Some(true), None, Some(false)] {
             let login = |who, email_verified| done(sso_as(who, "people", Attributes { email_verified, ..stated("ana") }));
-            let world = company().and(login("ana", first)).and(login("eve", second));
-            let is_joined = entity_id(&world, ANA).unwrap() == entity_id(&world, "jwt/oidc.people/00ueve").unwrap();
+            let world = company().and(login("ana", first)).and(done(oidc_role("people", "https://new.example.org")));
+            let world = world.and(login("eve", second));
+            let is_joined = entity_id(&world, ANA).unwrap() == entity_id(&world, EVE).unwrap();
             assert_eq!(is_joined, first == Some(true) && second == Some(true), "{first:?} {second:?}");
         }
     }
+}
+
+#[test]
+fn a_disabled_person_does_not_return_through_another_provider_and_a_namesake_can_be_admitted() {
+    let world = company().and(done(ldap("lea", &[], "ana@example.org"))).and(done(disable_entity(LEA)));
+    let asked = world.and(done(sso("ben"))).when("nobody", sso("ana"));
+    assert!(cause(&asked.decision.events).unwrap().contains(&format!("holdfast entity link NAME {ANA}")));
+    let world = asked.then_fails_with(NOT_ACCEPTED).and(done(on_entity("new-ana", Action::PutEntity(EntitySettings::default()))));
+    let world = world.and(done(on_entity("new-ana", Action::Link(principal(ANA))))).and(done(sso("ana")));
+    assert_eq!(world.state.duplicates().len(), 1, "one of the two can log in");
 }
 
 #[test]

@@ -124,19 +124,29 @@ fn sso_as(who: &'static str, role: &'static str, attributes: Attributes) -> Requ
         let issuer = world.state.identity().issuer(&login.issuer).unwrap();
         let name = if world.state.user_claim(issuer) == Some("email") { &attributes.email } else { &login.subject };
         let statement = Statement { alias_name: Some(name.clone()), attributes, ids: ids(world), ..Statement::default() };
-        provided(LoginCommand::Jwt(login), ProviderReport::Stated(statement))
+        provided(LoginCommand::Jwt(login), ProviderReport::Stated(Box::new(statement)))
     })
 }
 
 fn ldap(who: &'static str, groups: &'static [&str], email: &'static str) -> Request {
+    ldap_entry(who, groups, email, "")
+}
+
+fn ldap_entry(who: &'static str, groups: &'static [&str], email: &'static str, id: &'static str) -> Request {
     Box::new(move |world| {
         let groups: Vec<String> = groups.iter().map(|group| (*group).to_owned()).collect();
         let roles = groups.iter().map(|group| called(&format!("ldap.groups.{group}"))).collect();
         let person = jwt_login(world, who, "ldap.people", who.to_owned());
         let login = DirectoryLogin { person, groups: groups.clone(), roles, uses: 0, is_bare: false };
-        let attributes = Attributes { username: who.into(), email: email.into(), groups: Some(groups), ..Attributes::default() };
+        let attributes = Attributes {
+            entry_id: id.into(),
+            username: who.into(),
+            email: email.into(),
+            groups: Some(groups),
+            ..Attributes::default()
+        };
         let statement = Statement { alias_name: Some(who.into()), attributes, ids: ids(world), ..Statement::default() };
-        provided(LoginCommand::Directory(Box::new(login)), ProviderReport::Stated(statement))
+        provided(LoginCommand::Directory(Box::new(login)), ProviderReport::Stated(Box::new(statement)))
     })
 }
 

@@ -63,6 +63,14 @@ fn an_entity_with_a_persons_name_does_not_hide_them() {
 }
 
 #[test]
+fn a_former_address_finds_its_owner_and_is_ambiguous_once_it_is_reused() {
+    let world = with_ana().and(done(sso_as("ana", "people", stated("ana.new"))));
+    assert_eq!(found(&world, "ana@example.org"), (vec![ANA.to_owned()], NameMatch::SelfAsserted));
+    let world = world.and(done(sso_as("eve", "people", stated("ana"))));
+    assert!(world.state.person_named("ana@example.org").unwrap_err().to_string().contains("ambiguous"));
+}
+
+#[test]
 fn nobody_gets_a_right_by_a_name_that_they_chose() {
     let unverified = Attributes { email_verified: Some(false), ..stated("ben") };
     let world = with_ana().and(done(sso_as("eve", "people", unverified)));

@@ -19,7 +19,7 @@ impl Checked {
         if state.members().level() < PEOPLE_LEVEL {
             return Checked { command: login, pending: Some(stated), instead: None };
         }
-        Checked::plain(provided(login, ProviderReport::Stated(stated)))
+        Checked::plain(provided(login, ProviderReport::Stated(Box::new(stated))))
     }
 
     /// `cause` goes to the audit log, once all members can read it.

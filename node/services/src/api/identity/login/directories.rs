@@ -136,7 +136,10 @@ impl ServiceContext {
                 let stated = Statement { ignores_case: !has_case, local_groups, ..stated(person, groups, is_called_so) };
                 (Checked::accepted(&view.state, LoginCommand::Directory(Box::new(login)), stated), said)
             }
-            Ok(None) => (Checked::plain(refused(FailedBy::Secret)), Said::default()),
+            Ok(None) => {
+                let cause = "the directory has no single user of this name, or the password is wrong";
+                (Checked::refused(&view.state, refused(FailedBy::Secret), cause, None), Said::default())
+            }
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
                 let told = Refused::unavailable("the LDAP server is not reachable: try again");
@@ -160,9 +163,10 @@ fn stated(person: Person, groups: Vec<String>, is_alias_username: bool) -> State
     // No directory gives anybody the name of somebody who comes by an issuer.
     let alias_name = Some(if is_alias_username { person.name.clone() } else { person.alias }).filter(|name| !is_of_journal(name));
     let attributes = Attributes {
-        name: person.full_name,
+        entry_id: person.contact.entry_id,
+        name: person.contact.full_name,
         username: person.name,
-        email: person.email,
+        email: person.contact.email,
         groups: Some(groups),
         ..Attributes::default()
     };
