@@ -3,20 +3,17 @@
 //! A [`Reader`] reads from the cluster or from an offline cache. It notes what was asked for (its [`Interest`], which a [`Watcher`]
 //! follows) and what it got (its [`Snapshot`], which a development session caches).
 
-mod file;
 mod leases;
 mod reader;
-mod record;
 mod reference;
 mod selection;
 mod snapshot;
 mod token_source;
 mod watch;
 
-pub(crate) use file::{Destination, Staged, write_private};
+pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, Staged, write_private};
 pub(crate) use leases::Leases;
 pub(crate) use reader::Reader;
-pub(crate) use record::{FileId, FileRecord, FolderContents};
 pub(crate) use reference::Reference;
 pub(crate) use selection::{Selected, Selection, no_secrets};
 pub(crate) use snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot};

@@ -28,6 +28,7 @@ mod numbers;
 mod output;
 mod platform;
 mod process;
+mod secret_file;
 mod secret_path;
 mod server;
 mod settings;

@@ -8,7 +8,7 @@ use std::{
 use proto_client::{Client, Token, v1};
 use tokio::time::{sleep, timeout};
 
-use super::{file::Destination, leases::renewal_due_ms};
+use super::{Destination, leases::renewal_due_ms};
 use crate::{
     exit::{Doing, Exit, Failure},
     input,

@@ -13,7 +13,7 @@ use super::{
     profile::{self, Profile, addresses_in, profile},
     state_home, variable,
 };
-use crate::{delivery::write_private, exit::Failure};
+use crate::{exit::Failure, secret_file::write_private};
 
 impl Session {
     /// The settings for a login, at `server` if one is named. They have no token, because it might be another server's.

@@ -1,5 +1,7 @@
 //! Files that hold secrets: replaced atomically, and never readable by others on the way.
 
+mod record;
+
 use std::{
     fs::{self, File, Metadata, Permissions},
     io::{self, Write},
@@ -9,7 +11,7 @@ use std::{
 
 use tempfile::NamedTempFile;
 
-use super::record::{FileId, FileRecord};
+pub(crate) use self::record::{FileId, FileRecord, FolderContents};
 use crate::{exit::Failure, platform};
 
 const MODE_DEFAULT: u32 = 0o600;
