@@ -31,12 +31,17 @@ pub trait KeyIssuer: Send + Sync {
 }
 
 /// A key with its value.
-#[derive(Debug)]
 pub struct Key {
     /// The system's name for it. It is recorded in the audit log.
     pub id: String,
     /// What authenticates.
     pub secret: SecretBytes,
+}
+
+impl std::fmt::Debug for Key {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Key").field("id", &self.id).finish_non_exhaustive()
+    }
 }
 
 /// The keys of one user.

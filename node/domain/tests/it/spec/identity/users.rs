@@ -162,7 +162,10 @@ fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
     let asked = world.when("eve", require_totp(false));
     assert!(asked.rejection().is_denial());
     let world = asked.when("root", require_totp(false)).then_is_done();
-    assert_eq!(world.state.areas().credentials.of(&principal("ana")).unwrap().reset_by, [principal("root"), principal("holdfast")]);
+    assert_eq!(
+        world.state.areas().credentials.of(&principal("ana")).unwrap().reset_by,
+        [principal("root"), principal("holdfast")]
+    );
     world.when("nobody", with_password("ana")).by("ana");
 }
 
