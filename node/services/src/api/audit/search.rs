@@ -20,6 +20,8 @@ use tokio::sync::mpsc;
 
 /// The actor of a request without a valid token.
 const UNAUTHENTICATED: &str = "-";
+/// The kind of gap for an actor that nobody is or was. The command line and the web UI show it as an error.
+const UNKNOWN_ACTOR: &str = "unknown-actor";
 
 impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
@@ -32,12 +34,12 @@ impl AuditService {
 
     pub(super) async fn search(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditSearchEvent>> {
         let (mut request, asked, filter) = self.admit_search(call).await?;
-        let duplicates = std::mem::take(&mut request.duplicates);
+        let actor_gaps = std::mem::take(&mut request.actor_gaps);
         Ok(stream(|sender| async move {
             let (services, limit) = (request.services.clone(), filter.limit);
             // First, because records that are fetched during the search may not be in its answer.
             let mut covered = coverage::of_query(&services, &asked, request.head).await?;
-            duplicates.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
+            actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
             let mut answer = Answer { request, left: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
             answer.send_all(filter).await?;
@@ -60,18 +62,28 @@ impl AuditService {
         let open = self.0.streams.open(&self.0.view(), &caller);
         let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
         let done = self.0.submit(&caller, &message, command).await?;
-        let (mut filter, mut duplicates) = (Filter::parse(message.clone())?, Vec::new());
+        let (mut filter, mut actor_gaps) = (Filter::parse(message.clone())?, Vec::new());
         if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
             let state = &done.view.state;
-            let logins = match people::logins(&self.0, &caller, state, &message.actor, Reach::Archive).await {
+            match people::logins(&self.0, &caller, state, &message.actor, Reach::Archive).await {
                 // The restored cluster knows nothing of those who came after its restore point.
-                Err(Rejection::NotFound { .. }) if message.unrestored => people::Logins::new(),
-                logins => logins?,
-            };
-            filter.set_actors(&logins);
-            duplicates = people::duplicate_gaps(state, &logins);
+                Err(Rejection::NotFound { .. }) if message.unrestored => {}
+                // Released programs search for actors that may have no record, and expect an empty list.
+                Err(why @ Rejection::NotFound { .. }) => {
+                    actor_gaps.push(v1::CoverageGap {
+                        kind: UNKNOWN_ACTOR.to_owned(),
+                        text: why.to_string(),
+                        ..Default::default()
+                    });
+                }
+                logins => {
+                    let logins = logins?;
+                    filter.set_actors(&logins);
+                    actor_gaps = people::duplicate_gaps(state, &logins);
+                }
+            }
         }
-        Ok((Request { services: self.0.clone(), caller, head: done.index, duplicates, _open: open? }, message, filter))
+        Ok((Request { services: self.0.clone(), caller, head: done.index, actor_gaps, _open: open? }, message, filter))
     }
 }
 
@@ -81,8 +93,8 @@ struct Request {
     caller: Caller,
     /// Its own record, the last one that it searches.
     head: u64,
-    /// The likely duplicates of its actor.
-    duplicates: Vec<v1::CoverageGap>,
+    /// Why its actor may not be the person who was meant.
+    actor_gaps: Vec<v1::CoverageGap>,
     _open: OpenStream,
 }
 

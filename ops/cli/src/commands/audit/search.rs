@@ -5,7 +5,7 @@ use proto_client::v1;
 use tonic::Code;
 
 use crate::{
-    exit::{Doing, Failure},
+    exit::{Doing, Exit, Failure},
     settings::Session,
 };
 
@@ -24,7 +24,11 @@ pub(super) async fn each(
         event.record.map_or(Ok(()), &mut visit)?;
         coverage = event.coverage;
     }
-    Ok(coverage)
+    match coverage.iter().flat_map(|coverage| &coverage.gaps).find(|gap| gap.kind == "unknown-actor") {
+        Some(gap) => Err(Failure::new(Exit::NotFound, "cannot search the journal", gap.text.clone())
+            .next("check the name with `holdfast entity list` or `holdfast user list`")),
+        None => Ok(coverage),
+    }
 }
 
 /// As [`each`], without the coverage.

@@ -32,6 +32,8 @@ export async function searchRecords(query: string): Promise<{ records: AuditReco
   const lines = await collect<{ record?: AuditRecord; coverage?: Coverage }>(`/audit/search${query}`);
   const coverage = lines.at(-1)?.coverage;
   if (!coverage) throw new Error("The node did not finish the search. Try again.");
+  const unknown = coverage.gaps.find(({ kind }) => kind === "unknown-actor");
+  if (unknown) throw new Error(unknown.text);
   const gaps = coverage.gaps.filter(({ kind }) => kind !== "limit");
   return { records: lines.flatMap(({ record }) => record ?? []), coverage: { ...coverage, gaps, complete: gaps.length === 0 } };
 }
