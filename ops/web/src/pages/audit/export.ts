@@ -1,4 +1,4 @@
-import { collect } from "../../api/client";
+import { ApiError, collect } from "../../api/client";
 import type { AuditRecord } from "../../api/types";
 import { warn } from "../../api/warnings";
 import type { Coverage } from "../../components/Coverage";
@@ -33,7 +33,7 @@ export async function searchRecords(query: string): Promise<{ records: AuditReco
   const coverage = lines.at(-1)?.coverage;
   if (!coverage) throw new Error("The node did not finish the search. Try again.");
   const unknown = coverage.gaps.find(({ kind }) => kind === "unknown-actor");
-  if (unknown) throw new Error(unknown.text);
+  if (unknown) throw new ApiError(404, { detail: unknown.text });
   const gaps = coverage.gaps.filter(({ kind }) => kind !== "limit");
   return { records: lines.flatMap(({ record }) => record ?? []), coverage: { ...coverage, gaps, complete: gaps.length === 0 } };
 }
