@@ -72,7 +72,7 @@ inside() {
 }
 # The block of this kind below a heading of the page.
 block() {
-    awk -v heading="## $1" -v fence="\`\`\`$2" '/^## / { here = $0 == heading } /^```/ { if (on) on = 0; else if (here && $0 == fence) { on = 1; next } } on' "$page"
+    PYTHONPATH=cluster-tests python3 -B -m testkit blocks "${page#ops/docs/}" "$1" "$2"
 }
 # Runs the commands below a heading, as they stand there, in root's home, and says yes to what they ask.
 walk() { # way, machine, heading

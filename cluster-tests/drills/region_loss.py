@@ -5,7 +5,6 @@ HOLDFAST_BIN names the directory with holdfast and holdfastd (default: target/de
 """
 
 import argparse
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +12,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import testkit
 
-RUNBOOK = testkit.REPOSITORY / "ops/docs/operate/region-loss.md"
+RUNBOOK = testkit.Guide("operate/region-loss.md")
 REPLACEMENTS = range(7, 10)
 
 
@@ -28,7 +27,7 @@ class Cluster(testkit.Cluster):
 
 def rehearse(regions: testkit.Regions, is_stepped: bool) -> None:
     cluster = regions.cluster
-    promote, verify, invite, fail_back, review, switch_back, drill = re.findall(r"(?s)```sh\n(.*?)```", RUNBOOK.read_text())
+    promote, verify, invite, fail_back, review, switch_back, drill = RUNBOOK.blocks()
     cluster.variables.update(EAST=regions.addresses(regions.primary), WEST=regions.addresses(regions.standbys), HOLDFAST_YES="1")
     seal = cluster.config(1).with_name("seal.key").read_text()
 

@@ -14,15 +14,11 @@ ln -s "$bin/holdfast" "$programs/holdfast"
 printf '#!/usr/bin/env bash\nexec %q "$@" --port %q\n' "$bin/holdfastd" "$(testkit ports 104)" > "$programs/holdfastd"
 chmod +x "$programs/holdfastd"
 
-{
-    # shellcheck disable=SC2016 # expanded in the generated script
-    echo 'trap '\''kill $(jobs -pr) 2> /dev/null || true; wait'\'' EXIT'
-    awk '/^```/ { inside = ($0 == "```sh"); next } inside' ops/docs/use/tour.md
-} > "$home/tour.sh"
+testkit guide use/tour.md > "$home/tour.sh"
 
 unset PYTHONPATH "${!HOLDFAST_@}" "${!GIT_@}"
 cd "$home/checkout"
-TMPDIR=$home XDG_STATE_HOME=$home/state GIT_CONFIG_GLOBAL=/dev/null timeout 300 bash -euo pipefail "$home/tour.sh" < /dev/null 2>&1 |
+TMPDIR=$home XDG_STATE_HOME=$home/state GIT_CONFIG_GLOBAL=/dev/null timeout 300 bash "$home/tour.sh" < /dev/null 2>&1 |
     tee "$home/output" || fail "a command of the tour failed"
 
 printed() { grep -qE -- "$2" "$home/output" || fail "the output does not show $1"; }

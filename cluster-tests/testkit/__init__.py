@@ -5,6 +5,7 @@ Python imports this package, shell scripts source kit.sh, and the browser tests 
 
 from .cluster import Cluster, node_flags
 from .company import Company, Person
+from .guide import Guide
 from .openbao import OpenBao
 from .postgres import Postgres
 from .processes import BIN, REPOSITORY, TIED, TOOLS, free_ports, until
@@ -20,6 +21,7 @@ __all__ = [
     "Cluster",
     "Company",
     "FakeWitness",
+    "Guide",
     "LiteWitness",
     "OpenBao",
     "Person",

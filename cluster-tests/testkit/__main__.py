@@ -7,6 +7,8 @@ wait HOME ID...               waits until these nodes of a new cluster answer
 postgres PORT                 prints "ready", and serves until SIGTERM
 openbao PORT [FLAG...]        the same, with the root token `root`
 openbao-path                  prints the path of that program
+guide PAGE [HEADING...]       prints a script with the commands of that page of the manual, or of these sections
+blocks PAGE HEADING LANGUAGE  prints the code blocks of that section
 company [--help]              starts a company, describes it, prints "ready", and serves until SIGTERM
 """
 
@@ -15,7 +17,7 @@ import signal
 import sys
 from pathlib import Path
 
-from . import Cluster, OpenBao, Postgres, free_ports
+from . import Cluster, Guide, OpenBao, Postgres, free_ports
 from .company.serve import serve
 
 match sys.argv[1:]:
@@ -41,6 +43,10 @@ match sys.argv[1:]:
             signal.pause()
     case ["openbao-path"]:
         print(OpenBao.program() or sys.exit("OpenBao is not installed"))
+    case ["guide", page, *headings]:
+        print(Guide(page).script(*headings), end="")
+    case ["blocks", page, heading, language]:
+        print(*Guide(page).blocks(heading, language), sep="", end="")
     case ["company", *arguments]:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda _number, _frame: sys.exit())

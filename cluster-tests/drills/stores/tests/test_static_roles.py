@@ -2,9 +2,7 @@
 
 from fakes import start
 from fixture import StoreCase
-from testkit import REPOSITORY, Postgres
-
-MANUAL = REPOSITORY / "ops/docs/operate/stores/vault.md"
+from testkit import Guide, Postgres
 
 
 class StaticRoles(StoreCase):
@@ -19,8 +17,8 @@ class StaticRoles(StoreCase):
         bao.service.api("POST", "database/config/main", connection)
         bao.service.api("POST", "database/static-roles/app", {"db_name": "main", "username": "app", "rotation_period": "24h"})
         self.api.put("stores/bao", {"token": bao.service.token})
-        block = MANUAL.read_text().split("## Rotate static roles")[1].split("```")[1]
-        *setup, rotate = block.replace("https://vault.example.com:8200", bao.url).replace(" -e production", "").splitlines()[1:]
+        guide = Guide("operate/stores/vault.md", {"https://vault.example.com:8200": bao.url, " -e production": ""})
+        *setup, rotate = guide.blocks("Rotate static roles")[0].splitlines()
         for command in setup:
             self.sh(command)
         self.check("roles")
