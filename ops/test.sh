@@ -34,7 +34,7 @@ compiler_memory=thp:always,metadata_thp:always
 
 # Programs and tests are built together: apart, each would get other features of its dependencies.
 phase_build() { MALLOC_CONF=$compiler_memory cargo build --workspace --bins --tests --examples --keep-going; }
-phase_verify() { "$HOLDFAST_BIN/ops-xtask" verify --except clippy,doc; }
+phase_verify() { "$HOLDFAST_BIN/ops-xtask" verify --except clippy,doc; ops/manual/length.sh; }
 phase_scripts() { ops/checks/scripts.sh; }
 phase_packages() { partly "security advisories; ops/checks/deny.sh says why" ops/checks/deny.sh; }
 phase_alerts() { partly "the alert rules; ops/checks/alerts.sh says why" ops/checks/alerts.sh; }
