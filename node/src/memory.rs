@@ -1,6 +1,6 @@
 //! What keeps secrets out of memory that others may come to see: freed memory is zeroed, and no core file is written.
 //!
-//! Where a value or a key may be found all the same is written down in `ops/docs/audit/memory.md`, and searched for by
+//! Where a value or a key may be found all the same is written down in `ops/docs/reference/memory.md`, and searched for by
 //! `cluster-tests/tests/it/timed/memory.rs` in a core file of a node that was told not to protect itself.
 
 mod allocator;

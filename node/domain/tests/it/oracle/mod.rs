@@ -1,4 +1,4 @@
-//! The rules about rules, a third time: written from `ops/docs/use/policies.md`, by brute force, and sharing nothing with the engine.
+//! The rules about rules, a third time: written from `ops/docs/reference/policies.md`, by brute force, and sharing nothing with the engine.
 //!
 //! Everything is text here. A pattern is the set of all paths of a small universe that it stands for; a network is a list of bits; an
 //! hour is a minute of the week. 500 random worlds are asked 200 random questions each; `HOLDFAST_ORACLE_WORLDS=5000` for more.

@@ -4,7 +4,7 @@ import { checkQuorum, checkSignatures, parseCheckpoint, type SignedCheckpoint } 
 
 const OUTCOMES = ["done", "denied", "refused", "violation"];
 
-/** The fields of a record as they were hashed. The layout is in ops/docs/audit/journal.md. */
+/** The fields of a record as they were hashed. The layout is in ops/docs/reference/audit.md. */
 function parseLeaf(leaf: Bytes) {
   const { take, integer, text } = reader(leaf, "The record");
   if (text(4) !== "HFL2") throw new Error("The record has an unknown format.");

@@ -147,7 +147,8 @@ fn every_control_holds_for_every_way_unless_an_exception_is_stated() {
 
 #[test]
 fn each_exception_is_one_line_of_the_threat_model() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../ops/docs/audit/threat-model.md")).unwrap();
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../ops/docs/reference/threat-model.md")).unwrap();
     for text in cells().filter_map(|(way, control)| exception(way, control)) {
         assert_eq!(page.lines().filter(|line| line.starts_with(&format!("| {text} |"))).count(), 1, "{text}");
     }
