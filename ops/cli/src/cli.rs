@@ -20,23 +20,24 @@ use crate::{
     commands::{self, Command, cluster, operator},
     exit::{Exit, Failure},
     flag_rules::Invocation,
-    foreign, help, output,
+    foreign, help,
+    output::{self, entry::Entry},
     settings::{Bare, Globals, Session, variable},
+    spelling::{self, Named, Translation},
 };
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast put app/db/password -e development       asks for the value
-  holdfast get app/db/password -e development --reveal
-  holdfast ls app -e development
-  holdfast run -e development --prefix app/ -- npm start
-  holdfast import .env -e development --prefix app/
-  holdfast env create qa
+  holdfast login https://holdfast.example.org
+  holdfast init -e development --prefix app/
+  holdfast put app/db/password
+  holdfast run -- npm start
 
-A value is read from standard input (-), a file (@FILE) or a prompt, never from the command line.
-`holdfast help exit-codes` lists the exit codes.";
+Each setting comes from the first of: a flag, a variable, .holdfast.toml, the profile.
+Objects share the verbs list, get, create, put (create or replace), update (change some fields) and delete.
+Shortcuts: whoami, status, search, history, rollback, undelete, mv.";
 
-/// A secrets manager with a tamper-evident audit log (the journal) of every read.
+/// A secrets manager with a tamper-evident audit log of every read.
 #[derive(Parser)]
 #[command(name = "holdfast", version, after_help = EXAMPLES, max_term_width = 110, arg_required_else_help = true)]
 pub(crate) struct Cli {
@@ -47,11 +48,24 @@ pub(crate) struct Cli {
     /// Whether `--env` is on the command line, rather than in a variable or the profile.
     #[arg(skip)]
     has_environment_flag: bool,
+    /// What `get` shows of a list.
+    #[arg(skip)]
+    entry: Option<Entry>,
 }
 
-/// The tree with its short names.
+/// The tree as it is declared, which parses every command line in the end.
 pub(crate) fn command() -> clap::Command {
-    as_people_write(Cli::command()).mut_subcommands(|noun| noun.mut_subcommands(shortened))
+    spelling::with_standard_flags(as_people_write(Cli::command()))
+}
+
+/// The tree that help and completion show.
+pub(crate) fn standard_command() -> clap::Command {
+    spelling::standard_tree(command())
+}
+
+/// The tree of the man pages.
+pub(crate) fn manual_command() -> clap::Command {
+    help::for_manual(spelling::manual_tree(command()))
 }
 
 /// Files and folders may begin with `~`: a shell does not put the home directory there behind `=`, and a folder called `~` is hard to remove.
@@ -80,40 +94,47 @@ fn without_empty(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg {
     if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
 }
 
-/// `ls` and `rm` are understood wherever something is listed or deleted.
-fn shortened(verb: clap::Command) -> clap::Command {
-    let verb = verb.mut_subcommands(shortened);
-    match verb.get_name() {
-        "list" => verb.visible_alias("ls"),
-        "delete" => verb.visible_alias("rm"),
-        _ => verb,
-    }
-}
-
 /// The command line, and which noun or verb it begins with.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
     let arguments = commands::import::name_a_file(arguments.into_iter().collect());
     foreign::misdashed(&arguments, command).map_or(Ok(()), Err)?;
-    let mut tree = command();
-    let matches = tree.try_get_matches_from_mut(&arguments).map_err(|error| match error.kind() {
+    let mut line = Translation { arguments, tree: command(), entry: None };
+    let matches = match line.tree.try_get_matches_from_mut(&line.arguments) {
+        Ok(matches) => matches,
+        Err(error) => {
+            line = translate(&line.arguments, error)?;
+            line.tree.try_get_matches_from_mut(&line.arguments)?
+        }
+    };
+    let invocation = Invocation::of(&line.tree, &matches);
+    invocation.check(&line.arguments, command)?;
+    let noun = matches.subcommand_name().unwrap_or_default().to_owned();
+    Ok((Cli { has_environment_flag: invocation.has_global("env"), entry: line.entry, ..Cli::from_arg_matches(&matches)? }, noun))
+}
+
+/// Reads a command line in the standard spellings, after the declared tree has answered it with `declared_error`.
+fn translate(arguments: &[OsString], declared_error: clap::Error) -> Result<Translation, clap::Error> {
+    let tree = standard_command();
+    let named = Named::find(&tree, arguments);
+    let matches = tree.clone().try_get_matches_from(arguments).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            help::shortened(command()).try_get_matches_from(&arguments).err().unwrap_or(error)
+            let is_full = arguments.iter().any(|argument| argument == "--help" || argument == "help");
+            let tree = if is_full { help::shortened(tree) } else { help::summarized(tree) };
+            tree.try_get_matches_from(arguments).err().unwrap_or(error)
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
-        ErrorKind::MissingSubcommand => help_of(&arguments).unwrap_or(error),
-        _ => foreign::explained(error, &command()),
+        ErrorKind::MissingSubcommand => help_of(arguments, tree).unwrap_or(error),
+        _ if named.is_former_command() => foreign::explained(declared_error, &tree),
+        _ => foreign::explained(error, &tree),
     })?;
-    let invocation = Invocation::of(&tree, &matches);
-    invocation.check(&arguments, command)?;
-    let noun = matches.subcommand_name().unwrap_or_default().to_owned();
-    Ok((Cli { has_environment_flag: invocation.has_global("env"), ..Cli::from_arg_matches(&matches)? }, noun))
+    named.translate(arguments, &matches, command())
 }
 
 /// The help of the command that lacks a subcommand, as clap shows it when no argument is given.
-fn help_of(arguments: &[OsString]) -> Option<clap::Error> {
-    let matches = command().ignore_errors(true).try_get_matches_from(arguments).ok()?;
+fn help_of(arguments: &[OsString], tree: clap::Command) -> Option<clap::Error> {
+    let matches = tree.clone().ignore_errors(true).try_get_matches_from(arguments).ok()?;
     let named = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand()).map(|(name, _)| name);
-    let bare = help::shortened(command().mut_args(|argument| argument.env(None::<&'static str>)));
+    let bare = help::summarized(tree.mut_args(|argument| argument.env(None::<&'static str>)));
     let shown = bare.try_get_matches_from(std::iter::once("holdfast").chain(named)).err();
     shown.filter(|error| error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand)
 }
@@ -144,7 +165,7 @@ fn in_plain_words(text: String) -> String {
 /// Does what the command line asks for; `noun` is what it is about.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     let session = session(&cli).map_err(|failure| advice::given(failure, noun, String::new))?;
-    let done = commands::dispatch(cli.command, &session, command).await;
+    let done = commands::dispatch(cli.command, &session, manual_command).await;
     if done.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
         let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
         let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };
@@ -154,7 +175,7 @@ pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
 }
 
 fn session(cli: &Cli) -> Result<Session, Failure> {
-    Ok(match &cli.command {
+    let mut session = match &cli.command {
         // These need no settings, and work where a profile is broken: a ticket says itself where its cluster is, and the user who owns a
         // node's data may not read the profile of whoever became him.
         Command::Completion(_)
@@ -167,7 +188,9 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         Command::Audit(audit) if audit.is_offline() => Session::offline(&cli.globals),
         Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
         _ => Session::new(cli.globals.clone(), &variable)?,
-    })
+    };
+    session.out.entry.clone_from(&cli.entry);
+    Ok(session)
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! The command line itself: well formed, and every example in it is one that works.
 
-use clap::{CommandFactory, Parser};
-
 use super::*;
 
 #[path = "reference_tests.rs"]
@@ -9,7 +7,8 @@ mod reference;
 
 #[test]
 fn the_tree_is_well_formed() {
-    Cli::command().debug_assert();
+    command().debug_assert();
+    standard_command().debug_assert();
 }
 
 #[test]
@@ -19,14 +18,14 @@ fn a_path_behind_an_equal_sign_may_begin_with_a_tilde() {
     assert_eq!(export.get_one::<PathBuf>("out"), Some(&std::env::home_dir().unwrap().join("journal")));
 }
 
-/// Every command with its full name.
+/// Every visible command with its full name.
 fn commands() -> Vec<(String, clap::Command)> {
-    let mut root = help::shortened(Cli::command()).term_width(100);
+    let mut root = standard_command();
     root.build();
     let mut waiting = vec![("holdfast".to_owned(), root)];
     let mut found = Vec::new();
     while let Some((name, command)) = waiting.pop() {
-        let below = command.get_subcommands().filter(|child| child.get_name() != "help");
+        let below = command.get_subcommands().filter(|child| child.get_name() != "help" && !child.is_hide_set());
         let below = below.map(|child| (format!("{name} {}", child.get_name()), child.clone()));
         waiting.extend(below);
         found.push((name, command));
@@ -35,11 +34,18 @@ fn commands() -> Vec<(String, clap::Command)> {
     found
 }
 
-/// Lines of a help text that are commands; a comment stands three blanks to the right of its command.
 fn examples(command: &clap::Command) -> Vec<String> {
-    let text = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-    let lines = text.lines().filter(|line| line.starts_with("  ") && line.contains("holdfast "));
-    lines.map(|line| line.trim().split("   ").next().unwrap_or_default().to_owned()).collect()
+    help::AfterHelp::of(command).examples.into_iter().map(|(line, _)| line).collect()
+}
+
+/// Renders the `--help` of a command, by its full name, for a terminal of this width.
+fn help_at(width: usize) -> impl Fn(&str) -> String {
+    let mut root = help::shortened(standard_command()).term_width(width);
+    root.build();
+    move |name| {
+        let command = name.split(' ').skip(1).fold(&root, |command, word| command.find_subcommand(word).unwrap());
+        command.clone().render_long_help().to_string()
+    }
 }
 
 /// The arguments of each `holdfast …` in a line of shell.
@@ -66,7 +72,7 @@ fn words(text: &str) -> Vec<String> {
 
 #[test]
 fn every_example_in_the_help_is_understood() {
-    let mut count = 0;
+    let (mut count, mut tree) = (0, standard_command());
     for (name, command) in commands() {
         for line in examples(&command) {
             for arguments in invocations(&line) {
@@ -75,7 +81,7 @@ fn every_example_in_the_help_is_understood() {
                     Some((seq, link)) if link.ends_with('…') => format!("{seq}:{}", "0".repeat(64)),
                     _ => argument.clone(),
                 });
-                if let Err(error) = Cli::try_parse_from(arguments) {
+                if let Err(error) = tree.try_get_matches_from_mut(arguments) {
                     panic!("{name}: `{line}` is not understood:\n{error}");
                 }
                 count += 1;
@@ -83,6 +89,35 @@ fn every_example_in_the_help_is_understood() {
         }
     }
     assert!(count > 60, "only {count} examples were found");
+}
+
+#[test]
+fn every_example_can_be_pasted_from_a_narrow_terminal() {
+    let help = help_at(50);
+    for (name, command) in commands().iter().filter(|(_, command)| !examples(command).is_empty()) {
+        let shown = help(name);
+        let block = shown.split_once("Examples:\n").unwrap().1.split("\n\n").next().unwrap().replace("\\\n", "");
+        let pasted: Vec<_> = block.lines().filter(|line| !line.trim().starts_with('#')).collect();
+        assert!(pasted.iter().map(|line| words(line)).eq(examples(command).iter().map(|line| words(line))), "{shown}");
+        for line in pasted {
+            let unquoted: String = line.split('\'').step_by(2).collect();
+            assert!(line.contains("holdfast") && !unquoted.contains(['?', '*', '`']), "{name}: a shell misreads `{line}`");
+        }
+    }
+}
+
+#[test]
+fn the_short_help_fits_one_screen_and_names_only_commands() {
+    let tree = standard_command();
+    for line in ["holdfast", "holdfast -h", "holdfast -e qa"] {
+        let help = parse(words(line).into_iter().map(Into::into)).err().unwrap().to_string();
+        assert!(help.lines().count() < 24 && help.lines().all(|line| line.len() <= 80), "{help}");
+        let named =
+            help.lines().filter_map(|line| line.strip_prefix("  ")?.split("  ").next()).flat_map(|names| names.split(", "));
+        for name in named {
+            assert!(tree.find_subcommand(&words(name)[0]).is_some(), "{name}");
+        }
+    }
 }
 
 #[test]
@@ -134,9 +169,9 @@ fn the_tree_of_commands_is_the_one_that_is_documented() {
 
 #[test]
 fn the_help_of_a_command_reads_as_it_should() {
+    let help = help_at(100);
     for name in ["holdfast", "holdfast secret put", "holdfast audit verify", "holdfast exit-codes"] {
-        let (_, mut command) = commands().into_iter().find(|(known, _)| known == name).unwrap();
-        insta::assert_snapshot!(name.replace(' ', "-"), command.render_long_help().to_string());
+        insta::assert_snapshot!(name.replace(' ', "-"), help(name));
     }
 }
 
@@ -153,8 +188,8 @@ fn the_help_of_a_command_lists_its_own_options_first_and_names_the_connection_op
 
 #[test]
 fn every_command_is_in_exactly_one_group_of_the_help() {
-    let root = Cli::command();
-    let mut all: Vec<_> = root.get_subcommands().map(clap::Command::get_name).collect();
+    let root = standard_command();
+    let mut all: Vec<_> = root.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name).collect();
     let mut grouped: Vec<_> = help::GROUPS.iter().flat_map(|(_, names)| names.split(' ')).collect();
     all.sort_unstable();
     grouped.sort_unstable();
@@ -164,11 +199,11 @@ fn every_command_is_in_exactly_one_group_of_the_help() {
 #[test]
 fn pages_and_completions_are_made_for_every_command() {
     let folder = tempfile::tempdir().unwrap();
-    clap_mangen::generate_to(Cli::command(), folder.path()).unwrap();
+    clap_mangen::generate_to(manual_command(), folder.path()).unwrap();
     let pages = std::fs::read_dir(folder.path()).unwrap().count();
     assert!(pages >= commands().len(), "{pages} pages");
     let mut script = Vec::new();
-    clap_complete::generate(clap_complete::Shell::Bash, &mut Cli::command(), "holdfast", &mut script);
+    clap_complete::generate(clap_complete::Shell::Bash, &mut standard_command(), "holdfast", &mut script);
     assert!(String::from_utf8(script).unwrap().contains("audit"));
 }
 

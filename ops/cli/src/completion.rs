@@ -17,6 +17,7 @@ use crate::{
     cli,
     commands::program::COMPLETING,
     settings::{Globals, Session},
+    spelling,
 };
 
 /// The longest that a shell waits for an answer.
@@ -26,7 +27,7 @@ const CANDIDATES_MAX: u32 = 200;
 
 /// Answers a shell that asks, and ends; does nothing where none does.
 pub(crate) fn answer() {
-    CompleteEnv::with_factory(|| taught(cli::command())).var(COMPLETING).bin("holdfast").complete();
+    CompleteEnv::with_factory(|| spelling::standard_tree(taught(cli::command()))).var(COMPLETING).bin("holdfast").complete();
 }
 
 /// The tree, each argument with what completes it.
@@ -47,7 +48,7 @@ fn argument_of(noun: &str, argument: Arg) -> Arg {
         ("transit", "prefix" | "name") => argument.add(ArgValueCompleter::new(keys)),
         ("lease", "prefix" | "lease") => argument.add(ArgValueCompleter::new(leases)),
         ("ls" | "secret" | "run" | "import" | "export" | "watch" | "audit" | "snapshot" | "promote", "prefix")
-        | ("route", "prefix")
+        | ("route" | "init", "prefix")
         | ("rotate", "folder") => argument.add(ArgValueCompleter::new(folders)),
         ("route", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
         ("rotate", "path" | "paths" | "target" | "ca") | ("connection", "admin") => argument.add(ArgValueCompleter::new(paths)),
@@ -159,7 +160,7 @@ fn words() -> impl Iterator<Item = OsString> {
 /// Asks the cluster that the words on the command line so far, the variables and the profile name. Nothing where it does not answer: a
 /// shell has no place for errors.
 fn ask(question: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>) -> Vec<String> {
-    let Ok(matches) = cli::command().ignore_errors(true).try_get_matches_from(words()) else { return Vec::new() };
+    let Ok(matches) = cli::standard_command().ignore_errors(true).try_get_matches_from(words()) else { return Vec::new() };
     let Ok(globals) = Globals::from_arg_matches(&matches) else { return Vec::new() };
     let globals = Globals { timeout: Some(PATIENCE), quiet: true, ..globals };
     let Ok(session) = Session::new(globals, &|name| std::env::var(name).ok()) else { return Vec::new() };

@@ -131,6 +131,7 @@ impl<'a> Invocation<'a> {
             DEPENDENCIES.iter().filter(|rule| rule.command == command && !rule.any_of.iter().any(|one| self.holds(one)));
         unmet.find_map(|rule| {
             let flag = rule.flags.iter().find(|flag| self.source(flag) == Some(ValueSource::CommandLine))?;
+            let flag = crate::spelling::standard_flag(&command, flag).unwrap_or(flag);
             Some(format!("--{flag} has no effect {}", rule.when))
         })
     }

@@ -7,27 +7,17 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-/// Words that are no commands here, and those that are meant.
-const WORDS: [(&[&str], &str); 21] = [
+/// Words that are no commands here, because they are ambiguous or a wrong guess would do harm, and what may be meant.
+const WORDS: &[(&[&str], &str)] = &[
     (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: paths have no mount or item prefix"),
-    (&["cat", "show", "view", "reveal", "print"], "`holdfast get PATH`"),
-    (&["set", "write", "add", "create", "edit", "update"], "`holdfast put PATH`"),
-    (&["remove", "del", "unset"], "`holdfast rm PATH`"),
-    (&["exec"], "`holdfast run -- COMMAND`"),
-    (&["cp", "copy"], "`holdfast secret copy FROM TO`"),
-    (&["mv", "move", "rename"], "`holdfast secret move FROM TO`"),
-    (&["find", "grep", "search"], "`holdfast secret search TEXT`"),
-    (&["history", "versions", "log"], "`holdfast secret history PATH`"),
-    (&["undelete", "restore"], "`holdfast secret undelete PATH`"),
-    (&["rollback", "revert"], "`holdfast secret rollback PATH VERSION`"),
-    (&["status"], "`holdfast cluster status`"),
-    (&["health"], "`holdfast cluster health`"),
-    (&["whoami", "me"], "`holdfast token lookup`"),
-    (&["auth", "signin"], "`holdfast login USER`"),
-    (&["init", "seal", "unseal", "rekey"], "a subcommand of `holdfast operator`"),
-    (&["envs", "environments"], "`holdfast env list`"),
-    (&["backup", "backups"], "`holdfast snapshot save`"),
-    (&["diff", "compare"], "`holdfast promote plan` for two environments, or `holdfast secret history PATH`"),
+    (&["reveal"], "`holdfast get PATH --reveal`"),
+    (&["update"], "`holdfast put PATH` for a value, or `holdfast secret metadata PATH`"),
+    (&["grep"], "`holdfast search TEXT`, which searches paths but not values"),
+    (&["log"], "`holdfast history PATH` for versions, or `holdfast audit query` for the audit log"),
+    (&["restore"], "`holdfast undelete PATH`, or `holdfast snapshot restore` for a backup"),
+    (&["auth"], "`holdfast login URL`"),
+    (&["setup", "configure"], "`holdfast login URL` for this computer, and `holdfast init` for a repository"),
+    (&["seal", "unseal", "rekey"], "a subcommand of `holdfast operator`"),
     (&["cert", "certs", "certificate", "x509", "ca"], "`holdfast pki`, or `holdfast cert-role` for logins"),
     (&["server", "start"], "`holdfastd`, the server"),
 ];
@@ -35,8 +25,8 @@ const WORDS: [(&[&str], &str); 21] = [
 /// Verbs behind a noun such as `policy`, and those that may do the same there: the first that the noun has.
 const VERBS: [(&[&str], &[&str]); 5] = [
     (&["set", "write", "add", "create", "new", "make", "put", "save"], &["create", "put", "save", "add"]),
-    (&["edit", "update", "change", "modify"], &["edit", "put", "set"]),
-    (&["cat", "show", "view", "read", "get", "describe", "print"], &["get", "show", "lookup", "status"]),
+    (&["edit", "update", "change", "modify"], &["update", "put"]),
+    (&["cat", "show", "view", "read", "get", "describe", "print"], &["get", "status", "list"]),
     (&["remove", "del", "delete", "destroy", "unset"], &["delete", "remove", "revoke"]),
     (&["find", "grep", "search", "log", "history"], &["query", "search", "list"]),
 ];
@@ -99,7 +89,7 @@ fn advise(error: &mut clap::Error, ours: &str) {
 /// dashes. It would be read as several short flags, or as a path.
 pub(crate) fn misdashed(arguments: &[OsString], root: impl Fn() -> clap::Command) -> Option<clap::Error> {
     // Behind `run`, flags may belong to the program that is started.
-    let words = arguments.iter().skip(1).take_while(|word| *word != "--" && *word != "run");
+    let words = arguments.iter().skip(1).take_while(|word| *word != "--" && *word != "run" && *word != "exec");
     let mut flags = words.filter_map(|word| behind_one_dash(word.to_str()?)).peekable();
     flags.peek()?;
     let mut root = root();
@@ -114,7 +104,9 @@ fn behind_one_dash(word: &str) -> Option<&str> {
 }
 
 fn has_flag(command: &clap::Command, name: &str) -> bool {
-    command.get_arguments().any(|argument| argument.get_long() == Some(name))
+    command
+        .get_arguments()
+        .any(|argument| argument.get_long() == Some(name) || argument.get_all_aliases().unwrap_or_default().contains(&name))
         || command.get_subcommands().any(|below| has_flag(below, name))
 }
 
@@ -132,15 +124,11 @@ mod tests {
     fn words_of_other_tools_lead_to_the_command_that_does_the_same() {
         for (arguments, ours) in [
             (&["kv", "get", "app/db"][..], "in holdfast, use `holdfast get PATH`"),
-            (&["cp", "a", "b"], "in holdfast, use `holdfast secret copy"),
-            (&["whoami"], "in holdfast, use `holdfast token lookup`"),
-            (&["secret", "show", "a"], "in holdfast, use `holdfast get PATH`"),
-            (&["policy", "write", "dev", "a.yaml"], "in holdfast, use `holdfast policy put`"),
-            (&["policy", "show", "dev"], "in holdfast, use `holdfast policy get`"),
-            (&["env", "add", "qa"], "in holdfast, use `holdfast env create`"),
-            (&["user", "add", "ana"], "in holdfast, use `holdfast user create`"),
-            (&["snapshot", "create"], "in holdfast, use `holdfast snapshot save`"),
-            (&["audit", "search"], "in holdfast, use `holdfast audit query`"),
+            (&["restore", "a"], "in holdfast, use `holdfast undelete PATH`"),
+            (&["secret", "reveal", "a"], "in holdfast, use `holdfast get PATH --reveal`"),
+            (&["issuer", "create", "github"], "in holdfast, use `holdfast issuer put`"),
+            (&["env", "edit", "qa"], "in holdfast, use `holdfast env update`"),
+            (&["token", "delete", "0198f2c1"], "in holdfast, use `holdfast token revoke`"),
         ] {
             let said = refused(arguments);
             assert!(said.contains(ours) && !said.contains("similar"), "{said}");
@@ -169,8 +157,8 @@ mod tests {
 
     #[test]
     fn no_word_is_a_command_here_and_every_command_that_is_named_is_one() {
-        let root = cli::command();
-        for (theirs, ours) in WORDS {
+        let root = cli::standard_command();
+        for &(theirs, ours) in WORDS {
             for word in theirs {
                 assert!(root.find_subcommand(word).is_none(), "{word} is a command");
             }

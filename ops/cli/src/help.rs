@@ -1,6 +1,10 @@
 //! The layout of `--help`: commands are grouped by task, a command's own options come first, and the connection options take two lines.
 
+mod examples;
+
 use clap::{Arg, Command};
+
+pub(crate) use self::examples::AfterHelp;
 
 /// The heading of the global options that a command's help only names.
 const CONNECTION: &str = "Connection";
@@ -8,17 +12,52 @@ const CONNECTION: &str = "Connection";
 /// Each task with its commands. The command reference has one page for each.
 pub(crate) const GROUPS: [(&str, &str); 8] = [
     ("Read and write secrets", "get put ls rm secret env import export watch promote wrap unwrap"),
-    ("Give secrets to programs", "run template agent session pipeline"),
+    ("Give secrets to programs", "init run template agent session pipeline"),
     (
         "Log in and control access",
         "login logout token user machine cert-role issuer entity group policy role break-glass approvals offboard",
     ),
     ("Rotate and synchronize", "rotate connection expiry creds lease store route"),
     ("Encrypt, sign and issue certificates", "transit pki ssh"),
-    ("Audit and protect", "audit posture pdca scan rule alert detect protect"),
+    ("Audit and protect", "audit posture remediation scan rule alert detect protect"),
     ("Operate a cluster", "cluster operator key snapshot drill maintenance"),
     ("About this program", "completion man version exit-codes"),
 ];
+
+/// `holdfast -h`, for a terminal of 80 columns and 24 lines.
+const SUMMARY: &str = "\
+{about-with-newline}
+{usage-heading} holdfast [-e ENVIRONMENT] [-o json] <COMMAND>
+
+  login URL          Log in; `whoami` shows as whom
+  init               Set this repository's environment and folders
+  put PATH           Write a secret
+  get PATH           Read a secret
+  ls, search         List and find secrets
+  mv, rm             Move and delete secrets
+  history PATH       Show versions; `rollback` and `undelete` restore them
+  import, export     Read and write .env, JSON and YAML files
+  run -- COMMAND     Run a program with secrets as environment variables
+  env                Manage environments
+  user, policy       Manage people and their permissions
+  machine, token     Give access to services and CI jobs
+  rotate             Rotate secrets
+  audit              Search and verify the audit log
+  status, snapshot   Check and back up the cluster
+
+`holdfast --help` lists all commands, and `holdfast COMMAND -h` explains one.";
+
+/// As [`shortened`], but the program's own help has only the everyday commands.
+pub(crate) fn summarized(root: Command) -> Command {
+    shortened(root).help_template(SUMMARY)
+}
+
+/// The same tree, laid out for man pages.
+pub(crate) fn for_manual(command: Command) -> Command {
+    let after = AfterHelp::of(&command);
+    let text = format!("{}\n\n{}", after.examples_block(), after.notes);
+    with_after_help(command, text.trim()).mut_subcommands(for_manual)
+}
 
 /// The same tree, laid out for showing help. `holdfast --help` still explains every global option.
 pub(crate) fn shortened(root: Command) -> Command {
@@ -27,7 +66,7 @@ pub(crate) fn shortened(root: Command) -> Command {
         globals.iter().filter(|global| is_connection(global)).filter_map(Arg::get_long).map(|name| format!("--{name}")).collect();
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{all-args}}\n\nConnection options (see `holdfast --help`):\n  \
-         {}{{after-help}}",
+         {}",
         names.join(", ")
     );
     // A command's own argument takes the place of the global one with the same id, there and in its subcommands.
@@ -43,9 +82,10 @@ fn grouped(root: Command) -> Command {
         format!("{title}:\n  {}", group.help_template("{subcommands}").render_help().ansi().to_string().trim())
     };
     let sections = GROUPS.map(section).join("\n\n");
-    root.help_template(format!(
-        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\nCommands:\n\n{sections}\n\n{{all-args}}{{after-help}}"
-    ))
+    with_examples(
+        root,
+        &format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\nCommands:\n\n{sections}\n\n{{all-args}}"),
+    )
     .override_usage("holdfast [OPTIONS] <COMMAND>")
     .mut_subcommands(|command| command.hide(true))
 }
@@ -63,5 +103,15 @@ fn with_short_form(command: Command, global: &Arg) -> Command {
 }
 
 fn with_template(command: Command, template: &str) -> Command {
-    command.help_template(template.to_owned()).mut_subcommands(|below| with_template(below, template))
+    with_examples(command, template).mut_subcommands(|below| with_template(below, template))
+}
+
+/// clap wraps the text after the options at the terminal's width, but never its template. So the examples go there.
+fn with_examples(command: Command, template: &str) -> Command {
+    let after = AfterHelp::of(&command);
+    with_after_help(command, &after.notes).help_template(format!("{template}{}{{after-help}}", after.examples_block()))
+}
+
+fn with_after_help(command: Command, text: &str) -> Command {
+    if text.is_empty() { command.after_help(None) } else { command.after_help(text.to_owned()) }
 }

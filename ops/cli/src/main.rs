@@ -32,6 +32,7 @@ mod secret_file;
 mod secret_path;
 mod server;
 mod settings;
+mod spelling;
 mod templates;
 mod ticket;
 mod transfer;

@@ -2,6 +2,7 @@
 
 pub(crate) mod coverage;
 pub(crate) mod document;
+pub(crate) mod entry;
 pub(crate) mod mask;
 pub(crate) mod page;
 pub(crate) mod people;
@@ -40,11 +41,13 @@ pub(crate) struct Output {
     chosen: Option<Format>,
     quiet: bool,
     pub(crate) is_terminal: bool,
+    /// Narrows the answer, which is a list, to one entry.
+    pub(crate) entry: Option<entry::Entry>,
 }
 
 impl Output {
     pub(crate) fn new(chosen: Option<Format>, quiet: bool) -> Output {
-        Output { chosen, quiet, is_terminal: io::stdout().is_terminal() }
+        Output { chosen, quiet, is_terminal: io::stdout().is_terminal(), entry: None }
     }
 
     /// The form asked for, or a table.
@@ -68,6 +71,9 @@ impl Output {
         answer: &impl Serialize,
         people: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> Result<(), Failure> {
+        if let Some(entry) = &self.entry {
+            return entry.show(self, &serde_json::json!(answer));
+        }
         self.write(people, |is_yaml| if is_yaml { document::yaml(answer) } else { document::json(answer) + "\n" })
     }
 
