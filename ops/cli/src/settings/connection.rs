@@ -1,9 +1,6 @@
 //! Settings that a development session stores, and brings back in another shell.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::atomic::Ordering,
-};
+use std::path::{Path, PathBuf};
 
 use proto_client::Token;
 use proto_text::shell_word;
@@ -70,22 +67,6 @@ impl Session {
             TokenFrom::Login => self.login_file.as_deref(),
             TokenFrom::Nowhere | TokenFrom::Variable(_) => None,
         }
-    }
-
-    /// The environment that `-e` or `HOLDFAST_ENV` names.
-    pub(crate) fn given_environment(&self) -> Option<&str> {
-        self.has_used_environment.store(true, Ordering::Relaxed);
-        self.given.environment.as_deref().map(str::trim)
-    }
-
-    /// The same settings with `environment` instead of the profile's. `-e` and `HOLDFAST_ENV` still come first.
-    pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
-        Session { environment: Some(self.given_environment().unwrap_or(environment).to_owned()), ..self.clone() }
-    }
-
-    /// The same settings with `environment`, whatever `-e` says.
-    pub(crate) fn with_environment(self, environment: &str) -> Session {
-        Session { environment: Some(environment.to_owned()), ..self }
     }
 
     /// The same settings for a stored connection and its token, which was read from `file`.

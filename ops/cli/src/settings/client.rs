@@ -1,0 +1,56 @@
+//! Clients for the cluster that the settings name.
+
+use std::{path::Path, time::Duration};
+
+use proto_client::{Client, ClientConfig, Identity};
+use proto_text::with_unix_line_ends;
+use zeroize::Zeroizing;
+
+use super::{Session, state_home, timelines};
+use crate::{exit::Failure, input};
+
+/// The time limit of work that grows with the stored data, once a node has accepted it.
+const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
+
+impl Session {
+    /// A client for the cluster.
+    pub(crate) async fn client(&self) -> Result<Client, Failure> {
+        if !self.has_address && self.ca_file.is_none() {
+            let next = "run `holdfast login URL`, or set HOLDFAST_CONFIG to the client.toml that `holdfastd dev` or `holdfastd kit` wrote";
+            return Err(Failure::usage("cannot use the connection settings", "no server is configured", next));
+        }
+        self.client_of(&self.addresses).await
+    }
+
+    /// A client for calls whose work grows with the stored data.
+    pub(crate) async fn client_for_long_calls(&self) -> Result<Client, Failure> {
+        let client = self.client().await?;
+        Ok(if self.has_own_timeout() { client } else { client.with_attempt_timeout(LONG_TIMEOUT) })
+    }
+
+    /// A client of other nodes than the settings name, with everything else as they say.
+    pub(crate) async fn client_of(&self, addresses: &[String]) -> Result<Client, Failure> {
+        let mut config = ClientConfig::new(addresses.iter().cloned());
+        config.token.clone_from(&self.token);
+        config.timeout = self.timeout;
+        config.server_name.clone_from(&self.server_name);
+        config.ca_pem = self.authority()?;
+        if let Some((certificate, key)) = &self.certificate {
+            config.identity = Some(Identity { certificate_pem: pem(certificate)?, key_pem: Zeroizing::new(pem(key)?) });
+        }
+        let out = self.out.clone();
+        let cluster = config.ca_pem.clone().unwrap_or_else(|| self.login_name().into_bytes());
+        let known = timelines::known(state_home().as_deref(), &cluster);
+        Ok(Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning)))
+    }
+
+    /// Whom the settings trust, as PEM.
+    pub(crate) fn authority(&self) -> Result<Option<Vec<u8>>, Failure> {
+        self.ca_file.as_deref().map(pem).transpose()
+    }
+}
+
+/// Certificates or a key, as they are: PEM is text, however it was saved.
+pub(super) fn pem(path: &Path) -> Result<Vec<u8>, Failure> {
+    input::text_of(path).map(|text| with_unix_line_ends(&text).into_bytes())
+}

@@ -1,0 +1,121 @@
+//! The flags that every command takes, and their variables.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::{
+    Args,
+    builder::{EnumValueParser, FalseyValueParser, StringValueParser},
+};
+
+use super::Bare;
+use crate::output::{self, Format};
+
+/// The flags that every command takes.
+#[derive(Args, Clone, Debug, Default)]
+pub(crate) struct Globals {
+    /// Nodes of the cluster, separated by commas [default: https://127.0.0.1:7100].
+    #[arg(
+        long,
+        global = true,
+        env = "HOLDFAST_ADDR",
+        hide_env_values = true,
+        value_delimiter = ',',
+        value_name = "URL",
+        help_heading = "Connection"
+    )]
+    pub(crate) addr: Vec<String>,
+
+    /// CA certificates (PEM) for verifying the nodes [default: the system's trust store].
+    #[arg(
+        long,
+        global = true,
+        env = "HOLDFAST_CA_FILE",
+        hide_env_values = true,
+        value_name = "FILE",
+        help_heading = "Connection"
+    )]
+    pub(crate) ca_file: Option<PathBuf>,
+
+    /// File that holds the token. Otherwise the token comes from HOLDFAST_TOKEN, HOLDFAST_TOKEN_FILE, the last login, the profile, or
+    /// $XDG_STATE_HOME/holdfast/token. A token is never an argument.
+    #[arg(long, global = true, value_name = "FILE", help_heading = "Connection")]
+    pub(crate) token_file: Option<PathBuf>,
+
+    /// The client's own certificate (PEM), for `login --certificate`.
+    #[arg(
+        long,
+        global = true,
+        env = "HOLDFAST_CERT_FILE",
+        hide_env_values = true,
+        value_name = "FILE",
+        requires = "key_file",
+        help_heading = "Connection"
+    )]
+    pub(crate) cert_file: Option<PathBuf>,
+
+    /// The private key of the client certificate (PEM).
+    #[arg(
+        long,
+        global = true,
+        env = "HOLDFAST_KEY_FILE",
+        hide_env_values = true,
+        value_name = "FILE",
+        help_heading = "Connection"
+    )]
+    pub(crate) key_file: Option<PathBuf>,
+
+    /// TOML file with addr, ca_file, token_file, environment, as `holdfastd dev` writes it.
+    #[arg(
+        long,
+        global = true,
+        env = "HOLDFAST_CONFIG",
+        hide_env_values = true,
+        value_name = "FILE",
+        help_heading = "Connection"
+    )]
+    pub(crate) profile_file: Option<PathBuf>,
+
+    /// Time limit for one request, including retries [default: 10s, or 1h to save or prune snapshots].
+    #[arg(long, global = true, env = "HOLDFAST_TIMEOUT", hide_env_values = true, value_name = "DURATION",
+          value_parser = Bare(output::time::parse_duration), help_heading = "Connection")]
+    pub(crate) timeout: Option<Duration>,
+
+    /// The environment: development, staging, production …
+    #[arg(
+        short = 'e',
+        long = "env",
+        global = true,
+        env = "HOLDFAST_ENV",
+        hide_env_values = true,
+        value_name = "NAME",
+        value_parser = Bare(StringValueParser::new()),
+        help_heading = "Connection"
+    )]
+    pub(crate) environment: Option<String>,
+
+    /// Output format (default: a table on a terminal).
+    #[arg(
+        short,
+        long,
+        global = true,
+        env = "HOLDFAST_OUTPUT",
+        hide_env_values = true,
+        value_name = "FORMAT",
+        value_parser = Bare(EnumValueParser::<Format>::new()),
+        help_heading = "Output"
+    )]
+    pub(crate) output: Option<Format>,
+
+    /// Print only the result.
+    #[arg(short, long, global = true, help_heading = "Output")]
+    pub(crate) quiet: bool,
+
+    /// Disable colors.
+    #[arg(long, global = true, help_heading = "Output")]
+    pub(crate) no_color: bool,
+
+    /// Skip confirmation prompts.
+    #[arg(long, global = true, env = "HOLDFAST_YES", hide_env_values = true,
+          value_parser = Bare(FalseyValueParser::new()), help_heading = "Output")]
+    pub(crate) yes: bool,
+}

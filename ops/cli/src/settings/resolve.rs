@@ -1,0 +1,81 @@
+//! Resolves the settings of every command from their sources.
+
+use std::{sync::Arc, time::Duration};
+
+use super::{
+    ADDRESS_DEFAULT, Globals, Session, Variables,
+    credentials::{TOKEN_VARIABLES, TokenFrom, login_file, token},
+    profile::{profile, with_scheme},
+    remembered,
+};
+use crate::{exit::Failure, output::Output};
+
+/// How long one call may take where nothing else is said.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Session {
+    /// Puts the settings together. Opens no connection.
+    pub(crate) fn new(globals: Globals, variables: Variables<'_>) -> Result<Session, Failure> {
+        let given = globals.clone();
+        let out = Output::new(globals.output, globals.quiet);
+        let mut profile = profile(globals.profile_file.as_deref(), variables)?;
+        let default = || vec![ADDRESS_DEFAULT.to_owned()];
+        let chosen = [globals.addr, profile.addr.list()].into_iter().find(|addresses| !addresses.is_empty());
+        let has_address = chosen.is_some();
+        let mut addresses = chosen.unwrap_or_else(default);
+        // A comma behind the last address makes an empty one.
+        if addresses.iter().any(|address| !address.trim().is_empty()) {
+            addresses.retain(|address| !address.trim().is_empty());
+        }
+        let addresses: Vec<String> = addresses.iter().map(|address| with_scheme(address)).collect();
+        // A remembered CA file must not replace the system's trust store for other servers.
+        let is_chosen = |known: &String| addresses.iter().any(|address| remembered::is_same(address, known));
+        if profile.is_from_login && !profile.addresses().iter().any(is_chosen) {
+            (profile.ca_file, profile.server_name) = (None, None);
+        }
+        let login_file = login_file(&addresses, variables);
+        let kept = login_file.clone().filter(|file| file.is_file());
+        let (token, token_from) = token(globals.token_file, kept, profile.token_file, variables, &out)?;
+        Ok(Session {
+            given,
+            out,
+            yes: globals.yes,
+            addresses,
+            has_address,
+            // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
+            environment: globals.environment.or(profile.environment).map(|name| name.trim().to_owned()),
+            has_used_environment: Arc::default(),
+            ca_file: globals.ca_file.or(profile.ca_file),
+            certificate: globals.cert_file.zip(globals.key_file),
+            server_name: profile.server_name,
+            token,
+            token_from,
+            setup_code_file: profile.setup_code_file,
+            login_file,
+            token_variable: TOKEN_VARIABLES.into_iter().find(|name| variables(name).is_some_and(|text| !text.is_empty())),
+            timeout: globals.timeout.unwrap_or(TIMEOUT),
+        })
+    }
+
+    /// For commands that need no settings of a cluster: only how to print counts, and how long to wait.
+    pub(crate) fn offline(globals: &Globals) -> Session {
+        Session {
+            given: globals.clone(),
+            out: Output::new(globals.output, globals.quiet),
+            yes: globals.yes,
+            addresses: Vec::new(),
+            has_address: false,
+            environment: None,
+            has_used_environment: Arc::default(),
+            ca_file: None,
+            certificate: None,
+            server_name: None,
+            token: None,
+            token_from: TokenFrom::Nowhere,
+            setup_code_file: None,
+            login_file: None,
+            token_variable: None,
+            timeout: globals.timeout.unwrap_or(TIMEOUT),
+        }
+    }
+}
