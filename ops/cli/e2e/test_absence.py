@@ -113,11 +113,9 @@ class Programs(Case):
             "HOLDFAST_ADDR": self.cluster.addresses[0],
             "HOLDFAST_ENV": "",
         }
-        self.fails(0, "warning: no session is active", "holdfast run --prefix $APP/web -- true")
-        self.sh("holdfast session start && holdfast session end")
-        for command in ["run -- env", "run --prefix $APP/web -- env", "template - <<< text"]:
-            self.assertEqual(self.fails(5, "production instead of development", f"holdfast {command}").stdout, "")
+        for before in ["true", "holdfast session start -q && holdfast session end -q"]:
+            shown = self.fails(0, "instead of the profile's production", f"{before} && holdfast run -- env").stdout
+            self.assertEqual(("\nKEY=development" in shown, "foreign" in shown), (True, False))
+        self.assertEqual(self.sh("holdfast run --prefix $APP/web -- printenv KEY"), "development\n")
+        self.assertEqual(self.sh("holdfast template -", f'{{{{ secret("{self.app}/web/key") }}}}'), "development")
         self.assertEqual(self.sh("holdfast run --no-session --prefix $APP/web -- printenv KEY"), "production\n")
-        shown = self.sh("holdfast run -e development -- env")
-        self.assertEqual(("\nKEY=development" in shown, "foreign" in shown), (True, False))
-        self.fails(5, "session has ended", "sed -i s/production/development/ client.toml && holdfast run -- env")

@@ -76,6 +76,15 @@ class Sessions(Case):
         self.fails(5, "the session has ended", "holdfast run -- true")
         self.assertEqual([path for path in self.stored() if ".local" not in path.parts], [])
 
+    def test_another_environment_is_never_asked_with_the_token_of_the_session(self):
+        self.sh("holdfast session start")
+        self.assertEqual(self.sh("holdfast run -e production -- printenv KEY"), "hunter2-prod\n")
+        self.fails(7, "the session is for development", "holdfast run -e production --offline -- true")
+        self.write("other.env", "KEY=holdfast://production/$APP/key")
+        for named in ["--env-file other.env", "--prefix production:$APP"]:
+            self.fails(4, "session is only for development", f"holdfast run {named} -- true")
+        self.assertEqual(json.loads(self.as_root("holdfast audit query --actor $APP --outcome violation -o json"))["records"], [])
+
     def test_production_is_cached_only_by_a_rule_that_names_the_cache(self):
         self.write(".holdfast.toml", PROJECT.replace("development", "production"))
         self.assertIn("production:offline-cache:read", self.sh("holdfast session start"))

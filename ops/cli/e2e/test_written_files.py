@@ -82,7 +82,8 @@ class Cleanup(Case):
         self.sh(f"mv repo elsewhere/new && {EXPIRE} && holdfast session prune")
         self.assertEqual(self.left(), [])
         if self.sh("stat -c %W .").strip() != "0":  # the file system has creation times
-            self.fails(5, "session has ended", "cd elsewhere/new && holdfast run -- true", HOLDFAST_ENV="")
+            self.sh("ls -d .local/state/holdfast/projects/$(stat -c %i elsewhere/new)-*")  # tells the SDK of the end
+        self.fails(0, "no development session is active", "cd elsewhere/new && holdfast run -- true", HOLDFAST_ENV="")
 
     def test_the_next_command_names_a_file_that_the_expiry_kept(self):
         self.sh(f"echo edited >> repo/key && {EXPIRE}")

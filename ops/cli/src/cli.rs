@@ -180,6 +180,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         // node's data may not read the profile of whoever became him.
         Command::Completion(_)
         | Command::Man(_)
+        | Command::Init(_)
         | Command::Version
         | Command::ExitCodes
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })

@@ -18,6 +18,7 @@ pub(crate) mod export;
 pub(crate) mod grants;
 pub(crate) mod group;
 pub(crate) mod import;
+pub(crate) mod init;
 pub(crate) mod issuer;
 pub(crate) mod key;
 pub(crate) mod lease;
@@ -82,6 +83,8 @@ pub(crate) enum Command {
     Delete(secret::Delete),
     /// Run a program with secrets as environment variables.
     Run(run::Run),
+    /// Set the environment and the folders that a repository uses.
+    Init(init::Init),
     /// Render a template with secrets in it to a file.
     Template(template::Template),
     /// Log in, render templates, and keep their files up to date.
@@ -237,6 +240,7 @@ pub(crate) async fn dispatch(command: Command, session: &Session, tree: fn() -> 
         Command::List(command) => command.run(session).await,
         Command::Delete(command) => command.run(session).await,
         Command::Run(command) => command.run(session).await,
+        Command::Init(command) => command.run(session),
         Command::Template(command) => command.run(session).await,
         Command::Agent(command) => command.run(session).await,
         Command::Session(command) => command.run(session).await,
@@ -400,7 +404,7 @@ fn expectation(version: Option<u64>) -> Option<v1::Expectation> {
 }
 
 /// Whether an environment can be called so; a path may hold colons, too.
-fn may_be_environment(name: &str) -> bool {
+pub(crate) fn may_be_environment(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
 }

@@ -16,7 +16,7 @@ use proto_client::{Client, v1};
 use crate::{
     cli,
     commands::program::COMPLETING,
-    settings::{Globals, Session},
+    settings::{Globals, Session, variable},
     spelling,
 };
 
@@ -163,7 +163,7 @@ fn ask(question: impl AsyncFnOnce(Client, Option<String>) -> Option<Vec<String>>
     let Ok(matches) = cli::standard_command().ignore_errors(true).try_get_matches_from(words()) else { return Vec::new() };
     let Ok(globals) = Globals::from_arg_matches(&matches) else { return Vec::new() };
     let globals = Globals { timeout: Some(PATIENCE), quiet: true, ..globals };
-    let Ok(session) = Session::new(globals, &|name| std::env::var(name).ok()) else { return Vec::new() };
+    let Ok(session) = Session::new(globals, &variable) else { return Vec::new() };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return Vec::new() };
     let answer = runtime.block_on(async { question(session.client().await.ok()?, session.environment().ok()).await });
     answer.unwrap_or_default()

@@ -15,7 +15,7 @@ pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderConte
 pub(crate) use leases::Leases;
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
-pub(crate) use selection::{Selected, Selection, no_secrets};
+pub(crate) use selection::{Selected, Selection, is_protected, no_secrets};
 pub(crate) use snapshot::{Entry, Folder, Interest, Listing, SecretId, Snapshot};
 pub(crate) use token_source::{Method, TokenSource};
 pub(crate) use watch::{RETRY, Watcher};

@@ -1,4 +1,6 @@
-//! Where the cluster is and who asks: the command line, then the environment, then the profile file.
+//! The settings of a command. Each comes from the first of: a flag, a variable, the project file, the profile.
+//!
+//! The project file can give only the environment and the secrets of `run`, never the server, the CA or the token.
 
 mod bare;
 mod client;
@@ -7,6 +9,7 @@ mod credentials;
 mod environment;
 mod globals;
 mod profile;
+mod project_file;
 mod remembered;
 mod resolve;
 #[cfg(test)]
@@ -15,7 +18,7 @@ mod timelines;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicBool},
+    sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -27,6 +30,7 @@ pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::GRANTS_FOLDER,
     globals::Globals,
+    project_file::{PROJECT_FILE, ProjectFile},
 };
 use crate::{exit::Failure, output::Output};
 
@@ -42,7 +46,11 @@ pub(crate) struct Session {
     pub(crate) addresses: Vec<String>,
     /// Whether a setting names the addresses. Otherwise they are the default.
     has_address: bool,
+    /// The environment that overrides those of the files.
     environment: Option<String>,
+    project_root: Option<PathBuf>,
+    project_environment: Arc<OnceLock<String>>,
+    profile_environment: Option<String>,
     has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,

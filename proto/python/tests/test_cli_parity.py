@@ -104,10 +104,13 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
             assert client.environment == root.environment
     finally:
         cli("session", "end")
-    assert cli("run", "--", "true", check=False).returncode == 5
+    assert f"using {root.environment} from" in str(cli("run", "--", "true").stderr)
     with pytest.raises(holdfast.SecretsManagementError, match="the session has ended"):
         holdfast.Client()
     holdfast.Client(environment="production").close()
+    Path("../client.toml").write_text(profile)
+    with holdfast.Client() as client:
+        assert client.environment == root.environment
 
 
 def test_rotating_a_secret_without_a_schedule_names_the_remedy(root, cli):

@@ -44,8 +44,8 @@ const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Run {
-    /// A folder whose secrets the program gets; a later one overrides an earlier one. Without this and --env-file: what the development
-    /// session lists, or else the whole environment.
+    /// A folder whose secrets the program gets; a later one overrides an earlier one. Without this and --env-file: what
+    /// .holdfast.toml lists, or else the whole environment.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
     /// A dotenv file whose values are holdfast:// references or plain text. It overrides folders and earlier files.
@@ -54,7 +54,7 @@ pub(crate) struct Run {
     /// Set only these variables. Nothing else is read.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Let folders set these variables although they control how programs run.
+    /// Let folders and .holdfast.toml set these variables although they control how programs run.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
     /// Variables, or folders of --prefix, that may be missing. With --watch, the loss of any other leaves the program as it is.
@@ -95,8 +95,8 @@ pub(crate) struct Run {
 impl Run {
     /// Returns only if the program could not be started.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let mut access = Access::open(session, &self.session).await?;
-        let selection = self.selection(&mut access)?;
+        let access = Access::open(session, &self.session).await?;
+        let selection = self.selection(&access)?;
         let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
         selected.warnings.iter().for_each(|warning| session.out.warn(warning));
         let launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
@@ -112,13 +112,13 @@ impl Run {
         Supervisor { access: &access, selection: &selection, launch, masking, on_change }.run(selected, reader).await
     }
 
-    fn selection(&self, access: &mut Access) -> Result<Selection, Failure> {
+    fn selection(&self, access: &Access) -> Result<Selection, Failure> {
         let mut selection = Selection { prefixes: self.prefix.iter().cloned().map(Some).collect(), ..Selection::default() };
         for file in &self.env_file {
             selection.add_env_file(file)?;
         }
         if self.prefix.is_empty() && self.env_file.is_empty() {
-            selection = access.default_selection()?;
+            selection = access.default_selection(&[self.allow.as_slice(), &self.only].concat())?;
         }
         Ok(Selection {
             only: self.only.clone(),

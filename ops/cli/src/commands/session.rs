@@ -3,14 +3,14 @@
 mod cache;
 mod start;
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use clap::Subcommand;
 use serde_json::json;
 
 use super::secrets;
 use crate::{
-    dev_session::{self, DevSession, Project},
+    dev_session::{self, DevSession},
     exit::{Exit, Failure},
     output::time,
     settings::Session,
@@ -52,7 +52,7 @@ impl Command {
             Command::Start(start) => start.run(user).await,
             Command::Status => {
                 let none = || Failure::new(Exit::NotFound, "no session is active", "none was started here, or it has ended");
-                show(user, &DevSession::active(&root()?)?.ok_or_else(|| none().next("`holdfast session start` starts one"))?)
+                show(user, &DevSession::active(root(user)?)?.ok_or_else(|| none().next("`holdfast session start` starts one"))?)
             }
             Command::End => end(user).await,
             Command::Cache => cache::run(user).await,
@@ -68,15 +68,15 @@ impl Command {
     }
 }
 
-fn root() -> Result<PathBuf, Failure> {
-    Project::find_root().ok_or_else(|| {
+fn root(user: &Session) -> Result<&Path, Failure> {
+    user.project_root().ok_or_else(|| {
         let why = "neither this folder nor one above it has a .holdfast.toml";
-        Failure::usage("cannot find the repository", why, "create that file; `holdfast session start --help` shows an example")
+        Failure::usage("cannot find the repository", why, "`holdfast init` creates that file")
     })
 }
 
 async fn end(user: &Session) -> Result<(), Failure> {
-    let Some(session) = DevSession::active(&root()?)? else {
+    let Some(session) = DevSession::active(root(user)?)? else {
         dev_session::settle_all(user).await?;
         return user.out.done(&json!({ "ended": false }), "no session is active");
     };

@@ -33,6 +33,8 @@ enum Origin {
 pub(crate) struct Reader {
     origin: Origin,
     settings: Session,
+    /// The only environment in which the token of a development session is valid.
+    pub(crate) session_environment: Option<String>,
     pub(crate) interest: Interest,
     pub(crate) snapshot: Snapshot,
 }
@@ -47,7 +49,13 @@ impl Reader {
     }
 
     fn new(settings: &Session, origin: Origin) -> Reader {
-        Reader { origin, settings: settings.clone(), interest: Interest::default(), snapshot: Snapshot::default() }
+        Reader {
+            origin,
+            settings: settings.clone(),
+            session_environment: None,
+            interest: Interest::default(),
+            snapshot: Snapshot::default(),
+        }
     }
 
     pub(crate) fn is_offline(&self) -> bool {
@@ -83,6 +91,7 @@ impl Reader {
     /// The folder that `text` names, and the paths of the secrets below it.
     pub(crate) async fn list(&mut self, text: &str) -> Result<(Folder, Vec<String>), Failure> {
         let (environment, path) = self.locate(text).await?;
+        self.check_session(&environment)?;
         let prefix = if path.is_empty() || path.ends_with('/') { path } else { path + "/" };
         let folder = Folder { environment, prefix };
         self.interest.folders.insert(folder.clone());
@@ -99,8 +108,20 @@ impl Reader {
         Ok((folder, paths))
     }
 
+    /// The cluster would refuse it too, and record that as a violation.
+    fn check_session(&self, environment: &str) -> Result<(), Failure> {
+        let Some(own) = self.session_environment.as_deref().filter(|own| *own != environment) else { return Ok(()) };
+        Err(Failure::new(
+            Exit::Denied,
+            format!("cannot read {environment}"),
+            format!("the development session is only for {own}"),
+        )
+        .next(format!("give -e {environment} or run `holdfast session end`, to use your own token")))
+    }
+
     /// Reads these secrets in few calls, so that [`Reader::value`] needs no more.
     pub(crate) async fn prefetch(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
+        ids.iter().try_for_each(|id| self.check_session(&id.environment))?;
         let missing: BTreeSet<&SecretId> = ids.iter().filter(|id| !self.snapshot.secrets.contains_key(id)).collect();
         let missing: Vec<&SecretId> = missing.into_iter().collect();
         for batch in missing.chunk_by(|one, other| one.environment == other.environment).flat_map(|ids| ids.chunks(BATCH_MAX)) {

@@ -107,6 +107,11 @@ impl Selection {
         Ok(())
     }
 
+    /// The variables that the env files set.
+    pub(crate) fn assigned_names(&self) -> impl Iterator<Item = &str> {
+        self.assignments.iter().map(|line| line.name.as_str())
+    }
+
     pub(crate) async fn read(&self, reader: &mut Reader) -> Result<Selected, Failure> {
         let mut selected = Selected { warnings: self.warnings.clone(), ..Selected::default() };
         self.check_optional()?;
@@ -224,7 +229,7 @@ fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
 }
 
 /// Whether a user who may only write a secret could take over the program through this variable.
-fn is_protected(name: &str) -> bool {
+pub(crate) fn is_protected(name: &str) -> bool {
     // Some tools, such as npm, read their variables in either case.
     let name = name.to_ascii_uppercase();
     variables::is_of_the_machine(&name)

@@ -7,10 +7,10 @@ use proto_client::Client;
 
 use super::{cache, files, lifecycle, project::Project, reports, store::DevSession};
 use crate::{
-    delivery::{Reader, Selection, Snapshot, TokenSource},
+    delivery::{Reader, Selection, Snapshot, TokenSource, is_protected},
     exit::{Exit, Failure},
     output::time,
-    settings::Session,
+    settings::{PROJECT_FILE, ProjectFile, Session},
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -22,7 +22,7 @@ pub(crate) struct SessionFlags {
     /// Use the development session's cache without asking the cluster.
     #[arg(long, conflicts_with_all = ["no_session", "watch"])]
     offline: bool,
-    /// Ignore the development session of this repository.
+    /// Ignore .holdfast.toml and the development session of this repository.
     #[arg(long)]
     no_session: bool,
 }
@@ -32,8 +32,6 @@ pub(crate) struct Access {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
-    /// The repository, if its session has ended and the user's own token is in use.
-    ended: Option<Project>,
     is_offline: bool,
 }
 
@@ -41,46 +39,60 @@ impl Access {
     pub(crate) async fn open(user: &Session, flags: &SessionFlags) -> Result<Access, Failure> {
         lifecycle::wipe_expired(&user.out);
         files::show_deferred_warnings(&user.out);
-        let root = Project::find_root().filter(|_| !flags.no_session && !user.has_token_flag());
-        let session = root.as_deref().map(DevSession::active).transpose()?.flatten();
-        let has_ended = session.is_none() && root.as_deref().is_some_and(DevSession::has_ended_in);
+        let user = if flags.no_session { user.without_project() } else { user.clone() };
+        let root = user.project_root().filter(|_| !user.has_token_flag());
+        let session = root.map(DevSession::active).transpose()?.flatten();
+        let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.names_other_than(&session.record.connection)) {
-            return Ok(Access { is_offline: flags.offline, ..Access::of(user, session).await? });
+            let wanted = user.environment()?;
+            if wanted == session.record.environment {
+                return Ok(Access { is_offline: flags.offline, ..Access::of(&user, session).await? });
+            }
+            why = format!("the session is for {}, not for {wanted}", session.record.environment);
+            if !user.reaches(&session.record.connection) {
+                let next = "name the session's cluster with --addr or HOLDFAST_CONFIG, or run `holdfast session end`";
+                return Err(Failure::usage(
+                    format!("cannot read {wanted}"),
+                    format!("{why}, and your own settings are for another cluster"),
+                    next,
+                ));
+            }
         }
         if flags.offline {
             let next = "run `holdfast session start` in the repository while the cluster is reachable";
-            return Err(
-                Failure::new(Exit::Unavailable, "cannot work offline", "no development session is active here").next(next)
-            );
+            return Err(Failure::new(Exit::Unavailable, "cannot work offline", why).next(next));
         }
-        let ended = root.as_deref().filter(|_| has_ended).map(Project::load).transpose()?;
-        if let (Some(project), None, Ok(default)) = (&ended, user.given_environment(), user.environment())
-            && default != project.environment
+        if root
+            .and_then(|root| ProjectFile::read(root).ok())
+            .is_some_and(|file| !file.policies.is_empty() || !file.template.is_empty())
         {
-            return Err(session_ended(&format!(
-                "without it, secrets would come from {default} instead of {}",
-                project.environment
-            )));
+            user.out.warn(&format!(
+                "{why}, so the policies and templates of {PROJECT_FILE} do not apply; `holdfast session start` starts one"
+            ));
         }
-        if root.is_some() {
-            user.out.warn("no session is active for this cluster, so your own token and environment are used; `holdfast session start` starts one");
-        }
-        Ok(Access { settings: user.clone(), client: user.client().await?, session: None, ended, is_offline: false })
+        Ok(Access { client: user.client().await?, settings: user, session: None, is_offline: false })
     }
 
     pub(crate) async fn of(user: &Session, session: DevSession) -> Result<Access, Failure> {
         let settings = session.settings(user)?;
-        Ok(Access { client: settings.client().await?, settings, session: Some(session), ended: None, is_offline: false })
+        Ok(Access { client: settings.client().await?, settings, session: Some(session), is_offline: false })
     }
 
-    /// The variables of a program for which the command line names no folder and no env file.
-    pub(crate) fn default_selection(&mut self) -> Result<Selection, Failure> {
-        match (&self.session, self.ended.take()) {
-            (Some(session), _) => Ok(Project::load(&session.record.root)?.selection),
-            (None, Some(project)) if self.settings.given_environment().is_some() => Ok(project.selection),
-            (None, Some(_)) => Err(session_ended("it has expired or was ended, and the command names no secrets of its own")),
-            (None, None) => Ok(Selection { prefixes: vec![None], ..Selection::default() }),
+    /// The variables of a program for which the command line names no folder and no env file. `allowed` are those that it permits by name.
+    pub(crate) fn default_selection(&self, allowed: &[String]) -> Result<Selection, Failure> {
+        let Some(root) = self.settings.project_root() else {
+            return Ok(Selection { prefixes: vec![None], ..Selection::default() });
+        };
+        let selection = Project::load(root)?.selection;
+        // Starting a session is consent to how the repository runs its programs, but never to where they send a token.
+        let is_unsafe = |name: &&str| is_connection_setting(name) || (self.session.is_none() && is_protected(name));
+        let refused: Vec<&str> =
+            selection.assigned_names().filter(is_unsafe).filter(|name| !allowed.iter().any(|known| known == name)).collect();
+        if refused.is_empty() {
+            return Ok(selection);
         }
+        let why = format!("its env files set variables that control how programs run or connect: {}", refused.join(", "));
+        Err(ProjectFile::invalid(root, why).next(format!("if you trust this repository, give --allow {}", refused.join(","))))
     }
 
     /// The file of a session's token is not followed: the next session may belong to another cluster.
@@ -98,6 +110,7 @@ impl Access {
             let has_cache = self.session.as_ref().is_some_and(|session| session.record.cache_file.exists());
             let timeout = if has_cache && !self.settings.has_own_timeout() { FALLBACK_AFTER } else { self.settings.timeout };
             let mut reader = Reader::online(&self.settings, &self.client.with_timeout(timeout));
+            reader.session_environment = self.session.as_ref().map(|session| session.record.environment.clone());
             let outcome = work(&mut reader).await;
             match self.note_online(&reader, outcome).await {
                 Err(failure) if failure.exit == Exit::Unavailable && has_cache => unreachable = Some(failure),
@@ -144,9 +157,12 @@ impl Access {
     }
 }
 
-fn session_ended(why: &str) -> Failure {
-    Failure::new(Exit::NotAuthenticated, "the development session has ended", why)
-        .next("run `holdfast session start`, or give --no-session to use your own settings")
+/// Whether a client of Holdfast in the started program would take its server or its CA from this variable.
+fn is_connection_setting(name: &str) -> bool {
+    let own = ["HOLDFAST_", "VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
+    own.is_some_and(|rest| {
+        rest.ends_with("ADDR") || ["CONFIG", "CA_FILE", "CACERT", "CACERT_BYTES", "CAPATH", "SKIP_VERIFY"].contains(&rest)
+    }) || ["HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"].contains(&name)
 }
 
 fn offline_warning(used: &Snapshot) -> String {

@@ -1,42 +1,20 @@
-//! `.holdfast.toml`: what a repository needs.
+//! What a repository needs: its project file, with the env files and templates that it names.
 //!
 //! The file comes with a repository, so it is not trusted: it names no cluster, runs no command, and writes nothing outside its folder.
 
 use std::path::{Component, Path, PathBuf};
 
-use serde::Deserialize;
-
 use crate::{
     delivery::Selection,
-    documents::{toml, typed},
     exit::Failure,
-    input,
     output::time,
-    templates::{Template, TemplateConfig, beside},
+    settings::{PROJECT_FILE, ProjectFile},
+    templates::{Template, beside},
 };
 
-const FILE_NAME: &str = ".holdfast.toml";
 const HOUR_MS: u64 = 60 * 60 * 1000;
 const TTL_MS_DEFAULT: u64 = 8 * HOUR_MS;
 const TTL_MS_MAX: u64 = 7 * 24 * HOUR_MS;
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ProjectFile {
-    environment: String,
-    ttl: Option<String>,
-    cache_ttl: Option<String>,
-    #[serde(default)]
-    policies: Vec<String>,
-    #[serde(default)]
-    prefixes: Vec<String>,
-    #[serde(default)]
-    env_files: Vec<PathBuf>,
-    #[serde(default)]
-    keep_case: bool,
-    #[serde(default)]
-    template: Vec<TemplateConfig>,
-}
 
 /// A repository with a `.holdfast.toml`.
 pub(crate) struct Project {
@@ -52,28 +30,17 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    /// The nearest folder with a `.holdfast.toml`, from the working directory upwards.
-    pub(crate) fn find_root() -> Option<PathBuf> {
-        let here = std::env::current_dir().ok()?;
-        here.ancestors().find(|folder| folder.join(FILE_NAME).is_file()).map(Path::to_owned)
-    }
-
     pub(crate) fn load(root: &Path) -> Result<Project, Failure> {
-        let path = root.join(FILE_NAME);
-        let invalid = |why: String| {
-            Failure::usage(format!("cannot use {}", path.display()), why, "`holdfast session start --help` shows an example")
-        };
-        let file: ProjectFile =
-            toml::read(&input::text_of(&path)?).and_then(typed::of).map_err(|flaw| invalid(flaw.to_string()))?;
+        let (file, path) = (ProjectFile::read(root)?, root.join(PROJECT_FILE));
+        let invalid = |why: String| ProjectFile::invalid(root, why);
         let ttl_ms = file.ttl.as_deref().map_or(Ok(TTL_MS_DEFAULT), parse_ttl).map_err(|why| invalid(format!("ttl: {why}")))?;
         let cache_ttl_ms = file.cache_ttl.as_deref().map_or(Ok(TTL_MS_MAX), time::parse_duration_ms);
         let cache_ttl_ms = cache_ttl_ms.map_err(|why| invalid(format!("cache_ttl: {why}")))?;
-        if file.prefixes.is_empty() && file.env_files.is_empty() && file.template.is_empty() {
-            return Err(invalid("it lists no secrets; add prefixes, env_files or a [[template]]".to_owned()));
-        }
-        let prefixes = file.prefixes.into_iter().map(Some).collect();
+        // An empty list selects nothing; only a file without any list selects the whole environment.
+        let lists_nothing = file.prefixes.is_none() && file.env_files.is_none() && file.template.is_empty();
+        let prefixes = if lists_nothing { vec![None] } else { file.prefixes.into_iter().flatten().map(Some).collect() };
         let mut selection = Selection { prefixes, keep_case: file.keep_case, ..Selection::default() };
-        for env_file in &file.env_files {
+        for env_file in file.env_files.iter().flatten() {
             selection.add_env_file(&beside(&path, env_file))?;
         }
         for table in &file.template {
@@ -84,7 +51,7 @@ impl Project {
                 return Err(invalid(format!("the destination {} is outside the working tree", table.destination.display())));
             }
         }
-        let (environment, policies) = (file.environment.trim().to_owned(), file.policies);
+        let (environment, policies) = (file.environment, file.policies);
         let templates = Template::load_all(file.template, &path)?;
         Ok(Project { root: root.to_owned(), environment, ttl_ms, cache_ttl_ms, policies, selection, templates })
     }

@@ -1,37 +1,31 @@
-//! The environment that a command is about.
+//! The environment that a command is about: `-e`, `HOLDFAST_ENV`, the project file, or the profile.
 
-use std::sync::atomic::Ordering;
+use std::{path::Path, sync::atomic::Ordering};
 
-use super::Session;
+use super::{PROJECT_FILE, ProjectFile, Session};
 use crate::exit::Failure;
 
 impl Session {
-    /// Whether the command has asked for its environment.
-    pub(crate) fn has_used_environment(&self) -> bool {
-        self.has_used_environment.load(Ordering::Relaxed)
-    }
-
-    /// For commands about the whole cluster: the environment of -e or HOLDFAST_ENV, or an empty name. That of a profile does not narrow them.
-    pub(crate) fn narrowing_environment(&self) -> Result<String, Failure> {
-        self.given_environment().map_or(Ok(String::new()), |_| self.environment())
-    }
-
     /// The environment that the command is about.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
         self.has_used_environment.store(true, Ordering::Relaxed);
-        let named = self.environment.clone().filter(|name| !name.is_empty());
-        named.ok_or_else(|| {
-            let is_empty = self.environment.is_some();
-            Failure::usage(
-                "no environment is named",
-                if is_empty {
-                    "the environment name in -e or the profile is empty"
-                } else {
-                    "every secret belongs to an environment"
-                },
-                "give -e NAME, or set HOLDFAST_ENV; `holdfast env list` shows them",
-            )
-        })
+        let named = match (&self.environment, self.project_root()) {
+            (Some(name), _) => Some(name.clone()),
+            (None, Some(root)) => Some(self.environment_of_project(root)?),
+            (None, None) => self.profile_environment.clone(),
+        };
+        let why = match named {
+            Some(name) if !name.is_empty() => return Ok(name),
+            Some(_) => "the environment name in -e or the profile is empty",
+            None => "every secret belongs to an environment",
+        };
+        let next = "give -e NAME, set HOLDFAST_ENV, or run `holdfast init` in a repository; `holdfast env list` shows the names";
+        Err(Failure::usage("no environment is named", why, next))
+    }
+
+    /// For commands about the whole cluster: the environment of -e or HOLDFAST_ENV, or an empty name. That of a file does not narrow them.
+    pub(crate) fn narrowing_environment(&self) -> Result<String, Failure> {
+        self.given_environment().map_or(Ok(String::new()), |_| self.environment())
     }
 
     /// The environment that `-e` or `HOLDFAST_ENV` names.
@@ -40,7 +34,22 @@ impl Session {
         self.given.environment.as_deref().map(str::trim)
     }
 
-    /// The same settings with `environment` instead of the profile's. `-e` and `HOLDFAST_ENV` still come first.
+    /// Whether the command has asked for its environment.
+    pub(crate) fn has_used_environment(&self) -> bool {
+        self.has_used_environment.load(Ordering::Relaxed)
+    }
+
+    /// The folder of the project file that applies.
+    pub(crate) fn project_root(&self) -> Option<&Path> {
+        self.project_root.as_deref()
+    }
+
+    /// The same settings as outside a repository.
+    pub(crate) fn without_project(&self) -> Session {
+        Session { project_root: None, ..self.clone() }
+    }
+
+    /// The same settings with `environment` instead of that of a file. `-e` and `HOLDFAST_ENV` still come first.
     pub(crate) fn with_default_environment(&self, environment: &str) -> Session {
         Session { environment: Some(self.given_environment().unwrap_or(environment).to_owned()), ..self.clone() }
     }
@@ -48,5 +57,17 @@ impl Session {
     /// The same settings with `environment`, whatever `-e` says.
     pub(crate) fn with_environment(self, environment: &str) -> Session {
         Session { environment: Some(environment.to_owned()), ..self }
+    }
+
+    /// Read at first use, so that a broken file stops only the commands that need it, and kept, so that a running command stays where it is.
+    fn environment_of_project(&self, root: &Path) -> Result<String, Failure> {
+        if let Some(name) = self.project_environment.get() {
+            return Ok(name.clone());
+        }
+        let name = ProjectFile::read(root)?.environment;
+        if let Some(other) = self.profile_environment.as_ref().filter(|other| **other != name) {
+            self.out.note(&format!("using {name} from {}, instead of the profile's {other}", root.join(PROJECT_FILE).display()));
+        }
+        Ok(self.project_environment.get_or_init(|| name).clone())
     }
 }

@@ -13,7 +13,7 @@ use crate::output::{self, Format};
 /// The flags that every command takes.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct Globals {
-    /// Nodes of the cluster, separated by commas [default: https://127.0.0.1:7100].
+    /// Nodes of the cluster, separated by commas [default: the profile's].
     #[arg(
         long,
         global = true,
@@ -64,7 +64,8 @@ pub(crate) struct Globals {
     )]
     pub(crate) key_file: Option<PathBuf>,
 
-    /// TOML file with addr, ca_file, token_file, environment, as `holdfastd dev` writes it.
+    /// TOML file with addr, ca_file, token_file, environment, as `login` and `holdfastd dev` write it [default:
+    /// ~/.config/holdfast/client.toml].
     #[arg(
         long,
         global = true,
@@ -80,7 +81,7 @@ pub(crate) struct Globals {
           value_parser = Bare(output::time::parse_duration), help_heading = "Connection")]
     pub(crate) timeout: Option<Duration>,
 
-    /// The environment: development, staging, production …
+    /// The environment: development, staging, production … (default: that of .holdfast.toml, or of the profile).
     #[arg(
         short = 'e',
         long = "env",

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{
-    ADDRESS_DEFAULT, Globals, Session, Variables,
+    ADDRESS_DEFAULT, Globals, ProjectFile, Session, Variables,
     credentials::{TOKEN_VARIABLES, TokenFrom, login_file, token},
     profile::{profile, with_scheme},
     remembered,
@@ -43,7 +43,10 @@ impl Session {
             addresses,
             has_address,
             // No name has blanks at its ends. A variable from a file with line ends of Windows has a carriage return there.
-            environment: globals.environment.or(profile.environment).map(|name| name.trim().to_owned()),
+            environment: globals.environment.map(|name| name.trim().to_owned()),
+            project_root: std::env::current_dir().ok().and_then(|folder| ProjectFile::find_root(&folder)),
+            project_environment: Arc::default(),
+            profile_environment: profile.environment.map(|name| name.trim().to_owned()),
             has_used_environment: Arc::default(),
             ca_file: globals.ca_file.or(profile.ca_file),
             certificate: globals.cert_file.zip(globals.key_file),
@@ -66,6 +69,9 @@ impl Session {
             addresses: Vec::new(),
             has_address: false,
             environment: None,
+            project_root: None,
+            project_environment: Arc::default(),
+            profile_environment: None,
             has_used_environment: Arc::default(),
             ca_file: None,
             certificate: None,

@@ -49,6 +49,12 @@ def find_session() -> tuple[Json, Path] | None:
         raise misconfigured(f"the session file {description} is damaged; run `holdfast session start` again") from None
 
 
+def project_environment() -> str | None:
+    root = find_project()
+    name = read_toml(root / ".holdfast.toml", "project file").get("environment") if root else None
+    return name.strip() if isinstance(name, str) else None
+
+
 def check_without_session(environment: str) -> None:
     """When a session ends, its application must not move on to the profile's environment, which may be production."""
     if (root := find_project()) is None:

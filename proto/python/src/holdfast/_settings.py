@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from ._auth import CertificateLogin, Login
 from ._errors import misconfigured
 from ._files import config_directory, read_toml, state_directory, variable
-from ._session import SessionCache, check_without_session, find_project, find_session
+from ._session import SessionCache, check_without_session, find_project, find_session, project_environment
 
 File: TypeAlias = str | os.PathLike[str]
 
@@ -71,7 +71,7 @@ def discover(given: Settings, profile_file: File | None) -> Settings:
         raise misconfigured("a client certificate needs both cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
     if isinstance(settings.login, CertificateLogin) and not settings.cert_file:
         raise misconfigured("CertificateLogin needs cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
-    return settings
+    return replace(settings, environment=settings.environment or project_environment())
 
 
 def parse_addresses(addresses: str | Sequence[str] | None) -> list[str]:

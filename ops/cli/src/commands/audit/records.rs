@@ -208,7 +208,8 @@ type Found = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
 /// Environment and subject to search for. The subject may name both, as refusals and alerts do: `production:db/password`. Without an
 /// environment the search covers all of them.
 async fn place(session: &Session, subject: String) -> Result<(String, String), Failure> {
-    let environment = session.environment().unwrap_or_default();
+    // A checkout must not hide the records of other environments.
+    let environment = session.without_project().environment().unwrap_or_default();
     if !subject.contains(':') {
         return Ok((environment, subject));
     }

@@ -85,7 +85,8 @@ impl Vault {
         }
         check_source(&source).await?;
         let target = Target::of(session).await?;
-        let Found { mut areas, lacking, environment } = mounts::find(&source, &target, session.environment().ok()).await?;
+        let Found { mut areas, lacking, environment } =
+            mounts::find(&source, &target, session.without_project().environment().ok()).await?;
         let target = target.within(environment.as_deref());
         let way = Way { target, source, overwrite: self.overwrite, untaken: RefCell::default() };
 

@@ -43,7 +43,7 @@ pub(super) async fn run(user: &Session) -> Result<(), Failure> {
     let unavailable = |why: &str| {
         Failure::new(Exit::Unavailable, "cannot use the offline cache", why).next("`holdfast session status` shows the session")
     };
-    let session = DevSession::active(&super::root()?)?.ok_or_else(|| unavailable("no development session is active here"))?;
+    let session = DevSession::active(super::root(user)?)?.ok_or_else(|| unavailable("no development session is active here"))?;
     let cache = dev_session::load_cache(&session)?.ok_or_else(|| unavailable("the session has no cache"))?;
     let request: Request = serde_json::from_str(&input::text("-")?).map_err(|_| {
         Failure::usage("cannot use the offline cache", "standard input is not an SDK's request", "use `holdfast run --offline`")

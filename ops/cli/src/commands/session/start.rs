@@ -45,7 +45,7 @@ pub(crate) struct Start {
 
 impl Start {
     pub(super) async fn run(self, user: &Session) -> Result<(), Failure> {
-        let mut project = Project::load(&super::root()?)?;
+        let mut project = Project::load(super::root(user)?)?;
         project.ttl_ms = self.ttl.unwrap_or(project.ttl_ms);
         if let Some(other) = user.given_environment().filter(|name| *name != project.environment) {
             let why = format!("-e or HOLDFAST_ENV names {other}, but .holdfast.toml names {}", project.environment);

@@ -1,0 +1,61 @@
+"""`holdfast init`, and what `.holdfast.toml` can and cannot decide."""
+
+import os
+
+from harness import Case
+
+
+class ProjectFile(Case):
+    def setUp(self):
+        super().setUp()
+        self.variables["HOLDFAST_ENV"] = ""
+        self.put("key", "staging", "staging")
+        self.sh("holdfast init -e staging --prefix $APP")
+
+    def test_a_flag_wins_over_a_variable_and_that_over_the_file(self):
+        self.put("key", "development")
+        self.put("key", "production", "production")
+        for command in ["get $APP/key {}", "run {} -- printenv KEY", "export --prefix $APP {}"]:
+            self.assertIn("staging", self.sh(f"mkdir -p below && cd below && holdfast {command.format('')}"))
+            self.assertIn("development", self.sh(f"holdfast {command.format('')}", HOLDFAST_ENV="development"))
+            self.assertIn("production", self.sh(f"holdfast {command.format('-e production')}", HOLDFAST_ENV="development"))
+        found = self.records("--subject $APP/key --operation secret.put")
+        self.assertIn("development", [record["environment"] for record in found])
+
+    def test_the_file_cannot_name_a_server_a_ca_or_a_token(self):
+        for setting in ["addr", "ca_file", "server_name", "token_file", "cert_file", "profile_file"]:
+            self.write(".holdfast.toml", f'environment = "staging"\n{setting} = "other"\n')
+            self.fails(2, f"{setting} is unknown", "holdfast ls")
+            self.fails(2, f"{setting} is unknown", "holdfast run -e staging -- true")
+            self.assertEqual(self.sh("holdfast get $APP/key -e staging"), "staging")
+
+    def test_its_env_files_cannot_do_that_for_the_started_program(self):
+        self.write(".holdfast.toml", 'environment = "staging"\nenv_files = ["app.env"]\n')
+        self.write("app.env", "PYTHONPATH=other")
+        self.fails(2, "--allow PYTHONPATH", "holdfast run -- true")
+        self.assertEqual(self.sh("holdfast run --allow PYTHONPATH -- printenv PYTHONPATH"), "other\n")
+        self.addCleanup(self.attempt, "holdfast session end")
+        self.assertEqual(self.sh("holdfast session start -q && holdfast run -- printenv PYTHONPATH"), "other\n")
+        for name in ["HOLDFAST_ADDR", "HOLDFAST_CONFIG", "HOLDFAST_CA_FILE", "SSL_CERT_FILE", "XDG_CONFIG_HOME", "VAULT_ADDR"]:
+            self.write("app.env", f"{name}=other")
+            self.fails(2, f"--allow {name}", "holdfast run --pass-token -- true")
+
+    def test_an_empty_list_of_folders_does_not_select_everything(self):
+        self.write(".holdfast.toml", 'environment = "staging"\nprefixes = []\n')
+        self.assertNotIn("=staging", self.sh("holdfast run -- env"))
+
+    def test_a_file_that_another_user_left_is_refused(self):
+        if os.geteuid():
+            self.skipTest("only root can give a file away")
+        os.chown(self.home / ".holdfast.toml", 12345, -1)
+        self.fails(2, "belongs to another user", "holdfast run -- true")
+
+    def test_init_loses_no_file(self):
+        written = self.read(".holdfast.toml")
+        self.sh("holdfast init -e staging --prefix $APP/")
+        self.fails(6, "--overwrite", "holdfast init")
+        self.fails(2, "not a folder", "holdfast init --overwrite --prefix ''")
+        self.fails(2, "lower-case", "holdfast init --overwrite -e 'My Env'")
+        self.sh("mv .holdfast.toml elsewhere && ln -s elsewhere .holdfast.toml && holdfast init --overwrite")
+        self.assertEqual(self.read("elsewhere"), written)
+        self.assertIn('environment = "development"', self.read(".holdfast.toml"))

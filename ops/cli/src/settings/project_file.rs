@@ -1,0 +1,65 @@
+//! `.holdfast.toml`: the environment and the secrets of a repository.
+//!
+//! The file comes with a checkout, so it is not trusted. It has no setting for a server, a CA or a token, and unknown settings are refused.
+
+use std::{
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use serde::Deserialize;
+
+use crate::{
+    commands::may_be_environment,
+    documents::{toml, typed},
+    exit::Failure,
+    input,
+    templates::TemplateConfig,
+};
+
+pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ProjectFile {
+    pub(crate) environment: String,
+    pub(crate) ttl: Option<String>,
+    pub(crate) cache_ttl: Option<String>,
+    #[serde(default)]
+    pub(crate) policies: Vec<String>,
+    pub(crate) prefixes: Option<Vec<String>>,
+    pub(crate) env_files: Option<Vec<PathBuf>>,
+    #[serde(default)]
+    pub(crate) keep_case: bool,
+    #[serde(default)]
+    pub(crate) template: Vec<TemplateConfig>,
+}
+
+impl ProjectFile {
+    /// The nearest folder with a project file, from `folder` upwards.
+    pub(super) fn find_root(folder: &Path) -> Option<PathBuf> {
+        folder.ancestors().find(|folder| folder.join(PROJECT_FILE).is_file()).map(Path::to_owned)
+    }
+
+    pub(crate) fn read(root: &Path) -> Result<ProjectFile, Failure> {
+        let path = root.join(PROJECT_FILE);
+        // Anyone can leave a file in /tmp. A checkout that is mounted into a container has another owner too, but only one.
+        let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
+        if ![Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(&path)) {
+            let next = "run `holdfast init` in your own folder, or give -e, and --no-project for `run`";
+            return Err(ProjectFile::invalid(root, "it belongs to another user").next(next));
+        }
+        let read = toml::read(&input::text_of(&path)?).and_then(typed::of);
+        let mut file: ProjectFile = read.map_err(|flaw| ProjectFile::invalid(root, flaw.to_string()))?;
+        file.environment = file.environment.trim().to_owned();
+        if !may_be_environment(&file.environment) {
+            return Err(ProjectFile::invalid(root, "environment must be a name of lower-case letters, digits and dashes"));
+        }
+        Ok(file)
+    }
+
+    pub(crate) fn invalid(root: &Path, why: impl Into<String>) -> Failure {
+        let next = "correct the file; `holdfast init --help` shows what it may contain";
+        Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, next)
+    }
+}
