@@ -10,6 +10,7 @@ from team import ADMIN, Team
 from testkit import Company, OpenBao, Person, Postgres
 
 GROUPS = {
+    "cart": ["--allow=development:*:read,list,create", "--allow=staging:cart/*:read,list"],
     "on-call": ["--allow=production:*:list"],
     "platform": [
         "--allow=production:*:read,create,update,list,metadata,delete,governance",
