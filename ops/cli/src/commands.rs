@@ -143,7 +143,7 @@ pub(crate) enum Command {
     /// Manage roles: named sets of policies.
     #[command(subcommand)]
     Role(role::Command),
-    /// Search, follow, verify and export the journal (audit log).
+    /// Search, follow, verify and export the audit log (journal).
     #[command(subcommand)]
     Audit(audit::Command),
     /// Show the cluster's status and manage its members.
@@ -160,7 +160,7 @@ pub(crate) enum Command {
     /// Detect abuse: rules, canaries, silences, and a replay of the past.
     #[command(subcommand)]
     Detect(detect::Command),
-    /// List and lift protective measures, such as suspensions.
+    /// List and lift automatic restrictions, such as suspensions.
     #[command(subcommand)]
     Protect(protect::Command),
     /// Copy values from one environment to another, with approvals.

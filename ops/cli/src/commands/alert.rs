@@ -27,7 +27,7 @@ pub(crate) enum Command {
         limit: u32,
     },
     /// Show one alert.
-    #[command(after_help = "Examples:\n  holdfast alert show 4711")]
+    #[command(after_help = "Examples:\n  holdfast alert get 4711")]
     Show {
         /// The id of the alert.
         #[arg(value_parser = numbers::id)]
@@ -51,7 +51,7 @@ pub(crate) enum Command {
         text: String,
     },
     /// List the alert sinks and their undelivered alerts.
-    #[command(after_help = "Examples:\n  holdfast alert sinks")]
+    #[command(after_help = "Examples:\n  holdfast alert sink list")]
     Sinks,
     /// Add or change an alert sink (a destination for alerts).
     #[command(subcommand)]

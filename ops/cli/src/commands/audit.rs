@@ -50,15 +50,15 @@ pub(crate) enum Command {
     Retention(retention::Command),
     /// Verify the hash chain, or proofs, checkpoints and reports offline; exits 8 if anything is damaged.
     Verify(verify::Verify),
-    /// Have a majority of the nodes sign a checkpoint of the journal.
+    /// Have a majority of the nodes sign a checkpoint of the audit log.
     Checkpoint(checkpoint::Checkpoint),
     /// Get the public keys that verify checkpoints and proofs.
     Keys(checkpoint::Keys),
-    /// Write a proof that a record is in the journal, or that a checkpoint extends another.
+    /// Write a proof that a record is in the audit log, or that a checkpoint extends another.
     Prove(prove::Prove),
     /// Write a report with evidence for SOC 2, HIPAA, PCI DSS or GDPR.
     Report(report::Report),
-    /// Write the journal to a bundle that can be verified anywhere.
+    /// Write the audit log to a bundle that can be verified anywhere.
     Export(export::Export),
 }
 

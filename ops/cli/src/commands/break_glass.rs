@@ -28,10 +28,10 @@ pub(crate) enum Command {
     /// Approve another person's request.
     Approve(approve::Approve),
     /// Deny a request. One denial is final.
-    #[command(after_help = "Examples:\n  holdfast break-glass deny 57 --reason 'the read replica has this data'")]
+    #[command(after_help = "Examples:\n  holdfast break-glass reject 57 --reason 'the read replica has this data'")]
     Deny(Close),
     /// Withdraw your own request.
-    #[command(after_help = "Examples:\n  holdfast break-glass withdraw 57")]
+    #[command(after_help = "Examples:\n  holdfast break-glass cancel 57")]
     Withdraw(Close),
     /// Start an approved grant and store its token.
     Activate(activate::Activate),
@@ -41,7 +41,7 @@ pub(crate) enum Command {
     /// Write the incident report as Markdown, HTML or JSON.
     Report(report::Report),
     /// Sign off the review of another person's access.
-    #[command(after_help = "Examples:\n  holdfast break-glass review 57 --notes 'justified; the password was rotated'")]
+    #[command(after_help = "Examples:\n  holdfast break-glass review 57 --comment 'justified; the password was rotated'")]
     Review {
         /// The id of the request.
         #[arg(value_parser = numbers::id)]
@@ -65,7 +65,7 @@ pub(crate) enum Command {
     },
     /// Show a request and what you can do with it.
     #[command(
-        after_help = "Examples:\n  holdfast break-glass show 57\n  holdfast break-glass show 57 --text-to-sign > approval.txt"
+        after_help = "Examples:\n  holdfast break-glass get 57\n  holdfast break-glass get 57 --text-to-sign > approval.txt"
     )]
     Show {
         /// The id of the request.

@@ -17,7 +17,7 @@ pub(crate) enum Command {
     /// Set which client certificates can log in, and with which policies. The nodes need `tls.client_ca`.
     #[command(after_help = "Examples:
   holdfast cert-role put ci --san-glob '*.ci.example.org' --policy deploy --ttl 20m
-  holdfast cert-role put backup --cn backup.example.org --role backup")]
+  holdfast cert-role put backup --common-name backup.example.org --role backup")]
     Put {
         /// Name of the role; the journal records its logins as cert/NAME/….
         name: String,

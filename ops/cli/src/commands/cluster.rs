@@ -126,7 +126,7 @@ Examples:
         node_id: u64,
     },
     /// Write a local Raft snapshot on the responding node.
-    #[command(after_help = "Examples:\n  holdfast cluster snapshot --addr https://10.0.0.2:7100")]
+    #[command(after_help = "Examples:\n  holdfast cluster raft-snapshot --addr https://10.0.0.2:7100")]
     Snapshot,
 }
 

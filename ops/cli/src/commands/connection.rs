@@ -18,7 +18,7 @@ use crate::{
 const PUT_EXAMPLES: &str = "\
 Examples:
   holdfast connection put orders-db -e production --kind postgres --address db:5432 --database orders --admin db/admin
-  holdfast connection put cache -e production --kind redis --address cache:6379 --admin cache/admin --ca redis-ca.pem
+  holdfast connection put cache -e production --kind redis --address cache:6379 --admin cache/admin --remote-ca redis-ca.pem
   holdfast connection put crm -e production --kind webhook --address https://hooks.example.com/rotate --admin crm/hook
   holdfast connection put mail -e production --kind key-webhook --address https://hooks.example.com/mail --admin mail/hook
   holdfast connection put iam -e production --kind aws-iam --address https://iam.amazonaws.com --admin aws/rotator

@@ -22,8 +22,8 @@ The user is removed from the database when the lease ends, or when the token tha
 
 const PUT_EXAMPLES: &str = "\
 Examples:
-  holdfast creds role put orders-db -e production --connection orders-db --rights-of readers
-  holdfast creds role put migrations -e production --connection orders-db --rights-of owner --ttl 10m --max-ttl 1h";
+  holdfast creds role put orders-db -e production --connection orders-db --privileges-of readers
+  holdfast creds role put migrations -e production --connection orders-db --privileges-of owner --ttl 10m --max-ttl 1h";
 
 /// Credentials for a while.
 #[derive(Subcommand)]

@@ -13,7 +13,7 @@ use crate::{exit::Failure, numbers, settings::Session};
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// List the detection rules with their thresholds and actions.
-    #[command(after_help = "Examples:\n  holdfast detect rules")]
+    #[command(after_help = "Examples:\n  holdfast detect rule list")]
     Rules,
     /// Change a rule: its thresholds, and what it does besides raising an alert.
     Set(Box<rules::Set>),
@@ -22,10 +22,10 @@ pub(crate) enum Command {
     /// Exempt principals or secrets from a rule for some time.
     Silence(silence::Silence),
     /// List the silences that have not ended.
-    #[command(after_help = "Examples:\n  holdfast detect silences")]
+    #[command(after_help = "Examples:\n  holdfast detect silence list")]
     Silences,
     /// End a silence early.
-    #[command(after_help = "Examples:\n  holdfast detect unsilence 57")]
+    #[command(after_help = "Examples:\n  holdfast detect silence delete 57")]
     Unsilence {
         /// The id of the silence.
         #[arg(value_parser = numbers::id)]

@@ -40,14 +40,14 @@ A canary is a line `environment:path BLAKE3-of-the-value`; `holdfast secret get 
 The scratch cluster listens on loopback, and is deleted completely when the drill ends.")]
 pub(crate) struct Drill {
     /// Where the snapshots are: a directory, file:///path, s3://bucket/prefix, or a file saved by `vault operator raft snapshot save`.
-    #[arg(long, value_name = "PLACE")]
+    #[arg(long, value_name = "LOCATION")]
     from: String,
     /// Directory with the cluster's seal.json, and its seal.key if it has one.
     #[arg(long, value_name = "DIR")]
     seal: PathBuf,
     #[command(flatten)]
     unseal: super::seal_copy::UnsealOptions,
-    /// Restore to this journal record (default: the newest).
+    /// Restore to this audit record (default: the newest).
     #[arg(long, value_name = "RECORD")]
     at_revision: Option<u64>,
     /// Restore the snapshot with this name.

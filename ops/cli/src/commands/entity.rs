@@ -47,7 +47,7 @@ pub(crate) enum Command {
     Link {
         /// The name of the entity.
         name: String,
-        /// The login, as the journal names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME; or by its email address or LDAP name.
+        /// The login, as the audit log names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME; or by its email address or LDAP name.
         principal: String,
     },
     /// Remove a login from an entity.

@@ -27,7 +27,7 @@ pub(crate) enum Command {
     },
     /// Change settings of an environment.
     #[command(
-        after_help = "Examples:\n  holdfast env set production --approvals 2\n  holdfast env set production --emergency-approvals 1"
+        after_help = "Examples:\n  holdfast env update production --approvals 2\n  holdfast env update production --emergency-approvals 1"
     )]
     Set {
         /// The name.

@@ -14,9 +14,9 @@ use crate::{
 
 const SET_EXAMPLES: &str = "\
 Examples:
-  holdfast expiry set --type password --period 60d --lead 14d
-  holdfast expiry set --type token --period never
-  holdfast expiry set --automatic on
+  holdfast expiry update --type password --period 60d --lead 14d
+  holdfast expiry update --type token --period never
+  holdfast expiry update --automatic on
 
 A change applies to existing secrets too. A generated value that is then within its lead time is rotated within minutes.";
 

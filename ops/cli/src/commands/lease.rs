@@ -47,7 +47,7 @@ pub(crate) enum Command {
     /// Extend a lease, up to the maximum of its role.
     #[command(after_help = "Examples:
   holdfast lease renew orders-db/1842 -e production
-  holdfast lease renew orders-db/1842 -e production --increment 30m")]
+  holdfast lease renew orders-db/1842 -e production --ttl 30m")]
     Renew {
         /// The name.
         lease: String,

@@ -23,7 +23,7 @@ pub(crate) enum Command {
   holdfast machine create ci --policy deploy --ttl 20m --secret-id-ttl 30d --secret-id-uses 100
   holdfast machine create web --role reader --bind-cidr 10.0.0.0/8")]
     Create {
-        /// Name of the machine; the journal records it as machine/NAME.
+        /// Name of the machine; the audit log records it as machine/NAME.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
@@ -53,9 +53,9 @@ pub(crate) enum Command {
     },
     /// Create a secret id. It is shown once and not stored.
     #[command(after_help = "Examples:
-  holdfast machine secret-id ci --out ci.secret-id
-  holdfast machine secret-id ci --uses 1 --for 1h --network 10.1.0.0/16
-  holdfast machine secret-id ci --wrap-ttl 5m      prints a single-use token for `holdfast unwrap`")]
+  holdfast machine secret-id create ci --out ci.secret-id
+  holdfast machine secret-id create ci --uses 1 --ttl 1h --bind-cidr 10.1.0.0/16
+  holdfast machine secret-id create ci --wrap-ttl 5m      prints a single-use token for `holdfast unwrap`")]
     SecretId {
         /// Name of the machine.
         name: String,
@@ -76,17 +76,17 @@ pub(crate) enum Command {
         out: Option<PathBuf>,
     },
     /// List the secret ids of a machine by their accessors.
-    #[command(after_help = "Examples:\n  holdfast machine secret-ids ci")]
+    #[command(after_help = "Examples:\n  holdfast machine secret-id list ci")]
     SecretIds {
         /// Name of the machine.
         name: String,
     },
     /// Revoke a secret id.
-    #[command(after_help = "Examples:\n  holdfast machine revoke-secret-id ci 0198f2c1")]
+    #[command(after_help = "Examples:\n  holdfast machine secret-id revoke ci 0198f2c1")]
     RevokeSecretId {
         /// Name of the machine.
         name: String,
-        /// The accessor, as `machine secret-ids` shows it.
+        /// The accessor, as `machine secret-id list` shows it.
         accessor: String,
     },
 }

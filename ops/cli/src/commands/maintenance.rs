@@ -13,7 +13,7 @@ use crate::{
 
 const ANNOUNCE_EXAMPLES: &str = "\
 Examples:
-  holdfast maintenance announce 'upgrade, one node at a time' --in 2h --for 30m
+  holdfast maintenance announce 'upgrade, one node at a time' --in 2h --duration 30m
   holdfast maintenance announce 'new disks' --at 2027-03-06T22:00
 
 An announcement changes nothing by itself. Drain each node with `holdfast cluster drain` when the time has come.";

@@ -37,7 +37,7 @@ const CASCADING: [&str; 3] = ["user", "entity", "tokens"];
 pub(crate) struct Offboard {
     /// A person, by user name, email address, full name or entity, or a principal such as jwt/idp/00u1a2b3.
     name: String,
-    /// Disable their user and entity, and revoke the tokens, wrappings and secret ids that they hold or issued.
+    /// Disable their user and entity, and revoke the tokens, wrapping tokens and secret ids that they hold or issued.
     #[arg(long)]
     revoke: bool,
     /// Pause their routes, stores, connections and pipelines.

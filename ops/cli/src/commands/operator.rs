@@ -76,7 +76,7 @@ pub(crate) enum Command {
   holdfast operator rekey --keep-others --kms azure:my-vault/holdfast
   holdfast operator rekey --key-file ./new-seal.key")]
     Rekey(rekey::Rekey),
-    /// Generate a new root token with the unseal keys. This raises an alert and is recorded in the journal.
+    /// Generate a new root token with the unseal keys. This raises an alert and is recorded in the audit log.
     #[command(after_help = "Examples:\n  holdfast operator root --out ./root-token\n  holdfast operator root --ttl 10m
   holdfastd seal-key --config node1/holdfast.toml | holdfast operator root --out ./root-token    where a KMS keeps the seal")]
     Root(root::Root),

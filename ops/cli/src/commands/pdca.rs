@@ -17,12 +17,12 @@ use crate::{
 
 const RUN_EXAMPLES: &str = "\
 Examples:
-  holdfast pdca run
-  holdfast pdca run --apply
-  holdfast pdca run --apply --allow rotate-overdue,save-snapshot
+  holdfast remediation run
+  holdfast remediation run --apply
+  holdfast remediation run --apply --allow rotate-overdue,save-snapshot
 
 Actions: rotate-overdue, rotate-exposed, retry-rotation, revoke-unused-token, save-snapshot.
-An action that helps becomes a standing rule, which later cycles apply too. `holdfast pdca set --disallow ACTION` removes it.
+An action that helps becomes a standing rule, which later cycles apply too. `holdfast remediation settings update --disallow ACTION` removes it.
 The exit code is 9 if a task has failed or has no result yet.";
 
 /// The plan-do-check-act cycle.
@@ -31,17 +31,17 @@ pub(crate) enum Command {
     /// Run one cycle. Without --apply it is a dry run.
     Run(Run),
     /// Show a cycle with its phases and tasks.
-    #[command(after_help = "Examples:\n  holdfast pdca show\n  holdfast pdca show 57 -o json")]
+    #[command(after_help = "Examples:\n  holdfast remediation get\n  holdfast remediation get 57 -o json")]
     Show {
         /// The id of the cycle (default: the newest).
         #[arg(value_parser = numbers::id)]
         id: Option<u64>,
     },
     /// List recent cycles, the newest first.
-    #[command(after_help = "Examples:\n  holdfast pdca list")]
+    #[command(after_help = "Examples:\n  holdfast remediation list")]
     List,
     /// Show the schedule, the allowed actions and the standing rules.
-    #[command(after_help = "Examples:\n  holdfast pdca settings")]
+    #[command(after_help = "Examples:\n  holdfast remediation settings get")]
     Settings,
     /// Set the schedule, and allow or disallow actions.
     Set(settings::Set),
@@ -57,7 +57,7 @@ pub(crate) struct Run {
     /// Only show what would be done. This is the default.
     #[arg(long, conflicts_with = "apply")]
     dry_run: bool,
-    /// Allow these actions in this cycle, besides those of `pdca settings`.
+    /// Allow these actions in this cycle, besides those of `remediation settings get`.
     #[arg(long, value_name = "ACTION", value_delimiter = ',')]
     allow: Vec<String>,
     /// How long to wait for the results of the actions.

@@ -41,7 +41,7 @@ pub(crate) enum Command {
     /// List recent runs.
     Runs(history::Runs),
     /// Show a run with every read and write.
-    #[command(after_help = "Examples:\n  holdfast pipeline show 57")]
+    #[command(after_help = "Examples:\n  holdfast pipeline history get 57")]
     Show {
         /// The id of the run.
         #[arg(value_name = "RUN")]

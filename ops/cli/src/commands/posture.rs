@@ -23,7 +23,7 @@ Examples:
   holdfast posture
   holdfast posture -e production --owner payments
   holdfast posture --out posture.html
-  holdfast posture --fail-on warning --skip no-drill,unused -o json
+  holdfast posture --fail-on warning --exclude no-drill,unused -o json
 
 Kinds for secrets: exposed, rotation-stuck, overdue, expiring, rule-violation, reused, no-rotation, unused.
 Kinds for the cluster: root-token, root-login, no-backup, no-drill, wide-policy, shared-approver, likely-duplicate, no-second-factor,
@@ -44,7 +44,7 @@ pub(crate) struct Posture {
     /// Leave out these kinds of findings.
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     skip: Vec<String>,
-    /// Report secrets and tokens that were not used for this long (default: that of `pdca settings`, 90d).
+    /// Report secrets and tokens that were not used for this long (default: that of `remediation settings get`, 90d).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     unused_after: Option<u64>,
     /// Exit with 12 if there is a finding of this severity or a higher one.

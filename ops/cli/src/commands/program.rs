@@ -17,7 +17,7 @@ Examples:
   holdfast completion fish | source                 in ~/.config/fish/config.fish
   holdfast completion bash > /etc/bash_completion.d/holdfast
 
-Environments, folders and secrets are completed, too: `holdfast` asks the cluster for their names, which the journal records.";
+Environments, folders and secrets are completed, too: `holdfast` asks the cluster for their names, which the audit log records.";
 
 /// Prints the completion script of a shell.
 #[derive(Args)]

@@ -27,7 +27,7 @@ pub(crate) enum Command {
     /// Plan a promotion of values from one environment to another.
     Plan(Plan),
     /// Show a promotion plan and its status.
-    #[command(after_help = "Examples:\n  holdfast promote show 4711")]
+    #[command(after_help = "Examples:\n  holdfast promote get 4711")]
     Show {
         /// The id of the plan.
         #[arg(value_parser = numbers::id)]

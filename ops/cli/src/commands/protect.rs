@@ -16,12 +16,12 @@ Examples:
   holdfast protect lift 57 --reason 'planned migration'
   holdfast protect lift --principal machine/importer
 
-The principal's counts start again. If it goes on, the rule matches again: `holdfast detect silence` prevents that.";
+The principal's counts start again. If it goes on, the rule matches again: `holdfast detect silence create` prevents that.";
 
 /// Protective measures.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// List active measures, the newest first.
+    /// List active restrictions, the newest first.
     #[command(after_help = "Examples:\n  holdfast protect list\n  holdfast protect list --all")]
     List {
         /// Also list those that have ended or were lifted.
@@ -31,10 +31,10 @@ pub(crate) enum Command {
     /// End a measure now.
     #[command(after_help = EXAMPLES)]
     Lift {
-        /// The id of the measure.
+        /// The id of the restriction.
         #[arg(value_parser = numbers::id, required_unless_present = "principal", conflicts_with = "principal")]
         id: Option<u64>,
-        /// Lift every active measure that this person or principal has caused.
+        /// Lift every active restriction that this person or principal has caused.
         #[arg(long, value_name = "NAME")]
         principal: Option<String>,
         /// Why, for the audit log.

@@ -21,14 +21,14 @@ pub(crate) enum Command {
     Schedule(Box<schedule::Put>),
     /// List the schedules of an environment.
     #[command(
-        after_help = "Examples:\n  holdfast rotate schedules -e production\n  holdfast rotate schedules -e production -o json"
+        after_help = "Examples:\n  holdfast rotate schedule list -e production\n  holdfast rotate schedule list -e production -o json"
     )]
     Schedules,
     /// Delete a schedule. Rotations in progress still finish.
     #[command(after_help = "Examples:
-  holdfast rotate unschedule db/orders -e production
-  holdfast rotate unschedule db/ -e production
-  holdfast rotate unschedule --type password -e production")]
+  holdfast rotate schedule delete db/orders -e production
+  holdfast rotate schedule delete db/ -e production
+  holdfast rotate schedule delete --type password -e production")]
     Unschedule {
         #[command(flatten)]
         about: schedule::About,
@@ -62,7 +62,7 @@ pub(crate) enum Command {
         /// The id of the emergency rotation, as `rotate status` and its alert show it.
         #[arg(value_parser = numbers::id)]
         id: u64,
-        /// The reason, which is recorded in the journal.
+        /// The reason, which is recorded in the audit log.
         #[arg(long, default_value = "")]
         reason: String,
     },

@@ -18,7 +18,7 @@ use crate::{
 const PUT_EXAMPLES: &str = "\
 Examples:
   holdfast rule put strong --type password --min-length 16 --classes lower,upper,digit
-  holdfast rule put short-lived --in production --ttl-max 90d
+  holdfast rule put short-lived --in production --max-ttl 90d
   holdfast rule put db --path 'db/*' --json-schema @db.schema.json
   holdfast rule put own-values --in production --reuse refuse
 

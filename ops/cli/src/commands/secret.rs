@@ -62,7 +62,7 @@ pub(crate) enum Command {
     Create(named::Create),
     /// Rotate one secret now.
     Rotate(named::Rotate),
-    /// Show the journal's records for a period.
+    /// Show the audit log's records for a period.
     Audit(named::Audit),
 }
 

@@ -37,14 +37,14 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         #[arg(long)]
         incremental: bool,
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
-        #[arg(long, value_name = "PLACE")]
+        #[arg(long, value_name = "LOCATION")]
         to: Option<String>,
         /// Give the snapshot a name. A named snapshot is never pruned.
         #[arg(long, value_parser = names::parse, conflicts_with = "incremental")]
         name: Option<String>,
     },
     /// Name a full snapshot, so that it is never pruned and can be restored by its name.
-    #[command(after_help = "Examples:\n  holdfast snapshot name year-end-2026 000001-00000000000000000420-5f0c2a91.full")]
+    #[command(after_help = "Examples:\n  holdfast snapshot pin year-end-2026 000001-00000000000000000420-5f0c2a91.full")]
     Name {
         /// The new name.
         #[arg(value_parser = names::parse)]
@@ -52,20 +52,20 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         /// The snapshot's file, as `snapshot list` shows it.
         file: String,
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
-        #[arg(long, value_name = "PLACE")]
+        #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
     /// Remove a snapshot's name. The snapshot stays until it is pruned.
-    #[command(after_help = "Examples:\n  holdfast snapshot unname before-migration")]
+    #[command(after_help = "Examples:\n  holdfast snapshot unpin before-migration")]
     Unname {
         /// The name.
         name: String,
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
-        #[arg(long, value_name = "PLACE")]
+        #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
     /// Describe and check one snapshot file; no key is needed.
-    #[command(after_help = "Examples:\n  holdfast snapshot inspect ./backups/000001-00000000000000000420-5f0c2a91.full")]
+    #[command(after_help = "Examples:\n  holdfast snapshot get ./backups/000001-00000000000000000420-5f0c2a91.full")]
     Inspect {
         /// The snapshot file.
         file: PathBuf,
@@ -100,14 +100,14 @@ Without keys it checks that nothing changed since it was signed; with them it al
     #[command(after_help = "Examples:\n  holdfast snapshot list\n  holdfast snapshot list --from ./backups -o json")]
     List {
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
-        #[arg(long, value_name = "PLACE")]
+        #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
     },
     /// Restore an environment's secrets from the nodes' backup.to; old values are written as new versions.
     #[command(after_help = "Examples:
   holdfast snapshot restore -e production --dry-run
-  holdfast snapshot restore -e production --secret db/password --at-time 2h
-  holdfast snapshot restore -e production --prefix app/ --at-revision 4711
+  holdfast snapshot restore -e production --secret db/password --at 2h
+  holdfast snapshot restore -e production --prefix app/ --at-seq 4711
 
 Each restored value is a new write in your name, and history is kept. To restore a lost cluster, use holdfastd restore.")]
     Restore(restore::Restore),
@@ -123,7 +123,7 @@ Each restored value is a new write in your name, and history is kept. To restore
         #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "0s")]
         older_than: std::time::Duration,
         /// A directory, file:///path or s3://bucket/prefix (default: the responding node's backup.to).
-        #[arg(long, value_name = "PLACE")]
+        #[arg(long, value_name = "LOCATION")]
         from: Option<String>,
         /// Only show what would be deleted.
         #[arg(long)]

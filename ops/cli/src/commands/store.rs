@@ -33,7 +33,7 @@ The credential is a secret of the same environment, with these fields:
 const CHECK_EXAMPLES: &str = "\
 Examples:
   holdfast store check bao -e production
-  holdfast store check aws-eu -e production --prefix app/
+  holdfast store check aws-eu -e production --remote-prefix app/
 
 The exit code is 4 if a permission is missing, and 7 if the store cannot be reached, blocks the node, or refuses the login.";
 

@@ -28,7 +28,7 @@ pub(crate) enum Command {
   holdfast token create ana --role on-call --ttl 8h
   TOKEN=$(holdfast token create ana --policy developer -o raw)")]
     Create {
-        /// The principal that the journal records for this token's requests.
+        /// The principal that the audit log records for this token's requests.
         principal: String,
         /// Policies of the token.
         #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
@@ -78,7 +78,7 @@ pub(crate) enum Command {
         own: bool,
     },
     /// Renew a token, counting from now.
-    #[command(after_help = "Examples:\n  holdfast token renew\n  holdfast token renew 0198f2c1 --for 1h")]
+    #[command(after_help = "Examples:\n  holdfast token renew\n  holdfast token renew 0198f2c1 --ttl 1h")]
     Renew {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
@@ -87,7 +87,7 @@ pub(crate) enum Command {
         increment: Option<u64>,
     },
     /// Show a token's details and policies.
-    #[command(after_help = "Examples:\n  holdfast token lookup\n  holdfast token lookup 0198f2c1 -o json")]
+    #[command(after_help = "Examples:\n  holdfast token get\n  holdfast token get 0198f2c1 -o json")]
     Lookup {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,

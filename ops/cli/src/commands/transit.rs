@@ -54,7 +54,7 @@ pub(crate) enum Command {
         prefix: String,
     },
     /// Show a key's settings, versions and public keys.
-    #[command(after_help = "Examples:\n  holdfast transit show releases -e production -o json")]
+    #[command(after_help = "Examples:\n  holdfast transit get releases -e production -o json")]
     Show {
         /// The name.
         name: String,

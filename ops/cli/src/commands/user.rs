@@ -28,7 +28,7 @@ pub(crate) enum Command {
   holdfast user create bob --role operator --require-totp --bind-cidr 10.0.0.0/8
   holdfast user create ana --policy developer --password-file ana.password")]
     Create {
-        /// The user name, as the journal records it.
+        /// The user name, as the audit log records it.
         name: String,
         #[command(flatten)]
         grants: grants::Given,
@@ -52,7 +52,7 @@ pub(crate) enum Command {
         name: String,
     },
     Grant(grant::Grant),
-    /// Disable a user, revoke their tokens and wrappings, and name what remains.
+    /// Disable a user, revoke their tokens and wrapping tokens, and name what remains.
     #[command(after_help = "Examples:\n  holdfast user disable ana")]
     Disable {
         /// The name.
@@ -77,7 +77,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
         period: Option<u64>,
     },
-    /// Delete a user, revoke their tokens and wrappings, and name what remains.
+    /// Delete a user, revoke their tokens and wrapping tokens, and name what remains.
     #[command(after_help = "Examples:\n  holdfast user delete ana --yes")]
     Delete {
         /// The name.
@@ -120,7 +120,7 @@ pub(crate) enum Totp {
         code: String,
     },
     /// Remove a second factor.
-    #[command(after_help = "Examples:\n  holdfast user totp remove ana --yes")]
+    #[command(after_help = "Examples:\n  holdfast user totp delete ana --yes")]
     Remove {
         /// The user name.
         name: String,

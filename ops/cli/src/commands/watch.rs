@@ -16,7 +16,7 @@ use crate::{
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast watch db
-  holdfast watch --after 1200 -o json")]
+  holdfast watch --after-seq 1200 -o json")]
 pub(crate) struct Watch {
     /// Watch only this folder (default: everything).
     #[arg(default_value = "", hide_default_value = true)]

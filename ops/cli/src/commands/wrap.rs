@@ -14,10 +14,10 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast wrap @report.pdf --about 'the report'
+  holdfast wrap @report.pdf --description 'the report'
   generate-key | holdfast wrap - --ttl 10m -o raw
 
-At most 60 KiB. `holdfast unwrap` opens it once, for anyone with the wrapping token. The journal records both steps.";
+At most 60 KiB. `holdfast unwrap` opens it once, for anyone with the wrapping token. The audit log records both steps.";
 
 /// Wrap data in a single-use token, to hand it to someone.
 #[derive(Args)]
@@ -29,7 +29,7 @@ pub(crate) struct Wrap {
     /// How long the wrapping token is valid, at most a week.
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_bound_ms)]
     ttl: u64,
-    /// A description, which is recorded in the journal and shown by `unwrap --lookup`.
+    /// A description, which is recorded in the audit log and shown by `unwrap --lookup`.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     about: String,
 }

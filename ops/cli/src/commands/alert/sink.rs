@@ -15,9 +15,9 @@ const PUT_EXAMPLES: &str = "\
 Examples:
   printf %s \"$KEY\" | holdfast alert sink put chat --webhook https://hooks.example.com/T0/B1 --secret-stdin
   holdfast alert sink put mail --smtp mail.example.com:587 --from holdfast@example.com --to ops@example.com
-  holdfast alert sink put log --log --least note
+  holdfast alert sink put log --log --min-severity note
   cat webhook-url.txt | holdfast alert sink put security --slack --secret-stdin --kind break-glass,violation
-  cat integration-key.txt | holdfast alert sink put on-call --pagerduty --secret-stdin --least critical
+  cat integration-key.txt | holdfast alert sink put on-call --pagerduty --secret-stdin --min-severity critical
 
 A webhook gets a POST with x-holdfast-signature: v1=HMAC-SHA256(key, timestamp \".\" body), in hexadecimal;
 the timestamp is in x-holdfast-timestamp. Redirects are not followed. Alerts are delivered at least once.";

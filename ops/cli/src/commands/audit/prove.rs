@@ -28,7 +28,7 @@ pub(crate) struct Prove {
     /// The number of the record, as `holdfast audit query` shows it.
     #[arg(value_name = "RECORD", required_unless_present = "from", conflicts_with = "from")]
     record: Option<u64>,
-    /// Prove instead that the journal still begins with all records of this older checkpoint.
+    /// Prove instead that the audit log still begins with all records of this older checkpoint.
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
     /// The checkpoint to prove against (default: the newest that covers the record; with --from, a new one).

@@ -15,7 +15,7 @@ use crate::{
 pub(crate) enum Command {
     /// Keep an environment's audit records on the nodes for at least this long.
     #[command(after_help = "Examples:
-  holdfast audit retention set 400d -e production
+  holdfast audit retention put 400d -e production
 
 Older records are archived in the backup store when journal.keep_ms is set. They are never deleted.")]
     Set {
@@ -24,7 +24,7 @@ Older records are archived in the backup store when journal.keep_ms is set. They
         keep: u64,
     },
     /// Remove an environment's minimum, so that only journal.keep_ms applies.
-    #[command(after_help = "Examples:\n  holdfast audit retention unset -e staging")]
+    #[command(after_help = "Examples:\n  holdfast audit retention delete -e staging")]
     Unset,
     /// Show the default and each environment's minimum.
     #[command(after_help = "Examples:\n  holdfast audit retention list")]

@@ -33,7 +33,7 @@ pub(crate) enum Command {
 #[derive(Args)]
 #[command(group(ArgGroup::new("receiver").required(true)), after_help = "Examples:
   holdfast audit stream put local --file audit.log
-  holdfast audit stream put siem --syslog siem.example.com:6514 --receiver-ca siem-ca.pem
+  holdfast audit stream put siem --syslog siem.example.com:6514 --remote-ca siem-ca.pem
   holdfast audit stream put collector --http https://logs.example.com/ingest --from-seq 1
   cat hec-token.txt | holdfast audit stream put splunk --splunk https://splunk.example.com:8088 --secret-stdin
 

@@ -39,7 +39,7 @@ Examples:
   holdfast audit verify --report soc2-2026 --keys holdfast.keys
   holdfast audit verify --report soc2-2026 --readers readers.json --bundle 2026.hfj --keys holdfast.keys
 
-The chain alone proves that no single record was changed. With a head hash saved elsewhere, it also proves that the journal was not rewritten.";
+The chain alone proves that no single record was changed. With a head hash saved elsewhere, it also proves that the audit log was not rewritten.";
 
 /// Recomputes the chain.
 #[derive(Args)]

@@ -25,7 +25,7 @@ pub(crate) enum Command {
     /// Create a profile, or replace the one of this name.
     Put(Box<Put>),
     /// Show a profile, and what would hinder a request today.
-    #[command(after_help = "Examples:\n  holdfast break-glass profile show production-db")]
+    #[command(after_help = "Examples:\n  holdfast break-glass profile get production-db")]
     Show {
         /// The name.
         name: String,

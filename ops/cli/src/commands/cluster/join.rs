@@ -22,7 +22,7 @@ use crate::{
 const EXAMPLES: &str = "\
 Examples:
   holdfast cluster join --ticket @node4.ticket --out /var/lib/holdfast/node4
-  holdfast cluster join --ticket ? --out node4
+  holdfast cluster join --ticket '?' --out node4
 
 The ticket contains the cluster's addresses and CA: no token is needed, and connection settings are ignored. It works once.";
 

@@ -13,7 +13,7 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast detect canary add legacy/aws-root-key -e production
+  holdfast detect canary create legacy/aws-root-key -e production
 
 Store a decoy value first. Keep it out of folders that programs read whole, or each of them raises the alert.";
 
@@ -27,7 +27,7 @@ pub(crate) enum Command {
         path: String,
     },
     /// Make a canary an ordinary secret again.
-    #[command(after_help = "Examples:\n  holdfast detect canary remove legacy/aws-root-key -e production")]
+    #[command(after_help = "Examples:\n  holdfast detect canary delete legacy/aws-root-key -e production")]
     Remove {
         /// The path of the secret.
         path: String,

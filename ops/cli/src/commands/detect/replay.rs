@@ -21,7 +21,7 @@ Examples:
   holdfast detect replay --since 30d --rule volume --factor 6
   holdfast detect replay --since 30d --rule distinct-secrets --threshold 200
 
-A replay uses today's rules, silences and canaries. It raises no alert and imposes no measure.";
+A replay uses today's rules, silences and canaries. It raises no alert and imposes no restriction.";
 
 /// Which records and rules.
 #[derive(Args)]

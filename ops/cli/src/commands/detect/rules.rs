@@ -26,11 +26,11 @@ const ACTIONS: [&str; 5] = ["alert", "rate-limit", "suspend", "rotate", "seal"];
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast detect set distinct-secrets --on --threshold 200
-  holdfast detect set canary --action suspend,rotate --duration 4h
-  holdfast detect set volume --action rate-limit --escalate-after 15m --escalate-action suspend
-  holdfast detect set unusual-hours --off
-  holdfast detect set volume --reset
+  holdfast detect rule update distinct-secrets --on --threshold 200
+  holdfast detect rule update canary --action suspend,rotate --duration 4h
+  holdfast detect rule update volume --action rate-limit --escalate-after 15m --escalate-action suspend
+  holdfast detect rule update unusual-hours --off
+  holdfast detect rule update volume --reset
 
 Try thresholds on past records first, with `holdfast detect replay`.";
 
@@ -69,7 +69,7 @@ pub(crate) struct Set {
     /// What it does when it matches. Every rule alerts; `alert` alone removes the other actions.
     #[arg(long, value_name = "ACTION", value_delimiter = ',', value_parser = ACTIONS)]
     action: Vec<String>,
-    /// How long its measures last, at most 7d.
+    /// How long its restrictions last, at most 7d.
     #[arg(long, value_name = "DURATION", value_parser = time::parse_bound_ms)]
     duration: Option<u64>,
     /// The limit of the action rate-limit.

@@ -13,9 +13,9 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast detect silence volume --principal machine/importer --for 4h --reason migration
-  holdfast detect silence secret-reads --secrets 'production:shared/*' --for 365d --reason 'every pod reads these'
-  holdfast detect silence distinct-secrets --principal machine/backup --for 90d --reason 'nightly export'";
+  holdfast detect silence create volume --principal machine/importer --duration 4h --reason migration
+  holdfast detect silence create secret-reads --secrets 'production:shared/*' --duration 365d --reason 'every pod reads these'
+  holdfast detect silence create distinct-secrets --principal machine/backup --duration 90d --reason 'nightly export'";
 
 /// A silence.
 #[derive(Args)]

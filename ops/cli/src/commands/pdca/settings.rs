@@ -12,10 +12,10 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast pdca set --every 1d
-  holdfast pdca set --mode apply --allow retry-rotation,save-snapshot
-  holdfast pdca set --disallow revoke-unused-token
-  holdfast pdca set --every never
+  holdfast remediation settings update --every 1d
+  holdfast remediation settings update --mode apply --allow retry-rotation,save-snapshot
+  holdfast remediation settings update --disallow revoke-unused-token
+  holdfast remediation settings update --every never
 
 The first scheduled cycle starts at once. Actions: rotate-overdue, rotate-exposed, retry-rotation, revoke-unused-token, save-snapshot.";
 

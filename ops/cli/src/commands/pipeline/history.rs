@@ -16,8 +16,8 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast pipeline runs
-  holdfast pipeline runs shop --open";
+  holdfast pipeline history list
+  holdfast pipeline history list shop --open";
 
 const PAGE_RECORDS: u32 = 1_000;
 const PAGE_RUNS: u32 = 1_000;

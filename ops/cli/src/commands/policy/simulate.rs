@@ -16,7 +16,7 @@ Examples:
   holdfast policy simulate developer developer.yaml
   holdfast policy simulate developer - --last 10000 -o json
 
-The newest records of the journal are evaluated under the current and the proposed rules, with the token, address and time of
+The newest records of the audit log are evaluated under the current and the proposed rules, with the token, address and time of
 each request. If a token is gone, the next login of its user stands in for it, where that explains the recorded outcome. Other
 such records are only counted. It requires `policies` and `audit`.";
 

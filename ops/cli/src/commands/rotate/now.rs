@@ -17,13 +17,13 @@ use crate::{
 const EXAMPLES: &str = "\
 Examples:
   holdfast rotate now db/orders db/billing -e production
-  holdfast rotate now --folder db --type password -e production
+  holdfast rotate now --prefix db --type password -e production
   holdfast rotate now --run 57
   holdfast rotate now rds/main -e production --by-store
   holdfast rotate now --seen-by ci/build --since 3d -e production --emergency --reason 'the build server was broken into'
 
 In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
-If the environment requires approvals for that (`holdfast env set production --emergency-approvals 1`), it waits for another person.
+If the environment requires approvals for that (`holdfast env update production --emergency-approvals 1`), it waits for another person.
 The exit code is 9 if some secrets cannot be rotated, and 3 or 6 if none can.";
 
 /// Secrets that somebody wants changed.
@@ -36,7 +36,7 @@ pub(crate) struct Now {
     /// Also rotate all secrets below this folder.
     #[arg(long)]
     folder: Option<String>,
-    /// Also rotate all secrets of this type; with --folder, only those below it.
+    /// Also rotate all secrets of this type; with --prefix, only those below it.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
     kind: Option<String>,
     /// Also rotate all secrets in this environment that this person or principal has read, such as ana@example.org or ci/build.
@@ -51,7 +51,7 @@ pub(crate) struct Now {
     /// The values may be compromised: rotate them first, and revoke the old values immediately.
     #[arg(long, requires = "reason")]
     emergency: bool,
-    /// The reason, which is recorded in the journal.
+    /// The reason, which is recorded in the audit log.
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// Ask the store that these secrets are pulled from to rotate them, and wait for the new values.

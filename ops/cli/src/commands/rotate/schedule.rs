@@ -18,14 +18,14 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast rotate schedule db/orders -e production --every daily --connection orders-db --user app
-  holdfast rotate schedule db/orders -e production --every weekly --strategy two-users --connection orders-db
-  holdfast rotate schedule api/ -e production --cron '0 3 * * 1' --time-zone Europe/Berlin --generate token --prefix sk_live_
-  holdfast rotate schedule --type password -e production --every monthly --window 'sat,sun 22:00-04:00'
-  holdfast rotate schedule web/tls -e production --before-expiry 30d --generate tls --ca web/ca --name www.example.com
-  holdfast rotate schedule ci/once -e production --after-read 5m --strategy immediate
-  holdfast rotate schedule rds/main -e production --every monthly --by-store
-  holdfast rotate schedule db/orders -e production --every weekly --unset window
+  holdfast rotate schedule create db/orders -e production --every daily --connection orders-db --user app
+  holdfast rotate schedule create db/orders -e production --every weekly --strategy two-users --connection orders-db
+  holdfast rotate schedule create api/ -e production --cron '0 3 * * 1' --time-zone Europe/Berlin --generate token --value-prefix sk_live_
+  holdfast rotate schedule create --type password -e production --every monthly --window 'sat,sun 22:00-04:00'
+  holdfast rotate schedule create web/tls -e production --before-expiry 30d --generate tls --ca web/ca --name www.example.com
+  holdfast rotate schedule create ci/once -e production --after-read 5m --strategy immediate
+  holdfast rotate schedule create rds/main -e production --every monthly --by-store
+  holdfast rotate schedule create db/orders -e production --every weekly --unset window
 
 An existing schedule keeps the options that you omit. --unset removes them.
 

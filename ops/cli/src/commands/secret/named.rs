@@ -78,7 +78,7 @@ pub(crate) struct Rotate {
     /// The value may have leaked: end it without a grace period, and raise an alert.
     #[arg(long)]
     emergency: bool,
-    /// The reason, for the journal.
+    /// The reason, for the audit log.
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }
@@ -97,8 +97,8 @@ impl Rotate {
 /// Shows records of the journal.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  holdfast secrets audit --from 2026-11-01 --to 2026-11-30
-  holdfast secrets audit --name api-key --from 7d -o json
+  holdfast secrets audit --since 2026-11-01 --until 2026-11-30
+  holdfast secrets audit --name api-key --since 7d -o json
 
 This is `audit query`, which has more filters.")]
 pub(crate) struct Audit {

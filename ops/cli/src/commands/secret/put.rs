@@ -18,7 +18,7 @@ Examples:
   printf %s \"$VALUE\" | holdfast put db/password -
   holdfast put production:tls/key @server.key --type tls
   holdfast put db/login user=@user.txt password=-
-  holdfast put db/login password=? --patch        changes one field, keeps the others
+  holdfast put db/login 'password=?' --patch      changes one field, keeps the others
   holdfast put db/login @login.json --json
   holdfast put api/key --generate 40,alnum --if-absent
   holdfast put api/key - --if-version 3 --tag billing --ttl 30d

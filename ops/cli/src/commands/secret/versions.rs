@@ -111,7 +111,7 @@ pub(crate) struct Delete {
     #[arg(long, conflicts_with_all = ["versions", "all"])]
     dry_run: bool,
     /// Skip the confirmation, as with --yes.
-    #[arg(short, long)]
+    #[arg(short, long, hide = true)]
     force: bool,
 }
 

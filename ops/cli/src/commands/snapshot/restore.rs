@@ -23,7 +23,7 @@ pub(crate) struct Restore {
     /// Restore only the secrets below this folder: app means app/… and nothing else.
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
-    /// Restore to this journal record (default: the newest snapshot).
+    /// Restore to this audit record (default: the newest snapshot).
     #[arg(long, value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
     /// Restore to this point in time: 2h (ago), 2026-11-22T10:00:00Z.

@@ -16,7 +16,7 @@ use crate::{
 #[derive(Args)]
 #[command(after_help = "Examples:\n  holdfast user invite ana --role developer --require-totp")]
 pub(crate) struct Invite {
-    /// The user name, as the journal records it.
+    /// The user name, as the audit log records it.
     name: String,
     #[command(flatten)]
     grants: grants::Given,
