@@ -11,6 +11,7 @@ from testkit import Company, OpenBao, Person, Postgres
 
 GROUPS = {
     "cart": ["--allow=development:*:read,list,create", "--allow=staging:cart/*:read,list"],
+    "cart-ci": ["--allow=staging:cart/*:read,list"],
     "on-call": ["--allow=production:*:list"],
     "platform": [
         "--allow=production:*:read,create,update,list,metadata,delete,governance",

@@ -56,13 +56,10 @@ def test_an_environment_has_the_verbs_of_every_object(company, repository):
 
 
 def test_a_token_for_ci_only_reads_and_outlives_the_login_that_created_it(company, repository):
-    company.login("sam")
-    company.sh(
-        "sam",
-        """holdfast policy create cart-ci --allow 'staging:cart/*:read,list'
-        holdfast token create ci/cart --policy cart-ci --ttl 30d --orphan --out cart-ci.token
-        holdfast logout""",
-    )
+    # Without the policy root, a person can pass on only the policies that they hold.
+    company.update(Person("mara", "oidc", ["platform", "cart-ci"]))
+    company.login("mara")
+    company.sh("mara", "holdfast token create ci/cart --policy cart-ci --ttl 30d --orphan --out cart-ci.token; holdfast logout")
     token = {"HOLDFAST_TOKEN_FILE": str(company.home / "cart-ci.token"), "HOLDFAST_ENV": "staging"}
     assert company.sh("ci", f"cd {repository}; holdfast run -- printenv SESSION_KEY", **token) == "staged\n"
     company.sh("ci", "holdfast put cart/session-key --generate 32", DENIED, **token)
