@@ -3,7 +3,7 @@
 use crate::engine::{Engine, View};
 use crate::repair::records::is_beginning;
 use node_domain::ids::{Accessor, BadName, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
-use node_domain::operation::Operation;
+use node_domain::operation::{Effect, Operation};
 use node_domain::policy::Capability;
 use proto_record::leaf::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
@@ -170,23 +170,17 @@ pub async fn totals(
     let mut totals = BTreeMap::<String, Totals>::new();
     for ((path, operation, outcome, is_secret), times) in counted(engine, wanted, (since, None), of).await? {
         let total = match outcome {
-            Outcome::Done if !is_secret || is_step_of_rotation(operation) => continue,
-            Outcome::Done if [Operation::SecretRead as u16, Operation::SecretForward as u16].contains(&operation) => {
-                &mut totals.entry(path).or_default().read
-            }
-            Outcome::Done => &mut totals.entry(path).or_default().changed,
+            Outcome::Done => match Operation::from_number(operation).filter(|_| is_secret).map(Operation::effect) {
+                Some(Effect::Disclosure) => &mut totals.entry(path).or_default().read,
+                Some(Effect::SecretChange) => &mut totals.entry(path).or_default().changed,
+                _ => continue,
+            },
             _ if is_about_secrets(operation) => &mut totals.entry(path).or_default().refused,
             _ => continue,
         };
         *total += times.count;
     }
     Ok(totals)
-}
-
-/// Whether a record tells how a rotation goes. The secret changes once, by the record that gives it the new version.
-fn is_step_of_rotation(operation: u16) -> bool {
-    Operation::from_number(operation)
-        .is_some_and(|known| known.word().starts_with("rotation.") && known != Operation::RotationFinish)
 }
 
 /// Whether something is asked of a secret, rather than of a folder or the journal.

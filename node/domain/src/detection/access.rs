@@ -5,7 +5,7 @@ use crate::areas::protection::{ProtectionEvent, Restriction};
 use crate::decide::FOUNDER;
 use crate::event::Event;
 use crate::ids::{PrincipalName, Stamp};
-use crate::operation::Operation;
+use crate::operation::{Effect, Operation};
 use crate::rejection::Rejection;
 use ipnet::IpNet;
 use proto_record::codec::{self, Kind};
@@ -68,12 +68,12 @@ impl<'a> Access<'a> {
 
     /// Whether it is a read of one secret, or a failed access to one.
     pub(super) fn is_about_secret(&self) -> bool {
-        use Operation as O;
         match self.kind {
             AccessKind::Read | AccessKind::FailedRead => true,
             AccessKind::Denial | AccessKind::Violation => Operation::from_number(self.leaf.operation).is_some_and(|operation| {
-                matches!(operation, O::SecretRead | O::SecretPut | O::SecretPatch | O::SecretSetMetadata | O::SecretRollback)
-                    || matches!(operation, O::SecretDelete | O::SecretUndelete | O::SecretDestroy | O::SecretCopy | O::SecretMove)
+                // The subject of a denied transaction or promotion need not be the secret that was denied.
+                let is_compound = matches!(operation, Operation::SecretTransact | Operation::PromotionApply);
+                operation == Operation::SecretRead || (operation.effect() == Effect::SecretChange && !is_compound)
             }),
             _ => false,
         }

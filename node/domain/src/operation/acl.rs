@@ -4,7 +4,7 @@ macro_rules! acl {
     ($($before:tt)*) => {
         table! { $($before)*
             /// Evaluate a Vault policy by its text from now on. Recorded when it is written or its upgrade is confirmed.
-            PolicyEnforce = 660 "policy.enforce" Policies,
+            PolicyEnforce = 660 "policy.enforce" Policies AccessChange Admin,
         }
     };
 }

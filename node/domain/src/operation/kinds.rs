@@ -1,6 +1,6 @@
 //! What operations have in common.
 
-use super::{Manner, Operation};
+use super::{Flag, Operation};
 
 /// From this feature level on, tokens have cubbyholes, and secret ids networks and metadata of their own.
 pub const CUBBYHOLE_LEVEL: u32 = 3;
@@ -55,8 +55,7 @@ impl Operation {
     /// Whether it is a look at the journal.
     #[must_use]
     pub fn is_of_journal(self) -> bool {
-        use Operation::{AuditAccess, AuditExport, AuditHead, AuditQuery, AuditSeen, AuditTail, AuditTotals};
-        matches!(self, AuditQuery | AuditTail | AuditExport | AuditHead | AuditSeen | AuditTotals | AuditAccess)
+        self.has(Flag::OfJournal)
     }
 
     /// Whether it changes a setting of the Vault API, and is recorded beside the write of the secret that stores it.
@@ -68,22 +67,13 @@ impl Operation {
     /// Whether a node is asked to make, list or delete snapshots.
     #[must_use]
     pub fn is_of_snapshots(self) -> bool {
-        use Operation::{SnapshotList, SnapshotPrune, SnapshotSave};
-        matches!(self, SnapshotSave | SnapshotList | SnapshotPrune)
+        self.has(Flag::OfSnapshots)
     }
 
     /// Whether it looks at the cluster or changes its members.
     #[must_use]
     pub fn is_of_cluster(self) -> bool {
-        use Operation::{
-            ClusterAddLearner, ClusterDemote, ClusterDrain, ClusterPromote, ClusterRemove, ClusterReplace, ClusterResume,
-            ClusterSnapshot, ClusterStatus, ClusterTransferLeader,
-        };
-        matches!(
-            self,
-            ClusterStatus | ClusterAddLearner | ClusterPromote | ClusterRemove | ClusterTransferLeader | ClusterSnapshot
-        ) || matches!(self, ClusterDrain | ClusterResume | ClusterReplace | ClusterDemote)
-            || matches!(self, Operation::ClusterAddStandby | Operation::ClusterSwitch)
+        self.has(Flag::OfCluster)
     }
 }
 
@@ -127,18 +117,17 @@ impl Operation {
     /// Whether it is asked about all that is below its subject, a prefix: the right to anything there is enough.
     #[must_use]
     pub fn is_asked_below(self) -> bool {
-        self.manner() == Some(Manner::Below)
+        self.has(Flag::Below)
     }
 
     /// Whether whoever did it is shown what it changed as it stands now.
     pub(crate) fn answers_with_what_stands(self) -> bool {
-        self.manner() == Some(Manner::Shown)
+        self.has(Flag::Shown)
     }
 
     /// Whether it looks at keys, or begins what nodes then do among themselves.
     #[must_use]
     pub fn is_of_keys(self) -> bool {
-        use Operation::{KeyDropRoots, KeyRotateRoot, KeyStatus, SealRekey};
-        matches!(self, KeyStatus | KeyRotateRoot | KeyDropRoots | SealRekey)
+        self.has(Flag::OfKeys)
     }
 }

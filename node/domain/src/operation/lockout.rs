@@ -4,9 +4,9 @@ macro_rules! lockout {
     ($($before:tt)*) => {
         table! { $($before)*
             /// Set how long failed logins lock a user out.
-            LockoutSet = 790 "lockout.set" Identities,
+            LockoutSet = 790 "lockout.set" Identities Setting Admin,
             /// Show the lockout settings.
-            LockoutRead = 791 "lockout.read" Identities,
+            LockoutRead = 791 "lockout.read" Identities Query Allowed,
         }
     };
 }

@@ -6,13 +6,13 @@ macro_rules! offboarding {
     ($($before:tt)*) => {
         table! { $($before)*
             /// List what a person holds and has set up.
-            OffboardRead = 670 "offboard.read" Identities,
+            OffboardRead = 670 "offboard.read" Identities Query Allowed,
             /// Revoke, pause or transfer one item of a person. Also requires the permission to manage that item.
-            OffboardApply = 671 "offboard.apply" Identities,
+            OffboardApply = 671 "offboard.apply" Identities AccessChange Admin NotReplayed,
             /// Record which object `offboard.apply` has paused.
-            OffboardPause = 672 "offboard.pause" nothing,
+            OffboardPause = 672 "offboard.pause" nothing AccessChange Admin,
             /// Record which object `offboard.apply` has given a new owner.
-            OffboardTransfer = 673 "offboard.transfer" nothing,
+            OffboardTransfer = 673 "offboard.transfer" nothing Setting Admin,
         }
     };
 }

@@ -4,17 +4,17 @@ macro_rules! people {
     ($($before:tt)*) => {
         table! { $($before)*
             /// Record the name, email address, groups and factors that an identity provider stated. Recorded with a login that changes them.
-            PersonUpdate = 880 "person.update" nothing,
+            PersonUpdate = 880 "person.update" nothing Progress Admin Replayed,
             /// Record why a JWT, OIDC or LDAP login was refused. Recorded with the refusal.
-            LoginCause = 881 "login.cause" nothing,
+            LoginCause = 881 "login.cause" nothing Progress Admin,
             /// Decide that two likely duplicates are different people.
-            PersonDistinct = 882 "person.distinct" Identities,
+            PersonDistinct = 882 "person.distinct" Identities Setting Admin,
             /// List logins that probably belong to one person, but are not linked.
-            PersonDuplicates = 883 "person.duplicates" Identities,
+            PersonDuplicates = 883 "person.duplicates" Identities Query Allowed,
             /// Record who has configured an OIDC or JWT role for people. Recorded with the change.
-            IssuerHistory = 884 "issuer.history" nothing,
+            IssuerHistory = 884 "issuer.history" nothing Progress Admin Replayed,
             /// Require a second factor of a user, or lift that requirement.
-            UserRequireTotp = 885 "user.require-totp" Identities Shown,
+            UserRequireTotp = 885 "user.require-totp" Identities AccessChange Admin Shown,
         }
     };
 }

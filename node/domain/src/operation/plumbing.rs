@@ -22,9 +22,9 @@ macro_rules! table {
     ([$area:ident $($others:ident)*] $($rows:tt)*) => { $area! { [$($others)*] $($rows)* } };
 }
 
-/// `/// meaning  Name = number "word" Capability Manner,` for each; most have no manner.
+/// `/// meaning  Name = number "word" Capability Effect GrantClass Flag…,` for each. Only the flags are optional.
 macro_rules! operations {
-    ($($(#[$doc:meta])* $name:ident = $number:literal $word:literal $capability:ident $($manner:ident)?,)*) => {
+    ($($(#[$doc:meta])* $name:ident = $number:literal $word:literal $capability:ident $effect:ident $grant:ident $($flag:ident)*,)*) => {
         /// What was asked.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(into = "u16", try_from = "u16")]
@@ -58,8 +58,21 @@ macro_rules! operations {
                 match self { $(Operation::$name => needed!($capability),)* }
             }
 
-            fn manner(self) -> Option<Manner> {
-                match self { $(Operation::$name => said!($($manner)?),)* }
+            /// What it does.
+            #[must_use]
+            pub fn effect(self) -> Effect {
+                match self { $(Operation::$name => Effect::$effect,)* }
+            }
+
+            /// What the profile of a break-glass grant must allow for it.
+            #[must_use]
+            pub fn grant_class(self) -> GrantClass {
+                match self { $(Operation::$name => GrantClass::$grant,)* }
+            }
+
+            fn has(self, flag: Flag) -> bool {
+                let flags: &[Flag] = match self { $(Operation::$name => &[$(Flag::$flag),*],)* };
+                flags.contains(&flag)
             }
         }
     };
@@ -71,14 +84,5 @@ macro_rules! needed {
     };
     ($capability:ident) => {
         Some(Capability::$capability)
-    };
-}
-
-macro_rules! said {
-    () => {
-        None
-    };
-    ($manner:ident) => {
-        Some(Manner::$manner)
     };
 }

@@ -38,9 +38,6 @@ use tokio::time::Instant;
 
 /// How many times a change is tried that rests on this node's view, when the leader has a newer one.
 pub const TRIES: usize = 5;
-/// These generate a key that exists nowhere else, so they are answered once it is in the backup location.
-const CREATE_KEYS: [Operation; 4] =
-    [Operation::TransitCreate, Operation::TransitRotate, Operation::PkiCreate, Operation::SshAuthorityPut];
 /// How often this node looks for a change that another node has just made.
 pub(super) const NEWS_LOOK: Duration = Duration::from_millis(25);
 /// How long what needs a new feature level waits for a cluster that was founded a moment ago.
@@ -351,7 +348,7 @@ impl ServiceContext {
         if caller.is_early && matches!(decided.answer, Err(Rejection::NotAuthenticated)) {
             return Err(Refused::unavailable(NOT_JOINED));
         }
-        if decided.answer.is_ok() && CREATE_KEYS.contains(&caller.operation) {
+        if decided.answer.is_ok() && caller.operation.creates_key() {
             self.backup.save_through(view.state.stamp()).await;
         }
         Ok(decided.answer.map(|answer| Done { index: decided.index, answer, view }))

@@ -6,7 +6,7 @@ use crate::event::{Cause, Event};
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, Revision, SecretId, SecretPath};
 use crate::limits;
-use crate::operation::Operation;
+use crate::operation::{self, Operation};
 use crate::quoting::without_tokens;
 use crate::secret::{About, AboutChange, Secret, VersionState};
 use crate::state::State;
@@ -127,7 +127,6 @@ fn action(state: &State, incident: &Incident, event: &Event) -> Action {
 }
 
 fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
-    use Operation as O;
     if let Some(token) = event.new_token() {
         // A root token often creates the tokens of other people, whose work does not belong in its report.
         let is_of_others = incident.request.kind == RequestKind::Root && token.principal != incident.request.requester;
@@ -155,7 +154,7 @@ fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
         Event::Observed { operation, .. }
             if operation.is_of_cluster() || operation.is_of_keys() || operation.is_of_snapshots() =>
         {
-            if matches!(operation, O::ClusterStatus | O::KeyStatus | O::SnapshotList) {
+            if operation.effect() == operation::Effect::Query {
                 Effect::Unchanged
             } else {
                 Effect::Changed

@@ -8,7 +8,6 @@ use crate::areas::pipelines::Pipeline;
 use crate::decide::Desk;
 use crate::event::Event;
 use crate::identity::IdentityEvent;
-use crate::operation::Operation;
 use crate::rejection::Rejection;
 
 pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Result<(), Rejection> {
@@ -42,7 +41,7 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
             Some(_) if event.new_token().is_some() || is_wrapping(event) => {
                 "a pipeline run cannot create tokens or wrap values, because their use would be missing from its records"
             }
-            Some(run) if run.end.is_some() && !is_allowed_on_hold(event) => "the run has failed, and is held for reading only",
+            Some(run) if run.end.is_some() && !event.operation().is_allowed_on_hold() => "the run has failed, and is held for reading only",
             _ => continue,
         };
         return Err(Rejection::Denied {
@@ -58,13 +57,4 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
 
 fn is_wrapping(event: &Event) -> bool {
     matches!(event, Event::Identity(IdentityEvent::Wrapped { .. } | IdentityEvent::SecretWrapped { .. }))
-}
-
-/// Reads of secrets, and giving up what the run has. Operations of keys change no state either, but they sign and decrypt.
-fn is_allowed_on_hold(event: &Event) -> bool {
-    use Operation as O;
-    let operation = event.operation();
-    matches!(operation, O::SecretRead | O::SecretList | O::SecretSearch | O::SecretHistory | O::SecretWatch | O::EnvironmentList)
-        || matches!(operation, O::CatchUp | O::TokenLookupSelf | O::TokenLookup | O::PolicyRead | O::PolicyTest | O::LeaseList)
-        || matches!(operation, O::TokenRevoke | O::LeaseRevoke | O::PipelineEnd)
 }
