@@ -1,6 +1,7 @@
 //! What a request leads to: the one place where anything is allowed or refused.
 
 mod access;
+pub mod after_restore;
 pub(crate) mod areas;
 mod conditional;
 mod describe;

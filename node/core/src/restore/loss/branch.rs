@@ -2,13 +2,10 @@
 
 use super::records::Record;
 use super::report::Loss;
-use super::revocations::Revocations;
 use node_domain::State;
+use node_domain::decide::after_restore::{AfterRestore, Restore};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
-
-/// These are listed for review whatever has become of their object.
-const REVOKING: [&str; 4] = ["lease.revoke", "pki.revoke", "secret.destroy", "wrap.unwrap"];
 
 impl Loss {
     /// Adds one record of a branch to `to_review` or `lost`, if it is a change.
@@ -20,12 +17,11 @@ impl Loss {
             self.unreadable_records += 1;
             return;
         };
-        let revocations = Revocations { restored: live, current: live };
-        let revokes = record.event.is_change() && REVOKING.contains(&record.event.operation().word());
-        if revokes || revocations.of(&record).is_some() || revocations.of_token(&record).is_some() {
-            self.to_review.add(&record);
-        } else {
-            self.note_lost(&record);
+        let restore = Restore { restored: live, current: live, epoch: record.epoch, is_promotion: true };
+        match restore.assess(&record.event) {
+            AfterRestore::Reapply(_) | AfterRestore::Review => self.to_review.add(&record),
+            AfterRestore::Lost => self.lost.add(&record),
+            AfterRestore::Ignore => {}
         }
     }
 }

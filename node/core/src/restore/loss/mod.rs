@@ -1,23 +1,21 @@
 //! What happened after the restore point, as far as the backup location shows it.
 //!
-//! [`records`] reads the later records. [`revocations`] turns those that take something away into events of the new timeline, [`versions`]
+//! [`records`] reads the later records. [`Restore`] turns those that take something away into events of the new timeline, [`versions`]
 //! reserves the version numbers that they gave out, and [`report`] lists the rest.
 
-mod access;
 mod branch;
 mod records;
 mod report;
-mod revocations;
 mod versions;
 
 pub(super) use records::Sources;
 pub use report::{ChangeList, Loss, LostChange};
 
+use node_domain::decide::after_restore::{AfterRestore, Restore};
 use node_domain::ids::{PrincipalName, Stamp};
 use node_domain::{Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use records::Record;
-use revocations::Revocations;
 use std::collections::BTreeSet;
 use storage_backup::StoreError;
 use versions::Versions;
@@ -70,10 +68,15 @@ impl Replay<'_> {
     fn take(&mut self, record: &Record, reapply: Reapply) {
         self.loss.records += 1;
         self.loss.newest_us = self.loss.newest_us.max(record.stamp_us);
-        let revocations = Revocations { restored: self.restored, current: &self.current };
-        let of_token = || revocations.of_token(record).filter(|_| reapply == Reapply::WithTokens);
-        let Some(revocation) = revocations.of(record).or_else(of_token) else { return self.loss.note_lost(record) };
-        let is_reapplied = reapply != Reapply::Nothing && self.apply(revocation.event);
+        let is_promotion = reapply == Reapply::WithTokens;
+        let restore = Restore { restored: self.restored, current: &self.current, epoch: record.epoch, is_promotion };
+        let revocation = match restore.assess(&record.event) {
+            AfterRestore::Reapply(revocation) => revocation,
+            AfterRestore::Review => return self.loss.to_review.add(record),
+            AfterRestore::Lost => return self.loss.lost.add(record),
+            AfterRestore::Ignore => return,
+        };
+        let is_reapplied = reapply != Reapply::Nothing && self.apply(*revocation.event);
         if is_reapplied {
             self.loss.reapplied.add(record);
         }

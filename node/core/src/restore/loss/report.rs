@@ -2,64 +2,12 @@
 
 use super::records::Record;
 use node_domain::identity::IdentityEvent;
-use node_domain::policy::vault_settings::HOME;
 use node_domain::{Event, role_ids};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
 /// Objects in one list.
 const LISTED_MAX: usize = 10_000;
-/// Prefixes of operations that are bookkeeping, or concern tokens and wrappings, which a restore revokes anyway.
-const UNLISTED: [&str; 24] = [
-    "address.",
-    "alert.",
-    "audit-stream.delivered",
-    "audit-stream.failed",
-    "branch.",
-    "checkpoint.",
-    "cluster.",
-    "cubbyhole.",
-    "drill.",
-    "entity.met",
-    "journal.",
-    "level.",
-    "login.",
-    "member.",
-    "protection.count",
-    "route.scanned",
-    "seal.seal",
-    "seal.unseal",
-    "snapshot.",
-    "standby.",
-    "timeline.",
-    "token.",
-    "versions.",
-    "wrap.",
-];
-/// Prefixes of operations that can take access away.
-const ACCESS: [&str; 21] = [
-    "break-glass",
-    "cert-role.",
-    "creds-role.",
-    "entity.",
-    "environment.se",
-    "group.",
-    "issuer.",
-    "lockout.",
-    "machine.",
-    "offboard.",
-    "pipeline.put",
-    "pki-role.",
-    "policy.",
-    "protection.",
-    "role.",
-    "rule.",
-    "ssh-authority.",
-    "ssh-role.",
-    "transit.configure",
-    "transit.trim",
-    "user.",
-];
 
 /// What the backup location shows of the time after the restore point.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -72,7 +20,7 @@ pub struct Loss {
     pub unreadable_records: u64,
     /// Revocations and destructions that are in effect again.
     pub reapplied: ChangeList,
-    /// Changes that may have taken access away, and are not or only partly in effect.
+    /// Changes of access, destinations and safeguards that are not or only partly in effect.
     pub to_review: ChangeList,
     /// All other changes.
     pub lost: ChangeList,
@@ -108,18 +56,6 @@ pub struct LostChange {
     pub stamp_us: u64,
 }
 
-impl Loss {
-    pub(super) fn note_lost(&mut self, record: &Record) {
-        let (event, what) = (&record.event, record.event.about_what());
-        let is_among = |prefixes: &[&str]| prefixes.iter().any(|prefix| event.operation().word().starts_with(prefix));
-        if !event.is_change() || event.is_aside() || is_among(&UNLISTED) {
-            return;
-        }
-        let is_of_access = is_among(&ACCESS) || is_vault_setting(what.environment, what.subject);
-        if is_of_access { self.to_review.add(record) } else { self.lost.add(record) }
-    }
-}
-
 impl ChangeList {
     pub fn changes(&self) -> impl Iterator<Item = &LostChange> {
         self.changes.values()
@@ -144,11 +80,6 @@ impl ChangeList {
                 .insert(key, LostChange { operation, environment, subject, count, version: what.version, epoch, seq, stamp_us });
         }
     }
-}
-
-/// The Vault API stores its mounts and roles as secrets.
-pub(super) fn is_vault_setting(environment: &str, path: &str) -> bool {
-    environment == HOME && !["kv/", "pki/", "ssh/", "transit/"].iter().any(|folder| path.starts_with(folder))
 }
 
 fn values<S: Serializer>(changes: &BTreeMap<Key, LostChange>, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,9 +1,10 @@
 //! Reserves the numbers that were given out after the restore point: of secrets, transit keys and certificate revocation lists (CRLs).
 
-use super::report::{Loss, is_vault_setting};
+use super::report::Loss;
 use node_domain::areas::AreaEvent;
 use node_domain::areas::pki::{PkiEvent, PkiItem, PkiTarget, PkiTerms};
 use node_domain::areas::transit::TransitEvent;
+use node_domain::decide::after_restore::is_vault_setting;
 use node_domain::ids::{EnvironmentName, PkiName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
 use node_domain::recovery::{RecoveryEvent, ReservedVersions};

@@ -159,7 +159,7 @@ impl Route {
     }
 
     /// Of the routes that select a secret, those with the highest value apply.
-    pub(super) fn narrowness(&self) -> (usize, usize) {
+    pub(crate) fn narrowness(&self) -> (usize, usize) {
         (self.prefix.len(), usize::from(self.kind.is_some()) + self.tags.len())
     }
 

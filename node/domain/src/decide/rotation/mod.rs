@@ -147,21 +147,7 @@ impl Desk<'_> {
 
     fn delete_connection(&self, environment: EnvironmentName, name: ConnectionName) -> Decided {
         self.known_connection(&environment, &name)?;
-        let home = self.state.rotation.of(&environment);
-        let uses = |outside: &Option<Outside>| outside.as_ref().is_some_and(|outside| outside.connection == name);
-        if let Some(schedule) = home.schedules.values().find(|schedule| uses(&schedule.outside)) {
-            let used = Rejection::Conflict {
-                path: format!("connection {name}"),
-                found: format!("in use by the rotation schedule for {}", schedule.target),
-                expected: "unused".into(),
-            };
-            return Err(used);
-        }
-        if home.runs.values().any(|run| is_at_work_by(run, &name)) {
-            let path = format!("connection {name}");
-            return Err(Rejection::Conflict { path, found: "in use by a rotation".into(), expected: "unused".into() });
-        }
-        if let Some(found) = self.state.areas.leases.user_of(&environment, &name) {
+        if let Some(found) = self.state.user_of_connection(&environment, &name) {
             let path = format!("connection {name}");
             return Err(Rejection::Conflict { path, found: format!("in use by {found}"), expected: "unused".into() });
         }
@@ -343,6 +329,19 @@ fn is_at_work_by(run: &Run, name: &ConnectionName) -> bool {
 }
 
 impl State {
+    /// What keeps a connection from being deleted, in words.
+    pub(in crate::decide) fn user_of_connection(&self, environment: &EnvironmentName, name: &ConnectionName) -> Option<String> {
+        let home = self.rotation.of(environment);
+        let uses = |outside: &Option<Outside>| outside.as_ref().is_some_and(|outside| outside.connection == *name);
+        if let Some(schedule) = home.schedules.values().find(|schedule| uses(&schedule.outside)) {
+            return Some(format!("the rotation schedule for {}", schedule.target));
+        }
+        if home.runs.values().any(|run| is_at_work_by(run, name)) {
+            return Some("a rotation".to_owned());
+        }
+        self.areas.leases.user_of(environment, name)
+    }
+
     /// Refuses what members of an older release could not read the records of.
     fn check_rotation_level(&self) -> Result<(), Rejection> {
         self.check_level(Operation::SchedulePut)

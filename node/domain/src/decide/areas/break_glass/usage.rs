@@ -154,11 +154,7 @@ fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
         Event::Observed { operation, .. }
             if operation.is_of_cluster() || operation.is_of_keys() || operation.is_of_snapshots() =>
         {
-            if operation.effect() == operation::Effect::Query {
-                Effect::Unchanged
-            } else {
-                Effect::Changed
-            }
+            if operation.effect() == operation::Effect::Query { Effect::Unchanged } else { Effect::Changed }
         }
         event if event.is_change() => Effect::Changed,
         _ => Effect::Unchanged,

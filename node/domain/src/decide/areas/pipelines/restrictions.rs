@@ -41,7 +41,9 @@ pub(in crate::decide) fn check_effects(desk: &Desk<'_>, events: &[Event]) -> Res
             Some(_) if event.new_token().is_some() || is_wrapping(event) => {
                 "a pipeline run cannot create tokens or wrap values, because their use would be missing from its records"
             }
-            Some(run) if run.end.is_some() && !event.operation().is_allowed_on_hold() => "the run has failed, and is held for reading only",
+            Some(run) if run.end.is_some() && !event.operation().is_allowed_on_hold() => {
+                "the run has failed, and is held for reading only"
+            }
             _ => continue,
         };
         return Err(Rejection::Denied {

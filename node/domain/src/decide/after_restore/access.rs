@@ -1,18 +1,18 @@
-//! The [revocations](super::revocations) among changes of logins, policies and groups.
+//! The revocations among changes of logins, policies and groups.
 //!
 //! Removing a policy that denies something would grant access, so such a policy is never taken away.
 
-use super::revocations::{Revocation, Revocations};
-use node_domain::Event;
-use node_domain::areas::entities::{About, Change, EntitiesEvent, Entity, EntityId, Entry, Group};
-use node_domain::identity::{Grants, IdentityEvent};
-use node_domain::ids::{PolicyName, RoleName};
-use node_domain::operation::Operation;
-use node_domain::policy::{Conditions, PolicyView, Rule};
+use super::{Restore, Revocation};
+use crate::areas::entities::{About, Change, EntitiesEvent, Entity, EntityId, Entry, Group};
+use crate::event::Event;
+use crate::identity::{Grants, IdentityEvent};
+use crate::ids::{PolicyName, RoleName};
+use crate::operation::Operation;
+use crate::policy::{Conditions, PolicyView, Rule};
 use std::sync::Arc;
 
-impl Revocations<'_> {
-    pub(super) fn of_policy(&self, event: &Event) -> Option<Revocation> {
+impl Restore<'_> {
+    pub(super) fn narrowed_policy(&self, event: &Event) -> Option<Revocation> {
         let is_revocation = match event {
             Event::PolicyDeleted { name } => !self.denies(name),
             Event::RoleDeleted { name } => !self.role_denies(name),
@@ -29,16 +29,10 @@ impl Revocations<'_> {
         is_revocation.then(|| Revocation::whole(event.clone()))
     }
 
-    pub(super) fn of_identity(&self, event: &IdentityEvent) -> Option<Revocation<IdentityEvent>> {
+    pub(super) fn narrowed_login(&self, event: &IdentityEvent) -> Option<Revocation<IdentityEvent>> {
         use IdentityEvent as E;
         let (restored, current) = (self.restored.identity(), self.current.identity());
         let is_revocation = match event {
-            E::UserDisabled { .. }
-            | E::UserDeleted { .. }
-            | E::UserLoggedIn { recovery: Some(_), .. }
-            | E::MachineDeleted { .. }
-            | E::CertRoleDeleted { .. }
-            | E::IssuerDeleted { .. } => true,
             E::TotpRequirementSet { name, required } => {
                 // Lifting it only undoes an earlier record that was applied again.
                 let was_required = restored.user(name)?.requires_totp;
@@ -64,7 +58,7 @@ impl Revocations<'_> {
         is_revocation.then(|| Revocation::whole(event.clone()))
     }
 
-    pub(super) fn of_entities(&self, event: &EntitiesEvent) -> Option<Revocation<EntitiesEvent>> {
+    pub(super) fn narrowed_entities(&self, event: &EntitiesEvent) -> Option<Revocation<EntitiesEvent>> {
         let EntitiesEvent::Changed { operation, subject, changes: later } = event;
         // A merge removes entries too, but revokes nothing.
         if *operation == Operation::EntityMerge {

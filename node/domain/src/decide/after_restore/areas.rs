@@ -1,0 +1,196 @@
+//! The rule for each event of an area.
+
+use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
+use super::{Restore, Revocation, reapply, reapply_if};
+use crate::areas::AreaEvent;
+use crate::areas::acl::AclEvent;
+use crate::areas::archive::ArchiveEvent;
+use crate::areas::audit_streams::AuditStreamsEvent;
+use crate::areas::break_glass::{BreakGlassEvent, Step};
+use crate::areas::credentials::CredentialsEvent;
+use crate::areas::entities::EntitiesEvent;
+use crate::areas::leases::LeasesEvent;
+use crate::areas::lockout::LockoutEvent;
+use crate::areas::offboarding::OffboardingEvent;
+use crate::areas::people::PeopleEvent;
+use crate::areas::pipelines::PipelinesEvent;
+use crate::areas::pki::PkiEvent;
+use crate::areas::posture::PostureEvent;
+use crate::areas::proofs::ProofsEvent;
+use crate::areas::protection::ProtectionEvent;
+use crate::areas::scan::ScanEvent;
+use crate::areas::ssh::SshEvent;
+use crate::areas::transit::TransitEvent;
+use crate::operation::{Effect, Operation};
+
+impl Restore<'_> {
+    pub(super) fn of_area(&self, event: &AreaEvent) -> AfterRestore<AreaEvent> {
+        use AreaEvent as A;
+        match event {
+            A::Leases(event) => self.of_leases(event).map(A::Leases),
+            A::Transit(event) => self.of_transit(event).map(A::Transit),
+            A::Ssh(event) => self.of_ssh(event).map(A::Ssh),
+            A::Pki(event) => self.of_pki(event).map(A::Pki),
+            A::Entities(event) => self.of_entities(event).map(A::Entities),
+            A::Offboarding(event) => self.of_offboarding(event).map(A::Offboarding),
+            A::Stores(event) => self.of_stores(event).map(A::Stores),
+            A::Scan(event) => of_scan(event).map(A::Scan),
+            A::BreakGlass(event) => of_break_glass(event).map(A::BreakGlass),
+            A::Pipelines(event) => of_pipelines(event).map(A::Pipelines),
+            A::AuditStreams(event) => of_audit_streams(event).map(A::AuditStreams),
+            A::Posture(event) => of_posture(event).map(A::Posture),
+            A::Protection(event) => of_protection(event).map(A::Protection),
+            A::People(event) => of_people(event).map(A::People),
+            A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
+            A::Archive(ArchiveEvent::Stored { .. })
+            | A::Credentials(CredentialsEvent::Changed(_) | CredentialsEvent::Forgotten(_))
+            | A::Proofs(
+                ProofsEvent::Requested(_)
+                | ProofsEvent::Signed { .. }
+                | ProofsEvent::Completed { .. }
+                | ProofsEvent::Published { .. }
+                | ProofsEvent::Cosigned { .. }
+                | ProofsEvent::WitnessRefused { .. },
+            ) => Ignore,
+        }
+    }
+
+    fn of_leases(&self, event: &LeasesEvent) -> AfterRestore<LeasesEvent> {
+        use LeasesEvent as E;
+        match event {
+            E::RoleDeleted { .. } => reapply(event),
+            E::RolePut { .. } => Review,
+            E::Revoked { .. } => self.review_after_promotion(Lost),
+            E::Begun { .. }
+            | E::Made { .. }
+            | E::Renewed { .. }
+            | E::Expired { .. }
+            | E::Failed { .. }
+            | E::Ended { .. }
+            | E::Forgotten { .. } => Lost,
+        }
+    }
+
+    fn of_transit(&self, event: &TransitEvent) -> AfterRestore<TransitEvent> {
+        use TransitEvent as E;
+        match event {
+            E::Deleted { .. } => reapply(event),
+            E::Configured { .. } | E::Trimmed { .. } => self.narrowed_key(event).map_or(Review, Reapply),
+            E::Created { .. } | E::Rotated { .. } | E::Kept { .. } | E::Imported { .. } => Lost,
+            E::Used { .. } => Ignore,
+        }
+    }
+
+    fn of_ssh(&self, event: &SshEvent) -> AfterRestore<SshEvent> {
+        use SshEvent as E;
+        match event {
+            E::AuthorityDeleted { .. } | E::RoleDeleted { .. } => reapply(event),
+            E::AuthorityPut { .. } | E::RolePut { .. } => Review,
+            E::PasswordUsed { .. } | E::PasswordsRevoked { .. } => self.review_after_promotion(Lost),
+            E::AuthorityKept { .. } | E::PasswordCreated { .. } => Lost,
+            E::Signed { .. } => Ignore,
+        }
+    }
+
+    fn of_pki(&self, event: &PkiEvent) -> AfterRestore<PkiEvent> {
+        use PkiEvent as E;
+        match event {
+            E::Deleted { .. } => reapply(event),
+            E::Changed { on, put, gone } => match self.narrowed_authority(on, put, gone) {
+                Some(narrowed) => Reapply(Revocation::whole(narrowed)),
+                None if on.operation.effect() == Effect::AccessChange => Review,
+                None if on.operation == Operation::PkiRevoke => self.review_after_promotion(Lost),
+                None if on.operation == Operation::VersionsReserved => Ignore,
+                None => Lost,
+            },
+            E::Issued { .. } => Lost,
+            E::Looked { .. } => Ignore,
+        }
+    }
+
+    fn of_entities(&self, event: &EntitiesEvent) -> AfterRestore<EntitiesEvent> {
+        let EntitiesEvent::Changed { operation, .. } = event;
+        let otherwise = if operation.effect() == Effect::Progress { Ignore } else { Review };
+        self.narrowed_entities(event).map_or(otherwise, Reapply)
+    }
+
+    fn of_offboarding(&self, event: &OffboardingEvent) -> AfterRestore<OffboardingEvent> {
+        use OffboardingEvent as E;
+        match event {
+            E::Paused { .. } => reapply(event),
+            E::TokensRevoked { .. } | E::LoginsRevoked { .. } => reapply_if(self.is_promotion, event, Ignore),
+            E::Transferred { .. } => Review,
+        }
+    }
+}
+
+fn of_scan(event: &ScanEvent) -> AfterRestore<ScanEvent> {
+    use ScanEvent as E;
+    match event {
+        E::ConsentWithdrawn(_) => reapply(event),
+        E::ConsentGiven(_) => Lost,
+        E::LeakFound { .. } => Ignore,
+    }
+}
+
+fn of_break_glass(event: &BreakGlassEvent) -> AfterRestore<BreakGlassEvent> {
+    use BreakGlassEvent as E;
+    match event {
+        E::ProfileDeleted { .. } => reapply(event),
+        E::ProfilePut { .. } | E::Requested { .. } => Review,
+        E::Stepped { step, .. } => match **step {
+            Step::Approved { .. } | Step::Activated(_) | Step::Closed(_) | Step::CleanedUp { .. } | Step::Reviewed(_) => Review,
+            Step::Used { .. } | Step::Reminded => Ignore,
+        },
+        E::PasswordReset { .. } => Ignore,
+    }
+}
+
+fn of_pipelines(event: &PipelinesEvent) -> AfterRestore<PipelinesEvent> {
+    use PipelinesEvent as E;
+    match event {
+        E::Deleted { .. } => reapply(event),
+        E::Put { .. } => Review,
+        E::Began { .. } | E::Stepped { .. } => Lost,
+    }
+}
+
+fn of_audit_streams(event: &AuditStreamsEvent) -> AfterRestore<AuditStreamsEvent> {
+    use AuditStreamsEvent as E;
+    match event {
+        // An intruder may have deleted a stream to go unnoticed.
+        E::Deleted { .. } | E::Put { .. } => Review,
+        E::RetentionSet { .. } | E::Application(_) => Lost,
+        E::Delivered { .. } | E::Failed { .. } => Ignore,
+    }
+}
+
+fn of_posture(event: &PostureEvent) -> AfterRestore<PostureEvent> {
+    use PostureEvent as E;
+    match event {
+        E::ExpirySet(_) | E::Notified { .. } | E::PdcaSet(_) | E::PhaseRecorded { .. } | E::MaintenanceSet { .. } => Lost,
+    }
+}
+
+fn of_protection(event: &ProtectionEvent) -> AfterRestore<ProtectionEvent> {
+    use ProtectionEvent as E;
+    match event {
+        E::RuleSet { .. }
+        | E::Unsilenced { .. }
+        | E::CanaryAdded { .. }
+        | E::Imposed { .. }
+        | E::Lifted { .. }
+        | E::Ended { .. }
+        | E::RotationsStarted { .. } => Review,
+        E::Silenced { .. } | E::CanaryRemoved { .. } | E::Escalated { .. } | E::Settled { .. } => Lost,
+        E::Detected { .. } | E::SecretsCounted { .. } | E::ReadsCounted { .. } => Ignore,
+    }
+}
+
+fn of_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
+    use PeopleEvent as E;
+    match event {
+        E::MarkedDistinct { .. } => Lost,
+        E::ProfileSet(_) | E::ProfileForgotten(_) | E::LoginRefused { .. } | E::RoleWritten(_) | E::RoleDeleted(_) => Ignore,
+    }
+}
