@@ -109,8 +109,7 @@ impl DevCluster {
         let deadline = tokio::time::Instant::now() + READY;
         let (mut next_election, mut backoff) = (tokio::time::Instant::now(), ELECT_AGAIN);
         for node in &self.nodes {
-            // A new cluster behaves like the oldest release until every node has announced its own.
-            while !node.is_ready() || (self.is_new && node.level() == 0) {
+            while !node.is_ready() {
                 // The start does not wait for the long election timeout.
                 let first = self.nodes[0].replica();
                 if first.leader().is_none() && tokio::time::Instant::now() >= next_election {

@@ -51,7 +51,7 @@ async fn a_removed_node_is_on_the_journal_is_not_listened_to_and_its_number_is_n
     .await;
     seen.sort_unstable();
     assert_eq!(seen, ["node-1", "node-2", "node-3"]);
-    until("all have announced", async || recorded(&client, "level.raised").await == ["features 12"]).await;
+    until("all have announced", async || recorded(&client, "member.announced").await.len() >= 3).await;
 
     let gone = (leader + 1) % 3;
     let node_id = gone as u64 + 1;

@@ -21,7 +21,6 @@ async fn rotations_are_verified_and_commands_say_what_they_mean_for_the_database
     cluster.start_all();
     cluster.ready().await;
     let shop = Shop { desk: Desk { cluster, directory }, database };
-    until("the cluster has its feature level", async || shop.run("connection list").0 == Some(0)).await;
     shop.says("put old/key --generate 16 --ttl 1s");
 
     missing_privileges_are_named_before_anything_fails(&shop);

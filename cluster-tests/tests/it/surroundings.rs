@@ -105,8 +105,7 @@ async fn nodes_are_found_again_at_new_addresses_and_whoever_follows_the_journal_
         let seqs = text.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()?["seq"].as_u64());
         seqs.collect::<Vec<_>>()
     };
-    // Nodes follow a member to a new address only from feature level 2 on.
-    until("the feature level is known", async || std::fs::read_to_string(&records).unwrap().contains("level.raised")).await;
+    until("the journal is followed", async || !followed().is_empty()).await;
 
     // The node that the journal is followed at comes back elsewhere.
     let cluster = &mut desk.cluster;

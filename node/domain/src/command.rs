@@ -209,6 +209,11 @@ pub enum Command {
     TransactMany {
         parts: Vec<(EnvironmentName, Vec<TransactItem>)>,
     },
+    /// As `Found`, and the cluster starts at this feature level. Only older releases still send `Found`, which starts at level 0.
+    FoundAtLevel {
+        founding: Box<Founding>,
+        level: u32,
+    },
 }
 
 /// What the cluster asks of itself.

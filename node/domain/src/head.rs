@@ -183,7 +183,7 @@ fn actor(command: &Command, token: Option<&Token>, events: &[Event]) -> Option<P
         return Some(integration);
     }
     match command {
-        Command::Found(_) | Command::Upkeep(_) => PrincipalName::parse(FOUNDER).ok(),
+        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Upkeep(_) => PrincipalName::parse(FOUNDER).ok(),
         Command::Login(_) => events.iter().find_map(|event| match event {
             // An invitation was accepted.
             Event::Identity(IdentityEvent::UserPasswordSet { name, .. }) => Some(user_principal(name)),

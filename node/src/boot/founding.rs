@@ -30,10 +30,11 @@ pub(super) fn found_if_new(
         Bootstrap::read(&data, &local.owner.cluster, &local.identity_key).map_err(failed("read the bootstrap file"))?;
     let Some(bootstrap) = bootstrap else { return Ok(()) };
     let (replica, door, disk, stop) = (replica.clone(), door.clone(), ambient.disk.clone(), stop.clone());
+    let level = ambient.build.level;
     tasks.spawn(async move {
         tokio::select! {
             () = stop.cancelled() => Ok(()),
-            founded = found(&replica, &door, bootstrap) => {
+            founded = found(&replica, &door, bootstrap, level) => {
                 founded?;
                 Bootstrap::use_up(&*disk, &data).map_err(|error| format!("cannot remove the used bootstrap file: {error}"))
             }
@@ -42,14 +43,14 @@ pub(super) fn found_if_new(
     Ok(())
 }
 
-async fn found(replica: &Replica, door: &ServiceContext, bootstrap: Bootstrap) -> Result<(), String> {
+async fn found(replica: &Replica, door: &ServiceContext, bootstrap: Bootstrap, level: u32) -> Result<(), String> {
     match replica.initialize(bootstrap.members).await {
         // A node that stopped halfway goes on from here.
         Ok(()) | Err(raft::MembershipError::AlreadyFounded) => {}
         Err(error) => return Err(format!("cannot initialize the cluster: {error}")),
     }
     loop {
-        let command = Command::Found(Box::new(bootstrap.founding.clone()));
+        let command = Command::FoundAtLevel { founding: Box::new(bootstrap.founding.clone()), level };
         match door.submit_own("kit", command, FOUNDING).await {
             // A refusal says that it was founded before: by this node, before it stopped halfway.
             Ok((decided, _)) => {

@@ -3,7 +3,7 @@
 use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{Action, ENTITIES_FOLDER, EntitiesCommand, EntityId, Entry, GROUPS_FOLDER, NamedCommand};
 use node_domain::limits::ENTITY_PAGE_MAX;
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::{Command, Rejection, State};
 use node_services::api::cursor;
@@ -19,7 +19,6 @@ pub(super) async fn submit(
     action: Result<Action, Rejection>,
 ) -> Reply<Done> {
     // The operations are older than this command, which a leader of an older release could not read.
-    services.risen(ACL_LEVEL).await;
     let action = services.view().state.check_groups_level("the native API for entities and groups").and(action);
     let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
     let command = action.map(|action| EntitiesCommand::Named(Box::new(NamedCommand { name: name.to_owned(), action, ids })));

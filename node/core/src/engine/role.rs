@@ -36,6 +36,14 @@ impl Published {
         if view.state.recovery().is_test_copy() { Err(NotLive::TestCopy) } else { Ok(()) }
     }
 
+    /// Waits until this node has applied the first decision of its cluster, or of its restored timeline. That sets the feature level.
+    pub async fn started(&self) {
+        let mut view = self.view();
+        while !view.state.is_founded() || view.state.epoch() != view.state.recovery().started_epoch() {
+            view = self.at(view.state.revision().0 + 1).await;
+        }
+    }
+
     /// Closes the gate for good.
     pub(crate) fn supersede(&self, successor: u32) {
         self.successor.get_or_init(|| successor);

@@ -50,15 +50,13 @@ pub fn are_told(state: &State, replica: &Replica) -> bool {
 
 /// Reports and announces for as long as the node runs.
 pub async fn keep_told(engine: Arc<Engine>, replica: Replica, build: Build) {
+    engine.conduit.published().started().await;
     let mut next = tokio::time::interval(LOOK);
     next.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut is_proof_required = false;
     loop {
         next.tick().await;
         let view = engine.view();
-        if !view.state.is_founded() {
-            continue;
-        }
         if !std::mem::replace(&mut is_proof_required, all_prove(&view.state)) && is_proof_required {
             tracing::info!("from now on, peers must prove that they hold the cluster's keyring");
         }
@@ -70,7 +68,8 @@ pub async fn keep_told(engine: Arc<Engine>, replica: Replica, build: Build) {
         if replica.leads() && (!members.are(&seen) || members.is_level_rising()) {
             // Here, not at a later leader: that one knows of later changes.
             told(engine.submit_here(SOURCE, upkeep(MembersUpkeep::See { members: seen }), PATIENCE).await);
-        } else if is_member && members.build(engine.node_id) != Some(&build) {
+        }
+        if is_member && members.build(engine.node_id) != Some(&build) {
             let announce = upkeep(MembersUpkeep::Announce { node: engine.node_id, build: build.clone() });
             told(engine.submit_own(SOURCE, announce, PATIENCE).await);
         }

@@ -309,7 +309,10 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     if let Some(hash) = beginning.root_token {
         events.push(Event::TokenCreated { token: Box::new(root_token(hash, stamp, founder()?)?) });
     }
-    events.extend(node_domain::decide::start_at_level(state, RECOVERY_LEVEL));
+    let is_promotion = matches!(beginning.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
+    // The other standbys may run an older release.
+    let level = if is_promotion { RECOVERY_LEVEL } else { beginning.ambient.build.level.max(RECOVERY_LEVEL) };
+    events.extend(node_domain::decide::start_at_level(state, level));
     events.push(Event::Recovery(RecoveryEvent::Forked(Box::new(beginning.fork.clone()))));
     events.extend(beginning.carried_over.iter().cloned());
     events.extend(destroyed(state, &not_destroyed_by(&beginning.carried_over, gone)));
@@ -318,7 +321,6 @@ fn first_batch(beginning: &Beginning<'_>, state: &State, gone: &HashSet<ValueKey
     let streams = state.areas().audit_streams.all().filter(|_| beginning.fork.is_test_copy);
     events.extend(streams.map(|stream| Event::Area(AreaEvent::AuditStreams(AuditStreamsEvent::deleted(&stream.name)))));
     let (at, epoch) = (state.revision().0, state.epoch());
-    let is_promotion = matches!(beginning.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
     let (text, door) = match &beginning.event {
         _ if is_promotion => {
             (format!("the standbys were promoted by force at record {at}: a new epoch, {epoch}, begins"), "promote")

@@ -1,6 +1,6 @@
 //! The first decision of a cluster.
 
-use super::{Answer, Context};
+use super::{Answer, Context, start_at_level};
 use crate::command::Founding;
 use crate::event::Event;
 use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp, TokenHash};
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 /// Who stands in the journal for the founding.
 pub const FOUNDER: &str = "holdfast";
 
-pub(super) fn found(state: &State, context: &Context, founding: Founding) -> Result<(Vec<Event>, Answer), Rejection> {
+pub(super) fn found(state: &State, context: &Context, founding: Founding, level: u32) -> Result<(Vec<Event>, Answer), Rejection> {
     // Requests that came earlier were refused and are records already; what counts is that nothing was founded.
     if state.is_founded() {
         return Err(Rejection::invalid("the cluster is already initialized"));
@@ -35,6 +35,7 @@ pub(super) fn found(state: &State, context: &Context, founding: Founding) -> Res
     }
     let token = Token::of_root(founding.root_token, context.stamp, None)?;
     events.push(Event::TokenCreated { token: Box::new(token) });
+    events.extend(start_at_level(state, level));
     Ok((events, Answer::Done))
 }
 

@@ -153,7 +153,8 @@ pub(crate) fn decide_as(
     command: Command,
 ) -> Result<(Vec<Event>, Answer), Rejection> {
     let command = match command {
-        Command::Found(founding) => return founding::found(state, context, *founding),
+        Command::Found(founding) => return founding::found(state, context, *founding, 0),
+        Command::FoundAtLevel { founding, level } => return founding::found(state, context, *founding, level),
         Command::Login(login) => return log_in(state, context, &login),
         Command::Upkeep(upkeep) => return decide_upkeep(state, context, &upkeep),
         command => command,
@@ -231,7 +232,7 @@ fn decide_first(desk: &Desk<'_>, command: Command) -> Decided {
         Command::Area(command) => areas::decide(desk, &command),
         Command::Rotation(command) => desk.decide_rotation(*command),
         Command::Vault { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
-        Command::Found(_) | Command::Login(_) | Command::Upkeep(_) => {
+        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Login(_) | Command::Upkeep(_) => {
             Err(Rejection::invalid("this request must be sent without a token"))
         }
     }

@@ -11,7 +11,6 @@ use proto::v1;
 use serde_json::Value;
 
 pub(super) async fn answer(vault: &Vault, call: &Call, path: &str) -> Result<Answer, Refusal> {
-    vault.risen().await;
     let (caller, _) =
         vault.door.receive_change(vault.asked_by(call, &call.token, v1::GetRequest::default()), Operation::CubbyholeRead);
     if call.verb == Verb::List {

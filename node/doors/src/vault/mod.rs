@@ -295,19 +295,13 @@ impl Vault {
         })
     }
 
-    /// Waits until it is known what all members understand, which is a second after a cluster was founded.
-    async fn risen(&self) {
-        self.door.risen(CUBBYHOLE_LEVEL).await;
-    }
-
     /// Refuses a request until every node runs a release that can read its record.
-    async fn check_entities(&self, what: &str) -> Result<(), Refusal> {
-        self.check_level(ENTITIES_LEVEL, what).await
+    fn check_entities(&self, what: &str) -> Result<(), Refusal> {
+        self.check_level(ENTITIES_LEVEL, what)
     }
 
     /// The same, for what needs this feature level.
-    async fn check_level(&self, needed: u32, what: &str) -> Result<(), Refusal> {
-        self.door.risen(needed).await;
+    fn check_level(&self, needed: u32, what: &str) -> Result<(), Refusal> {
         if self.door.view().state.members().level() >= needed {
             return Ok(());
         }
@@ -328,7 +322,6 @@ impl Vault {
         if self.door.view().state.policy(&name).is_some() {
             return Ok(());
         }
-        self.risen().await;
         if self.door.view().state.members().level() < CUBBYHOLE_LEVEL {
             return Ok(());
         }

@@ -324,7 +324,7 @@ impl Vault {
             return Err(Refusal::bad(format!("{} is an environment and has no settings of this kind", mount.path)));
         }
         if !mount.is_made() {
-            self.check_level(ACL_LEVEL, "a built-in mount can have settings").await?;
+            self.check_level(ACL_LEVEL, "a built-in mount can have settings")?;
         }
         let (kind, name) = entry_of(call, mount);
         for _ in 0..TRIES {

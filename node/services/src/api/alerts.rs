@@ -6,10 +6,9 @@ use crate::tasks::alerts::Target;
 use node_core::status::Refused;
 use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkWish};
 use node_domain::ids::SinkName;
-use node_domain::operation::{Operation, SINK_ROUTING_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, limits};
 use proto::v1;
-use proto::v1::put_sink_request::To;
 use std::sync::Arc;
 
 /// The service, behind the door.
@@ -70,9 +69,6 @@ impl AlertsService {
     async fn put_sink(&self, call: Call<v1::PutSinkRequest>) -> Reply<v1::AlertSink> {
         let (caller, message) = self.0.receive_change(call, Operation::SinkPut);
         self.0.await_system_key(&caller).await?;
-        if !message.kinds.is_empty() || matches!(message.to, Some(To::Slack(_) | To::Pagerduty(_))) {
-            self.0.risen(SINK_ROUTING_LEVEL).await;
-        }
         let parse = || {
             let name = SinkName::parse(&message.name)?;
             let (target, kind, place) = Target::parse(message.to.as_ref())?;

@@ -4,7 +4,7 @@ use crate::api::convert;
 use crate::request::{Call, Reply, ServiceContext, served};
 use node_core::engine::View;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
-use node_domain::operation::{EMERGENCIES_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::rotation::RotationCommand;
 use node_domain::state::Environment;
 use node_domain::{Command, Rejection};
@@ -44,9 +44,6 @@ impl EnvironmentsService {
 
     async fn set(&self, call: Call<v1::SetEnvironmentRequest>) -> Reply<v1::Environment> {
         let (caller, message) = self.0.receive_change(call, Operation::EnvironmentSet);
-        if message.emergency_approvals.is_some() {
-            self.0.risen(EMERGENCIES_LEVEL).await;
-        }
         let named = convert::environment(&message.name);
         let rotation = |command| Command::Rotation(Box::new(command));
         let command = named.clone().map(|environment| match (message.approvals, message.emergency_approvals) {

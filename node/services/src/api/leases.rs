@@ -50,9 +50,6 @@ impl CredentialsService {
     async fn put_role(&self, call: Call<v1::CredentialRole>) -> Reply<v1::CredentialRole> {
         let (caller, message) = self.0.receive_change(call, Operation::CredsRolePut);
         let parsed = parse_role(&message);
-        if parsed.as_ref().is_ok_and(|(_, role)| role.needs_acl_level()) {
-            self.0.risen(node_domain::operation::ACL_LEVEL).await;
-        }
         let command = parsed.clone().map(|(environment, role)| {
             let role = Box::new(role);
             leases(LeasesCommand::PutRole { environment, role })

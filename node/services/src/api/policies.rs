@@ -46,7 +46,7 @@ impl PoliciesService {
             self.0.check_may(&caller, Capability::Policies, (None, name.as_str())).await?;
             vault_policy::write_back(&self.0.view().state, name, rules, &policy.vault_text)
         };
-        let command = conditional(&self.0, parse.await, message.expect.as_ref()).await;
+        let command = conditional(&self.0, parse.await, message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         // The rules of a Vault policy are only a summary.
         for rule in policy.rules.iter().filter(|_| policy.vault_text.is_empty()) {
@@ -143,13 +143,13 @@ fn answer_for_each(
 }
 
 /// The write, made conditional if the request expects a version.
-async fn conditional(
+fn conditional(
     context: &ServiceContext,
     command: Result<Command, Rejection>,
     expect: Option<&v1::Expectation>,
 ) -> Result<Command, Rejection> {
     let Some(expect) = convert::expectation(expect)? else { return command };
-    context.check_feature(RECOVERY_LEVEL, "a conditional write of a policy or role").await?;
+    context.check_feature(RECOVERY_LEVEL, "a conditional write of a policy or role")?;
     Ok(Command::Conditional { expect, command: Box::new(command?) })
 }
 
@@ -210,7 +210,7 @@ impl RolesService {
             let (name, policies) = (RoleName::parse(&message.name)?, convert::policies(&message.policies)?);
             Ok::<_, Rejection>(Command::PutRole { name, description: message.description.clone(), policies })
         };
-        let command = conditional(&self.0, parse(), message.expect.as_ref()).await;
+        let command = conditional(&self.0, parse(), message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         show_role(&done.view.state, &message.name)
     }

@@ -128,7 +128,7 @@ impl ServiceContext {
         if let [only] = &message.transactions[..] {
             return self.parse_transact(caller, only).await;
         }
-        self.check_feature(RECOVERY_LEVEL, "a transaction across environments").await?;
+        self.check_feature(RECOVERY_LEVEL, "a transaction across environments")?;
         let count = message.transactions.iter().map(|part| part.items.len().max(1)).sum();
         convert::check_count("transaction items", count, limits::TRANSACTION_ITEMS_MAX)?;
         let (mut parts, request_bytes) = (Vec::new(), message.encoded_len());

@@ -40,8 +40,8 @@ use tokio::time::Instant;
 pub const TRIES: usize = 5;
 /// How often this node looks for a change that another node has just made.
 pub(super) const NEWS_LOOK: Duration = Duration::from_millis(25);
-/// How long what needs a new feature level waits for a cluster that was founded a moment ago.
-const RISING: Duration = Duration::from_secs(3);
+/// How long a request that needs a feature level waits on a node that has just started, and has no state yet.
+const JOIN_WAIT: Duration = Duration::from_secs(3);
 const NOT_JOINED: &str = "this node has not joined its cluster yet; try again in a moment";
 
 /// What all handlers share. It takes a call in, and brings its command to a committed outcome. A feature keeps its own state elsewhere.
@@ -261,24 +261,8 @@ impl ServiceContext {
         caller
     }
 
-    /// Waits until all members understand this feature level, or it is known that they do not: a cluster that was founded a moment ago has
-    /// not been told yet.
-    pub async fn risen(&self, needed: u32) {
-        let until = Instant::now() + RISING;
-        loop {
-            let view = self.view();
-            let members = view.state.members();
-            let have_all_said = || members.members().count() > 0 && members.members().all(|(_, member)| member.build.is_some());
-            if members.level() >= needed || have_all_said() || Instant::now() > until {
-                return;
-            }
-            tokio::time::sleep(NEWS_LOOK).await;
-        }
-    }
-
     /// Refuses a command that an older leader could not decode, although it knows the operation.
-    pub(crate) async fn check_feature(&self, level: u32, what: &str) -> Result<(), Rejection> {
-        self.risen(level).await;
+    pub(crate) fn check_feature(&self, level: u32, what: &str) -> Result<(), Rejection> {
         self.view().state.check_feature(level, what)
     }
 
@@ -302,8 +286,15 @@ impl ServiceContext {
         asked: &(dyn Asked + Sync),
         command: Result<Command, Rejection>,
     ) -> Result<Result<Done, Rejection>, Refused> {
+        // Without a state, this node would refuse what its cluster supports.
+        if caller.is_early && command.is_err() {
+            return Err(Refused::unavailable(NOT_JOINED));
+        }
+        if caller.operation.level() > 0 {
+            let started = tokio::time::timeout(JOIN_WAIT, self.conduit.published().started()).await;
+            started.map_err(|_| Refused::unavailable(NOT_JOINED))?;
+        }
         // Older members could not read the record, and the leader may be one.
-        self.risen(caller.operation.level()).await;
         let view = self.view();
         let command = command.and_then(|command| view.state.check_level(caller.operation).map(|()| command));
         let operation = caller.operation.as_known_at(view.state.members().level());

@@ -38,7 +38,6 @@ impl StoresService {
         caller.admitted()?;
         let (environment, store) = parse(message)?;
         let put = command(StoresCommand::PutStore { environment: environment.clone(), store: Box::new(store.clone()) });
-        self.0.services.risen(Operation::StorePut.level()).await;
         let view = self.0.services.view();
         if self.0.services.foresee(caller, &put).is_none() {
             if let Some(option) = LATER_OPTIONS.into_iter().find(|option| store.options.contains_key(*option)) {

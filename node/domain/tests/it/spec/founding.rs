@@ -58,3 +58,12 @@ fn a_founding_names_at_most_256_environments() {
         .when("root", found(Founding { environments, root_token: [0; 32], keys: None }))
         .then_refuses("a cluster has at most 256 environments");
 }
+
+#[test]
+fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
+    let (founding, level) = (Box::new(founding_of(["production"], [0; 32])), node_domain::operation::NEWEST_LEVEL);
+    let world =
+        newborn().when("nobody", Box::new(move |_| Command::FoundAtLevel { founding, level })).by("holdfast").then_is_done();
+    assert_eq!(world.state.members().level(), level);
+    assert_eq!(world.state.areas().posture.expiry().automatic, None, "only an upgrade switches automatic rotation off");
+}

@@ -15,7 +15,6 @@ pub(super) async fn submit(
     (operation, identity): (Operation, &str),
     update: Result<RoleUpdate, Rejection>,
 ) -> Result<(), Refusal> {
-    vault.door.risen(ACL_LEVEL).await;
     let keeps_tokens = vault.door.view().state.members().level() >= ACL_LEVEL;
     let command =
         update.map(|update| if keeps_tokens { IdentityCommand::UpdateRole(Box::new(update)) } else { update.revoking() });

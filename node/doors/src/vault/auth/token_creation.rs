@@ -146,7 +146,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         policies,
         ..Default::default()
     };
-    let note = times.noted(vault, note).await;
+    let note = times.noted(vault, note);
     let made = make_token(&vault.door, vault.asked_by(call, &call.token, asked), text, note).await?;
     let token = made.details.unwrap_or_default();
     let mut answer = granted(vault, &made.token, &token, Value::Null, call.now);
@@ -216,11 +216,10 @@ impl Times {
     }
 
     /// Adds [`TokenNote::PERIODIC`], unless the token has a maximum and no period, as most have.
-    async fn noted(&self, vault: &Vault, note: Option<TokenNote>) -> Option<TokenNote> {
+    fn noted(&self, vault: &Vault, note: Option<TokenNote>) -> Option<TokenNote> {
         if !self.is_renewable || (!self.is_periodic && self.ttl_ms_max > 0) {
             return note;
         }
-        vault.door.risen(CONTROLS_LEVEL).await;
         if vault.door.view().state.members().level() < CONTROLS_LEVEL {
             return note;
         }
@@ -251,7 +250,7 @@ async fn note(vault: &Vault, call: &Call, role: &Role, is_batch: bool) -> Result
     if metadata.is_empty() && !is_bare && !is_batch && alias.is_none() {
         return Ok(None);
     }
-    vault.check_entities("tokens can have metadata, an alias, a type, or no default policy").await?;
+    vault.check_entities("tokens can have metadata, an alias, a type, or no default policy")?;
     let holder = match alias {
         Some(alias) => Some(holder(vault, call, role, &alias).await?),
         None => None,

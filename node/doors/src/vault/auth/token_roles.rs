@@ -229,7 +229,7 @@ pub(super) async fn answer(vault: &Vault, call: &Call, name: &str) -> Result<Ans
         (Verb::Write, name) => {
             if call.namespace.is_some() {
                 // An earlier release would take its policies for those of the cluster.
-                vault.check_level(ACL_LEVEL, "namespaces can have their own token roles").await?;
+                vault.check_level(ACL_LEVEL, "namespaces can have their own token roles")?;
             }
             let mut role = Role::own(vault, call, name).unwrap_or_default().written(call)?;
             // An empty entry would stand for no role.

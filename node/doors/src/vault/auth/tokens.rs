@@ -226,7 +226,6 @@ async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Answer, Re
     };
     let increment_ms = call.span_ms("increment")?.unwrap_or(0);
     let asked = v1::RenewTokenRequest { accessor: accessor.clone(), increment_ms };
-    vault.door.risen(CONTROLS_LEVEL).await;
     let command: fn(Option<Accessor>, u64) -> IdentityCommand = if vault.door.view().state.members().level() >= CONTROLS_LEVEL {
         |accessor, increment_ms| IdentityCommand::ExtendToken { accessor, increment_ms }
     } else {
@@ -284,7 +283,7 @@ async fn revoke_named(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     let revoked = client!(call.asker(), tokens_client::TokensClient).revoke(asked.clone()).await;
     let is_wrapping = |accessor: &Accessor| vault.door.view().state.identity().wrapped_by_accessor(accessor, call.now).is_some();
     if let Some(accessor) = Accessor::parse(&asked.accessor).ok().filter(is_wrapping) {
-        vault.check_level(ACL_LEVEL, "a wrapping token can be revoked").await?;
+        vault.check_level(ACL_LEVEL, "a wrapping token can be revoked")?;
         let (caller, asked) = vault.door.receive_change(vault.asked_by(call, &call.token, asked), Operation::TokenRevoke);
         let command = Command::Identity(Box::new(IdentityCommand::RevokeWrapped { accessor }));
         vault.door.submit(&caller, &asked, Ok(command)).await?;
@@ -307,7 +306,7 @@ async fn revoke_alone(vault: &Vault, call: &Call) -> Result<Answer, Refusal> {
     if vault.door.view().state.children_count(&accessor) == 0 {
         return revoke(call, found.accessor).await;
     }
-    vault.check_entities("a token can be revoked without its children").await?;
+    vault.check_entities("a token can be revoked without its children")?;
     let asked = vault.asked_by(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
     let (caller, asked) = vault.door.receive_change(asked, Operation::TokenRevoke);
     let command = Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor }));

@@ -34,7 +34,6 @@ pub(super) async fn answer(vault: &Vault, call: &Call, rest: &str) -> Result<Ans
     if call.namespace.is_some() && rest.split('/').next() == Some("oidc") && !is_open(rest) {
         return Err(Refusal::bad("identity tokens have one issuer for the whole cluster: send the request without a namespace"));
     }
-    vault.risen().await;
     let book = Book { vault, call, scope: Scope::of(call.namespace.as_deref()) };
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     match (parts.as_slice(), call.verb) {

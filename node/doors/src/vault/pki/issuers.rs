@@ -64,7 +64,7 @@ fn shown(desk: &Desk<'_>, known: &Authority, issuer: &Issuer) -> Value {
 pub(super) async fn write(desk: &Desk<'_>, reference: &str) -> Result<Answer, Refusal> {
     let call = desk.call;
     check_fixed(desk, reference).await?;
-    let urls = urls(desk, reference).await?;
+    let urls = urls(desk, reference)?;
     let truncates = match call.text("leaf_not_after_behavior")?.unwrap_or_default().as_str() {
         "" => None,
         "err" => Some(false),
@@ -86,12 +86,12 @@ pub(super) async fn write(desk: &Desk<'_>, reference: &str) -> Result<Answer, Re
 }
 
 /// The lists of URLs that the request sets.
-async fn urls(desk: &Desk<'_>, reference: &str) -> Result<[Option<Vec<String>>; 3], Refusal> {
+fn urls(desk: &Desk<'_>, reference: &str) -> Result<[Option<Vec<String>>; 3], Refusal> {
     let [issuing, crl, ocsp] = URL_LISTS.map(|list| desk.call.texts(list));
     let lists = [issuing?, crl?, ocsp?];
     let (sent, templating): (Vec<&String>, _) = (lists.iter().flatten().flatten().collect(), desk.call.flag(TEMPLATING)?);
     if !sent.is_empty() {
-        desk.vault.check_level(ACL_LEVEL, "an issuer can have its own URLs").await?;
+        desk.vault.check_level(ACL_LEVEL, "an issuer can have its own URLs")?;
     }
     let is_url = |url: &str| url.contains("://") || url.starts_with("{{cluster_");
     if let Some(url) = sent.iter().find(|url| !is_url(url) || !url.bytes().all(|byte| byte.is_ascii_graphic())) {

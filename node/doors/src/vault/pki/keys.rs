@@ -28,7 +28,7 @@ pub(super) async fn read(desk: &Desk<'_>, reference: &str) -> Result<Answer, Ref
 pub(super) async fn rename(desk: &Desk<'_>, reference: &str) -> Result<Answer, Refusal> {
     let (vault, call) = (desk.vault, desk.call);
     let Some(name) = call.text("key_name")? else { return read(desk, reference).await };
-    vault.check_level(ACL_LEVEL, "a key can be renamed").await?;
+    vault.check_level(ACL_LEVEL, "a key can be renamed")?;
     let id = desk.known().and_then(|known| Some(known.key(reference)?.id.to_string()));
     let (caller, asked) = vault.door.receive_change(vault.asked_by(call, &call.token, desk.asked()), Operation::PkiConfigure);
     let command = EnvironmentName::parse(&desk.environment).map_err(Rejection::from).and_then(|environment| {

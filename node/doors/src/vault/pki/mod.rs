@@ -107,7 +107,6 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
     if let Some(wanted) = open::wanted(&parts, call.verb) {
         return open::answer(&desk, wanted).await;
     }
-    vault.risen().await;
     if has_other_name(&parts) {
         vault.check_path(call, mount, rest).await?;
     }
@@ -192,7 +191,6 @@ async fn sign(desk: &Desk<'_>, issuer: &str, rest: &[&str]) -> Result<Answer, Re
 
 /// An authority goes with its mount: what it has signed stays valid, and nobody revokes it any more.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
-    vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     let asked = v1::DeletePkiRequest {
         environment: desk.environment.clone(),

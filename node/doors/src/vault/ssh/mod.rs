@@ -98,7 +98,6 @@ pub(super) fn is_open(vault: &Vault, path: &str) -> bool {
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
-    vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     if parts == ["config", "zeroaddress"] {
@@ -131,7 +130,6 @@ pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str
 
 /// Removes everything in a mount that is taken away. Certificates that were signed there stay valid.
 pub(super) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
-    vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     let passwords = v1::RevokeSshPasswordsRequest {
         environment: desk.environment.clone(),

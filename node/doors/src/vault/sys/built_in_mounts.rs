@@ -23,7 +23,6 @@ pub(super) fn listed_databases(vault: &Vault, call: &Call) -> Option<Mount> {
 /// Stores the settings of the first request. Scripts that set up a server repeat it, so later ones succeed and change nothing.
 pub(super) async fn enable(vault: &Vault, call: &Call, mount: &Mount) -> Result<Answer, Refusal> {
     vault.recognize(call).await?;
-    vault.door.risen(ACL_LEVEL).await;
     let path = &mount.path;
     let obstacle = if has_settings(vault, mount) {
         format!("{path} is already enabled. Change them with `vault secrets tune`")

@@ -107,7 +107,7 @@ impl Namespace<'_> {
         let vault = self.vault;
         vault.check_may(call, "environments", "", &self.environment).await?;
         if !self.exists() {
-            self.check_new(call, name).await?;
+            self.check_new(call, name)?;
         }
         let mut entry = self.entry();
         let was_deleted = entry.remove(DELETED).is_some();
@@ -143,7 +143,7 @@ impl Namespace<'_> {
         self.vault.door.view().state.usual_environment().is_some_and(|usual| usual.about.name.as_str() == self.environment)
     }
 
-    async fn check_new(&self, call: &Call, name: &str) -> Result<(), Refusal> {
+    fn check_new(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         if name.contains('/') {
             return Err(Refusal::bad("a namespace's name must not contain /: send the request in the parent namespace"));
         }
@@ -159,7 +159,7 @@ impl Namespace<'_> {
             // Creating the environment makes the remaining checks.
             return Ok(());
         }
-        self.vault.check_level(ACL_LEVEL, "namespaces can be nested or have such names").await?;
+        self.vault.check_level(ACL_LEVEL, "namespaces can be nested or have such names")?;
         if !is_plain && (RESERVED.contains(&name) || OF_SECRETS.contains(&name) || call.namespace.as_deref() == Some(HOME)) {
             return Err(Refusal::bad(format!("the name {name:?} is reserved here: choose another name")));
         }

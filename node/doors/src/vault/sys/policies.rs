@@ -196,16 +196,15 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Answer, Refusal
     // Parsing is work, which is done for those alone who may change policies.
     vault.check_may(call, "policies", "", name).await?;
     let call = &in_its_namespace(vault, call, name)?;
-    vault.door.risen(ACL_LEVEL).await;
     if vault.door.view().state.members().level() >= ACL_LEVEL {
         return store(vault, call, name, text).await;
     }
     if name.rsplit('/').next() == Some(DEFAULT_POLICY) {
-        vault.check_level(ACL_LEVEL, "the policy default can be changed").await?;
+        vault.check_level(ACL_LEVEL, "the policy default can be changed")?;
     }
     if call.namespace.is_some() {
         // A node of an earlier release would take its paths for those of the cluster.
-        vault.check_entities("namespaces can have their own policies").await?;
+        vault.check_entities("namespaces can have their own policies")?;
     }
     // What is denied everywhere counts before this text gives something. That goes for the text before it, too: this one may be refused.
     put_again(vault, call, outdated(vault)).await;

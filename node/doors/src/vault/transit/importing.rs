@@ -65,7 +65,7 @@ pub(super) async fn import(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusa
     if asked.rotate_every_ms > 0 && !bringing.may_rotate {
         return Err(Refusal::bad("allow_rotation must be set to true if auto-rotation is enabled"));
     }
-    desk.vault.check_entities("keys can be imported").await?;
+    desk.vault.check_entities("keys can be imported")?;
     let asked = desk.vault.asked_by(desk.call, &desk.call.token, asked);
     desk.service_of_node().import(asked, bringing).await?;
     Ok(Answer::Nothing)
@@ -73,7 +73,7 @@ pub(super) async fn import(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusa
 
 pub(super) async fn import_version(desk: &Desk<'_>, name: &str) -> Result<Answer, Refusal> {
     let (bringing, version) = (bringing(desk)?, desk.call.number_u32("version")?.unwrap_or(0));
-    desk.vault.check_entities("keys can be imported").await?;
+    desk.vault.check_entities("keys can be imported")?;
     let asked = desk.vault.asked_by(desk.call, &desk.call.token, desk.key(name));
     let brought = desk.service_of_node().import_version(asked, bringing, version).await;
     let missing = missing_is(format!("no key found with name {name}; to import a new key, use the import/ endpoint"));

@@ -90,7 +90,6 @@ async fn remove(desk: &Desk<'_>, name: String, even_so: bool) -> Result<(), toni
 
 /// All keys of a mount that goes: whatever was encrypted by them is lost, as in Vault.
 pub(in crate::vault) async fn remove_all(vault: &Vault, call: &Call, mount: &Mount) -> Result<(), Refusal> {
-    vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     for at in all(&desk).await? {
         done_or(remove(&desk, at, true).await, Code::NotFound)?;

@@ -66,7 +66,6 @@ impl<'a> Desk<'a> {
 }
 
 pub(super) async fn answer(vault: &Vault, call: &Call, mount: &Mount, rest: &str) -> Result<Answer, Refusal> {
-    vault.risen().await;
     let desk = Desk::new(vault, call, mount);
     let parts: Vec<&str> = rest.trim_end_matches('/').split('/').collect();
     declare_item_fields(call, parts[0]);

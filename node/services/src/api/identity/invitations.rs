@@ -40,7 +40,7 @@ impl InvitationsService {
         let (caller, message) = self.0.receive_change(call, if is_new { Operation::UserCreate } else { Operation::UserPassword });
         let token = new_text(WRAP_PREFIX, self.0.sealing.entropy());
         let hash = self.0.sealing.token_hash(&token);
-        let command = self.0.check_feature(RECOVERY_LEVEL, FEATURE).await.and_then(|()| self.parse(&caller, &message, hash));
+        let command = self.0.check_feature(RECOVERY_LEVEL, FEATURE).and_then(|()| self.parse(&caller, &message, hash));
         let before = self.0.view();
         let done = self.0.submit(&caller, &message, command).await?;
         let link = done.view.state.identity().wrapped(&hash).ok_or_else(|| {
@@ -128,7 +128,7 @@ impl InvitationsService {
     /// The invitation and its user, after the leader has confirmed that it is valid.
     async fn verified(&self, caller: &Caller, asked: &(dyn Asked + Sync), token: &str) -> Reply<(Wrapped, User)> {
         let hash = self.0.sealing.token_hash(token.trim());
-        let command = match self.0.check_feature(RECOVERY_LEVEL, FEATURE).await {
+        let command = match self.0.check_feature(RECOVERY_LEVEL, FEATURE) {
             Ok(()) => LoginCommand::Invitation { hash, acceptance: None },
             Err(rejection) => LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection },
         };

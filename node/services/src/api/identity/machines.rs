@@ -93,7 +93,6 @@ served! {
 impl MachinesService {
     async fn create(&self, call: Call<v1::CreateMachineRequest>) -> Reply<v1::Machine> {
         let (caller, message) = self.0.receive_change(call, Operation::MachineCreate);
-        self.0.risen(ROLE_IDS_LEVEL).await;
         let role_id = random(self.0.sealing.entropy());
         let is_masked = self.0.view().state.members().level() >= ROLE_IDS_LEVEL;
         let role_id = if is_masked { node_domain::role_ids::unrecorded(role_id) } else { role_id };

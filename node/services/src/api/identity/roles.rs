@@ -9,7 +9,7 @@ use node_domain::Rejection;
 use node_domain::identity::{CertRole, IdentityCommand, IdentityState, Issuer, IssuerKeys, NameGlob, OWN_KEYS, RoleUpdate};
 use node_domain::ids::{IdentityName, Stamp};
 use node_domain::limits;
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
 
@@ -94,11 +94,10 @@ impl ServiceContext {
     ///
     /// # Errors
     /// If the issuer did not parse, or a member runs a release that could not read the change.
-    pub async fn issuer_update(&self, issuer: Result<Issuer, Rejection>, groups_claim: &str) -> Result<RoleUpdate, Rejection> {
+    pub fn issuer_update(&self, issuer: Result<Issuer, Rejection>, groups_claim: &str) -> Result<RoleUpdate, Rejection> {
         if groups_claim.is_empty() {
             return issuer.map(RoleUpdate::Issuer);
         }
-        self.risen(ACL_LEVEL).await;
         self.view().state.check_groups_level("a groups claim")?;
         Ok(RoleUpdate::IssuerWithGroups { issuer: issuer?, groups_claim: groups_claim.to_owned() })
     }
@@ -166,7 +165,7 @@ served! {
 impl IssuersService {
     async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {
         let (caller, message) = self.0.receive_change(call, Operation::IssuerPut);
-        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).await.map(RoleUpdate::revoking);
+        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).map(RoleUpdate::revoking);
         let done = self.0.submit(&caller, &message, parsed.map(identity)).await?;
         for (name, _) in message.bound_claims.iter().filter(|(_, value)| value.contains('*') && !value.starts_with("glob:[")) {
             caller.warn(format!(

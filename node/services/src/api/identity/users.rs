@@ -50,7 +50,7 @@ impl UsersService {
 
     async fn set_totp_requirement(&self, call: Call<v1::UserRequest>, required: bool) -> Reply<v1::User> {
         let (caller, message) = self.0.receive_change(call, Operation::UserRequireTotp);
-        let is_known = self.0.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor").await;
+        let is_known = self.0.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor");
         let name = is_known.and_then(|()| IdentityName::parse(&message.name).map_err(Rejection::from));
         let command = name.map(|name| identity(IdentityCommand::RequireTotp { name, required }));
         let done = self.0.submit(&caller, &message, command).await?;

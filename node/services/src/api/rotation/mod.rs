@@ -19,7 +19,7 @@ use node_core::journal_index;
 use node_core::status::Refused;
 use node_domain::decide::{Trigger, ValueAt};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
-use node_domain::operation::{GENERATORS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::{Asking, Capability};
 use node_domain::rotation::{Phase, RotationCommand};
 use node_domain::secret::SecretType;
@@ -211,7 +211,6 @@ impl RotationsService {
             let generator = Box::new(schedules::generator(message.generator.as_ref())?);
             Ok::<_, Rejection>(rotation(RotationCommand::SetGenerator { environment, path, version: message.version, generator }))
         };
-        self.0.risen(GENERATORS_LEVEL).await;
         let done = self.0.submit(&caller, &message, parse()).await?;
         // The client has just generated the value, and uses it once this is answered.
         self.0.backup.save_through(done.view.state.stamp()).await;

@@ -21,7 +21,7 @@ pub(in crate::decide) fn next_level(state: &State, common: u32) -> u32 {
     if (1..needed).contains(&state.members.level()) { common.min(needed) } else { common }
 }
 
-/// The setting, for an entry that raises the level all the way. A new cluster gets there from level 0, right after its initialization.
+/// The setting, for an entry that raises the level all the way. A new cluster gets there from level 0, with its initialization or right after it.
 pub(in crate::decide) fn on_level_raised(state: &State, now: Stamp, level: u32) -> Option<Event> {
     let (before, needed) = (state.members.level(), Operation::ExpirySet.level());
     let initialized = state.policies.get(ROOT)?.updated;
@@ -34,7 +34,7 @@ pub(in crate::decide) fn pending_upgrade(state: &State) -> Option<Event> {
     state.members.is_level_rising().then(|| switch_off(state)).flatten()
 }
 
-/// The records with which a new timeline starts at `level` or above. It has no older members to wait for.
+/// The records with which a new cluster or timeline starts at `level` or above. It has no older members to wait for.
 #[must_use]
 pub fn start_at_level(state: &State, level: u32) -> Vec<Event> {
     let raised = (state.members.level() < level).then_some(Event::Members(MembersEvent::LevelRaised { level }));

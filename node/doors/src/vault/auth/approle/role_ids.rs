@@ -22,7 +22,7 @@ pub(super) async fn choose(role: &Role<'_>) -> Result<Answer, Refusal> {
     let of_role = format!("{ROLES}/{}", to_holdfast(&role.machine));
     let needed = if vault.shelved(ROLES, &role.machine).is_some() { "update" } else { "create" };
     vault.check_any(call, HOME, &[(needed, of_role.as_str())]).await?;
-    let unrecorded = mark(stays_unrecorded(role, &chosen).await);
+    let unrecorded = mark(stays_unrecorded(role, &chosen));
     vault.shelve(call, ROLE_IDS, &chosen, entry([(MACHINE, role.machine.clone()), (UNRECORDED, unrecorded.clone())]), "").await?;
     let mut settings = role.settings();
     let before = settings.insert(ROLE_ID.to_owned(), chosen.clone());
@@ -35,9 +35,8 @@ pub(super) async fn choose(role: &Role<'_>) -> Result<Answer, Refusal> {
 }
 
 /// Whether the journal will mask the id, and has masked it whenever it was chosen before.
-async fn stays_unrecorded(role: &Role<'_>, chosen: &str) -> bool {
+fn stays_unrecorded(role: &Role<'_>, chosen: &str) -> bool {
     let vault = role.vault;
-    vault.door.risen(ROLE_IDS_LEVEL).await;
     let path = format!("{ROLE_IDS}/{}", to_holdfast(chosen));
     let earlier = vault.environment(HOME).and_then(|home| home.secrets.get(path.as_str()).cloned());
     vault.door.view().state.members().level() >= ROLE_IDS_LEVEL

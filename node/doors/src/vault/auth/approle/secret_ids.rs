@@ -34,9 +34,6 @@ pub(super) async fn issue(role: &Role<'_>, own: String) -> Result<Answer, Refusa
         metadata.insert(NETWORK_FIELDS.to_owned(), written.join(","));
     }
     role.check().await?;
-    if !networks.is_empty() || !metadata.is_empty() {
-        role.vault.risen().await;
-    }
     let settings = role.settings();
     let narrower = |said: Option<u64>, own: u64| match said.filter(|said| *said > 0) {
         Some(said) if own > 0 => said.min(own),

@@ -50,7 +50,7 @@ pub(super) async fn keep_secret(vault: &Vault, call: &Call, mount: &Mount<'_>) -
         return Ok(());
     }
     // Nodes of an earlier release show it to whoever may read all secrets.
-    vault.check_level(DIRECTORIES_LEVEL, "OIDC browser login is available").await?;
+    vault.check_level(DIRECTORIES_LEVEL, "OIDC browser login is available")?;
     vault.make_home(call).await?;
     secrets::keep(call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }

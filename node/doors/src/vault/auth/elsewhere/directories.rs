@@ -93,8 +93,8 @@ impl Desk<'_> {
 
     /// Refuses what a node of an earlier release would take part in: it reads no such login, and shows the password of `binddn` to whoever may read
     /// all secrets.
-    async fn check_level(&self) -> Result<(), Refusal> {
-        self.vault.check_level(DIRECTORIES_LEVEL, "LDAP login is available").await
+    fn check_level(&self) -> Result<(), Refusal> {
+        self.vault.check_level(DIRECTORIES_LEVEL, "LDAP login is available")
     }
 
     fn has_case(&self) -> bool {
@@ -150,7 +150,7 @@ impl Desk<'_> {
         only_without_namespace(self.call)?;
         let (role, kept_at) = self.role(area, name)?;
         self.vault.check_may(self.call, "identities", "", role.as_str()).await?;
-        self.check_level().await?;
+        self.check_level()?;
         let policies = named_policies(self.call, &["policies"])?.unwrap_or_default();
         let groups = if area == "users" { self.call.texts("groups")?.unwrap_or_default() } else { Vec::new() };
         let has_case = self.has_case();
@@ -326,7 +326,7 @@ impl Desk<'_> {
         // Some servers let in everybody who shows no password.
         let password = call.nonempty_text("password")?;
         let password = password.ok_or_else(|| Refusal::bad(NO_PASSWORD))?;
-        self.check_level().await?;
+        self.check_level()?;
         let shown = ShownToDirectory {
             mount: mount.path.to_owned(),
             start: self.start(),

@@ -31,7 +31,7 @@ pub(super) async fn store_reviewer(vault: &Vault, call: &Call, mount: &Mount<'_>
         return Ok(());
     }
     // Nodes of an earlier release would show it to everybody who may read all secrets.
-    vault.check_level(DIRECTORIES_LEVEL, "token_reviewer_jwt can be stored").await?;
+    vault.check_level(DIRECTORIES_LEVEL, "token_reviewer_jwt can be stored")?;
     vault.make_home(call).await?;
     secrets::keep(call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
 }

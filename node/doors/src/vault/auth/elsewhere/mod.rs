@@ -156,7 +156,7 @@ impl Role<'_> {
         // Whoever binds nobody in a role for tokens means everybody.
         let of_browser = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
         let warning = of_browser.and_then(|issuer| issuer.warnings().into_iter().next());
-        let update = self.vault.door.issuer_update(parsed, &issuer.groups_claim).await;
+        let update = self.vault.door.issuer_update(parsed, &issuer.groups_claim);
         role_updates::submit(self.vault, self.call, (Operation::IssuerPut, &issuer.name), update).await?;
         Ok(warning)
     }
@@ -274,7 +274,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     let whole = call.with_body(said.clone());
     check(role, about.as_ref(), &whole)?;
     if whole.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
-        vault.check_level(ACL_LEVEL, "this auth method supports token_num_uses").await?;
+        vault.check_level(ACL_LEVEL, "this auth method supports token_num_uses")?;
     }
     let mut limits = token_settings::of_role(&whole).map_err(Refusal::recorded)?;
     if has_browsers(role.mount.kind) {
@@ -290,7 +290,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Answer, Refusal> {
     };
     let wanted = role.wanted(&whole).await?;
     if has_browsers(role.mount.kind) {
-        limits.extend(second_factor::of_role(vault, call, &said, &wanted.policies).await?);
+        limits.extend(second_factor::of_role(vault, call, &said, &wanted.policies)?);
     }
     let proof = role.proof(&said, &wanted).unwrap_or_default();
     let mut about = entry([("kind", role.mount.kind.to_owned()), (naming::NAMED_BY, named_by), (PROOF, proof)]);

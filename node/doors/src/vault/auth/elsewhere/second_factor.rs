@@ -14,7 +14,7 @@ pub(super) const NOT_BY_LDAP: &str = "an LDAP login never proves one";
 const NOT_BY_ROLE: &str = "this role has no mfa_claims that prove one";
 
 /// Checks the setting in a role that grants these policies. Returns the mark that says that the role has it.
-pub(super) async fn of_role(
+pub(super) fn of_role(
     vault: &Vault,
     call: &Call,
     role: &Map<String, Value>,
@@ -24,7 +24,7 @@ pub(super) async fn of_role(
         warn_if_needed(vault, call, policies, NOT_BY_ROLE);
         return Ok(None);
     }
-    vault.check_level(PEOPLE_LEVEL, "mfa_claims is available").await?;
+    vault.check_level(PEOPLE_LEVEL, "mfa_claims is available")?;
     Ok(Some((AuthMount::MFA_CLAIMS.to_owned(), mark(true))))
 }
 

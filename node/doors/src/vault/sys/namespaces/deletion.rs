@@ -26,7 +26,7 @@ pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Ans
     let (vault, environment) = (namespace.vault, namespace.environment.as_str());
     vault.check_may(call, "environments", "", environment).await?;
     check_deletable(namespace)?;
-    vault.check_level(ACL_LEVEL, "namespaces can be deleted").await?;
+    vault.check_level(ACL_LEVEL, "namespaces can be deleted")?;
     let outside = &call.within(None);
     purge(vault, outside, environment).await?;
     namespace.store(call, entry([(DELETED, mark(true))])).await?;

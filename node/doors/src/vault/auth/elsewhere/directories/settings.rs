@@ -154,7 +154,7 @@ pub(super) async fn write(desk: &Desk<'_>) -> Result<Answer, Refusal> {
     only_without_namespace(call)?;
     let start = desk.start();
     vault.check_may(call, "identities", "", start.trim_end_matches('.')).await?;
-    desk.check_level().await?;
+    desk.check_level()?;
     // People get what the caller names and what they have by now. Whoever named other policies before may not have been allowed to give them.
     let everybody = desk.kept(&format!("{}/{EVERYBODY}", mount.path));
     let before = said_of(vault, call, MOUNTS, mount.path).await?;
