@@ -24,10 +24,6 @@ class RotatingCluster(Cluster):
         self.node_variables = dict.fromkeys(self.ids, variables)
         tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.ca_file))
         self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), tls)
-
-    def wait_for_features(self) -> None:
-        super().wait_for_features()
-        # Only now: it would hide the record that the kit waits for.
         self.variables["HOLDFAST_ENV"] = "production"
 
     def get(self, route: str) -> Json:

@@ -2,7 +2,6 @@
 
 import itertools
 import json
-import re
 import shutil
 import subprocess
 import sys
@@ -13,7 +12,7 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import testkit
-from testkit import until
+from testkit import until as until
 
 # A restored cluster needs node ids that were never used.
 FIRST_IDS = itertools.count(11, 10)
@@ -33,12 +32,6 @@ class Cluster(testkit.Cluster):
         """A directory with the current seal.json and seal.key."""
         return self.config(self.ids[0]).parent
 
-    def wait_for_features(self) -> None:
-        # The environment would filter the audit query that this waits for.
-        environment = self.variables.pop("HOLDFAST_ENV")
-        super().wait_for_features()
-        self.variables["HOLDFAST_ENV"] = environment
-
     def json(self, *arguments: str | Path, stdin: str = "") -> Any:
         return json.loads(self.run(*arguments, "-o", "json", stdin=stdin))
 
@@ -52,27 +45,6 @@ class Cluster(testkit.Cluster):
 
     def get(self, path: str, *flags: str) -> str:
         return self.run("get", path, *flags, "-o", "raw")
-
-    def indicator(self, name: str, node: int | None = None) -> dict[str, Any]:
-        """A health indicator of this node, or of the first."""
-        address = f"https://{self.address(node or self.ids[0])}"
-        health = json.loads(self.attempt("--addr", address, "cluster", "health", "-o", "json").stdout)
-        return next((one for one in health["nodes"][0]["indicators"] if one["name"] == name), {"status": "", "says": ""})
-
-    def restorable(self) -> tuple[str, int]:
-        """The status of the indicator `backup`, and the record that a new check calls restorable, or 0."""
-
-        def checked() -> tuple[str, int] | None:
-            # Frequent health requests cause no check, but a listing always does.
-            self.attempt("snapshot", "list")
-            backup = self.indicator("backup")
-            found = re.search(r"restorable up to record (\d+)|nothing can be restored", backup["says"])
-            return (backup["status"], int(found[1] or 0)) if found and "previous check" not in backup["says"] else None
-
-        return until("health has checked the backup location", checked) or ("", 0)
-
-    def wait_until_saved(self, record: int) -> None:
-        until(f"record {record} is restorable", lambda: (found := self.restorable())[0] == "pass" and found[1] >= record)
 
     def drill(self, location: str | Path, *flags: str) -> tuple[int, Any]:
         """The exit code and the report."""
@@ -103,7 +75,7 @@ class Case(unittest.TestCase):
         """A running cluster that has saved its first snapshot to `location`."""
         cluster = self._create(size, f"backup.to={self.location}", *settings)
         cluster.start()
-        cluster.wait_until_saved(1)
+        cluster.settled(saved=1)
         return cluster
 
     def restore(self, lost: Cluster, *flags: str, location: str | Path | None = None) -> Cluster:
@@ -116,6 +88,13 @@ class Case(unittest.TestCase):
         )
         new.start()
         return new
+
+    def break_location(self, cluster: Cluster) -> Path:
+        """Puts a file in the place of the backup directory, before a node can create that again. Returns the moved directory."""
+        with cluster.suspended():
+            volume = self.backups.rename(self.home / "volume")
+            self.backups.touch()
+        return volume
 
     def _create(self, size: int, *settings: str, **options: Any) -> Cluster:
         cluster = Cluster(size, *settings, home=Path(tempfile.mkdtemp(dir=self.home)), **options)

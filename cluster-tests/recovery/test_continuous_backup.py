@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import socket
 import subprocess
 import threading
@@ -55,7 +54,7 @@ class ContinuousBackup(Case):
         with ThreadPoolExecutor() as pool:
             load = pool.submit(write)
             try:
-                cluster.wait_until_saved(until("a write is acknowledged", lambda: acknowledged)[0][1])
+                cluster.settled(saved=until("a write is acknowledged", lambda: acknowledged)[0][1])
                 before_rotation = len(acknowledged)
                 self.rotate(cluster, database)
                 lost_at = time.monotonic()
@@ -85,7 +84,7 @@ class ContinuousBackup(Case):
         )
         with mock.patch.dict(os.environ, self.variables):
             first = self.lose_under_load()
-            first.wait_until_saved(first.report["revision"])
+            first.settled(saved=first.report["revision"])
             self.restore(first)
         until("the second restore fences the first", lambda: first.nodes[first.ids[0]].poll() is not None)
         self.assertIn("was superseded by epoch", first.log(first.ids[0]).read_text())
@@ -98,7 +97,7 @@ class ContinuousBackup(Case):
         cluster.run(*follower, "transit", "create", "cards")
         saved = [int(file.name.split("-")[1]) for file in self.backups.rglob("*.entry")]
         self.assertTrue(max(saved) > before or time.monotonic() - began > 2, "the answer waits for the upload, for up to 2 s")
-        cluster.wait_until_saved(before + 1)
+        cluster.settled(saved=before + 1)
         cluster.put("app/key", "last")
         for process in cluster.nodes.values():
             process.terminate()
@@ -120,7 +119,7 @@ class ContinuousBackup(Case):
             lambda: cluster.put("app/key", "busy") and (seen.update(files()) or len(seen) > 20),
             pause=0,
         )
-        cluster.wait_until_saved(cluster.put("app/key", "last"))
+        cluster.settled(saved=cluster.put("app/key", "last"))
         newest = max(files())
         state = json.loads(newest.read_text().splitlines()[0])["state_digest"]
         until("merged files are deleted", lambda: cluster.get("app/key") and cluster.restorable() and len(files()) <= 16)
@@ -133,9 +132,8 @@ class ContinuousBackup(Case):
         (port,) = testkit.free_ports(1)
         cluster = self.cluster("backup.continuous_every_ms=100", f"listen.health=127.0.0.1:{port}")
         database = self.connect_database(cluster)
-        cluster.wait_until_saved(cluster.put("app/key", "before"))
-        volume = self.backups.rename(self.home / "volume")
-        self.backups.touch()
+        cluster.settled(saved=cluster.put("app/key", "before"))
+        volume = self.break_location(cluster)
 
         def unsaved_seconds():
             with HTTP.open(f"http://127.0.0.1:{port}/metrics") as answer:
@@ -147,10 +145,10 @@ class ContinuousBackup(Case):
         until("the metric shows unsaved changes", unsaved_seconds)
         self.assertEqual(cluster.indicator("backup")["status"], "warn")
         until("an alert is raised", lambda: "the backup location" in cluster.run("alert", "list", "-o", "json"), pause=0.5)
-        self.backups.unlink()
-        # The node may already have created the directory again.
-        shutil.copytree(volume, self.backups, copy_function=shutil.copyfile, dirs_exist_ok=True)
-        cluster.wait_until_saved(record)
+        with cluster.suspended():
+            self.backups.unlink()
+            volume.rename(self.backups)
+        cluster.settled(saved=record)
         until("the metric is back at 0", lambda: unsaved_seconds() == 0)
 
 

@@ -15,7 +15,7 @@ class Fencing(Case):
         cluster = self.enterContext(Cluster(3, home=self.home))
         cluster.put("stores/bao", "token")
         cluster.run("store", "put", "bao", "--kind", "vault", "--endpoint", cluster.addresses[0], "--credential", "stores/bao")
-        cluster.wait()
+        cluster.settled()
         cluster.stop()
         cluster.run("operator", "recover", "--server-config", cluster.config(3), "--i-accept-loss")
         cluster.ids = range(3, 4)
@@ -37,7 +37,7 @@ class Fencing(Case):
 
     def test_a_restore_fences_through_the_location_and_a_fork_needs_a_choice(self):
         old = self.cluster()
-        old.wait_until_saved(old.put("app/kept", "value"))
+        old.settled(saved=old.put("app/kept", "value"))
         trial = self.restore(old)
         trial.run("secret", "destroy", "app/kept", "--all")
         trial.run("snapshot", "save")
@@ -58,6 +58,6 @@ class Fencing(Case):
         chosen = self.restore(old, "--epoch", "1")
         self.assertEqual(chosen.get("app/kept"), "value", "what the trial destroyed is not destroyed again")
         self.assertEqual((chosen.get("app/key"), chosen.report["supersedes"]), ("production", [1, trial.report["epoch"]]))
-        chosen.wait_until_saved(chosen.report["revision"])
+        chosen.settled(saved=chosen.report["revision"])
         trial.launch()
         self.assert_fenced(trial, trial.ids[0])

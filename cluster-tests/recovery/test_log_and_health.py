@@ -20,8 +20,7 @@ def log_bytes(cluster, node):
 class LogAndHealth(Case):
     def test_a_failed_backup_and_a_frozen_follower_neither_grow_the_log_nor_pass_as_healthy(self):
         cluster = self.cluster(f"replication.log_bytes_max={LOG_BYTES_MAX}", "backup.continuous_every_ms=200", size=3)
-        self.backups.rename(self.home / "volume")
-        self.backups.touch()
+        self.break_location(cluster)
         frozen = 2 if cluster.leader() == 3 else 3
         cluster.nodes[frozen].send_signal(signal.SIGSTOP)
         cluster.variables["HOLDFAST_ADDR"] = cluster.addresses[0]

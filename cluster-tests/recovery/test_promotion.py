@@ -18,9 +18,9 @@ class Promotion(Case):
             regions.promote(PROMOTE)
         cluster.kill(2, 4)
         cluster.put("app/key", "on node 3")
-        cluster.wait(3)
+        cluster.settled(3)
         cluster.kill(3)
-        cluster.wait_until_saved(cluster.put("app/key", "only in the backup"))
+        cluster.settled(saved=cluster.put("app/key", "only in the backup"))
         cluster.kill(1)
         regions.use(regions.standbys)
 
@@ -61,6 +61,7 @@ class Promotion(Case):
         cluster.wait(4)
         self.assertEqual(cluster.nodes[1].wait(90), 1)
         self.assertEqual(regions.promote(PROMOTE)["epoch"], done["epoch"])
+        cluster.settled()
         cluster.kill(3)
         self.assertEqual(cluster.get("app/key"), "only in the backup")
 
@@ -78,8 +79,8 @@ class Promotion(Case):
         checkpoint, keys, proof = self.home / "checkpoint", self.home / "keys", self.home / "proof"
         cluster.run("audit", "checkpoint")
         cluster.run("audit", "keys", "--out", keys)
-        cluster.wait_until_saved(1)
-        cluster.wait(4)
+        cluster.settled(saved=1)
+        cluster.settled(4)
         cluster.kill(4)
         # These reach the audit backup, and a full snapshot that no incremental one leads to.
         cluster.run("token", "revoke", early["accessor"])

@@ -25,7 +25,7 @@ class RandomHistory(Case):
             path, value = f"app/K{self.random.randrange(3)}", f"value-{number}"
             self.writes.append((self.live.put(path, value), path, value))
             # This also proves that the cluster has recovered from the previous step.
-            self.live.wait_until_saved(self.writes[-1][0])
+            self.live.settled(saved=self.writes[-1][0])
             step()
             self.context = f"seed {SEED}, after {[done.__name__ for done in steps[: number + 1]]}"
             self.check_health()

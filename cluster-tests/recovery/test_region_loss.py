@@ -47,13 +47,9 @@ class RegionLoss(Case):
         return read["version"]["version"]
 
     def recorded_reads(self, *flags):
-        """A standby that was behind at the promotion fetches its records afterwards. Until then, its answers name that gap."""
-
-        def answer():
-            found = self.holdfast.json("audit", "query", "--actor=app", "--operation=secret.read", *flags)
-            return all(gap["kind"] != "missing" for gap in found["coverage"]["gaps"]) and found
-
-        return {(record["seq"], record["version"]) for record in until("the node has all records", answer)["records"]}
+        found = self.holdfast.json("audit", "query", "--actor=app", "--operation=secret.read", *flags)
+        self.assertNotIn("missing", [gap["kind"] for gap in found["coverage"]["gaps"]])
+        return {(record["seq"], record["version"]) for record in found["records"]}
 
     def database_users(self):
         return self.postgres.owner("SELECT rolname, rolpassword, rolcanlogin FROM pg_authid ORDER BY 1")
@@ -97,6 +93,8 @@ class RegionLoss(Case):
         holdfast.run("lease", "revoke", lease["lease"]["name"])
         until("the new side drops the user of the old lease", lambda: lease["username"] not in self.database_users())
 
+        # A standby that was behind at the promotion fetches its records afterwards.
+        holdfast.settled()
         for node in primary:
             branch = holdfast.json("cluster", "standby", "failback", "--server-config", holdfast.config(node))
         self.assertTrue(branch["complete"])

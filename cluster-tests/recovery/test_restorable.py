@@ -57,9 +57,9 @@ class Restorable(Case):
 
     def test_a_damaged_snapshot_is_reported_and_replaced(self):
         saved = self.save("v1", "--incremental")
-        self.live.wait_until_saved(saved["revision"])
+        self.live.settled(saved=saved["revision"])
         damage(self.backups / saved["file"])
-        self.live.wait_until_saved(saved["revision"] + 1)
+        self.live.settled(saved=saved["revision"] + 1)
         until("an alert names the file", lambda: saved["file"] in self.live.run("alert", "list", "-o", "json"))
 
     def test_pruning_keeps_the_last_intact_snapshot(self):

@@ -95,7 +95,6 @@ class LostSeals(SealCase):
         self.write("shares", "\n".join(made["shares"][1:]))
         self.variables["HOLDFAST_TOKEN"] = self.cluster.variables["HOLDFAST_TOKEN"] = made["root_token"]
         self.cluster.wait()
-        self.cluster.wait_for_features()
         self.put("db", "kept")
         self.sh("holdfast operator rotate && holdfast snapshot save && mkdir seal && cp $NODE/seal.json seal")
         self.assertEqual(self.seals(), ["shamir", AZURE, GCP, HSM])

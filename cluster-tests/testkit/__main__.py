@@ -33,9 +33,7 @@ match sys.argv[1:]:
         command = cluster.command(int(node))
         os.execvp(command[0], command)
     case ["wait", home, *nodes] if nodes:
-        cluster = Cluster(0, home=Path(home))
-        cluster.wait(*map(int, nodes))
-        cluster.wait_for_features()
+        Cluster(0, home=Path(home)).wait(*map(int, nodes))
     case ["postgres" | "openbao" as kind, port, *flags] if kind == "openbao" or not flags:
         signal.signal(signal.SIGTERM, lambda _number, _frame: sys.exit())
         with Postgres(int(port)) if kind == "postgres" else OpenBao(int(port), *flags):

@@ -5,10 +5,13 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Generator, Iterable, Sequence
+from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 from .processes import BIN, TIED, free_ports, until
 
@@ -46,7 +49,6 @@ class Cluster:
             "HOLDFAST_TIMEOUT": "60s",
         }
         assert (programs / "holdfastd").exists(), f"{programs} does not contain holdfastd. Build it, or set HOLDFAST_BIN."
-        self._is_new = not self.kit.exists() and not flags
         if not self.kit.exists():
             self.run("kit", "--out", self.kit, *flags, *node_flags(self.ids), program="holdfastd")
 
@@ -105,13 +107,39 @@ class Cluster:
         running = list(self.nodes)
         self.launch()
         self.wait(*running)
-        if self._is_new:
-            self._is_new = False
-            self.wait_for_features()
 
-    def wait_for_features(self) -> None:
-        """A new cluster answers before it has raised its feature level, and refuses some requests until then."""
-        until("the feature level is raised", self._has_features)
+    def settled(self, *nodes: int, saved: int = 0) -> None:
+        """Waits for the background work of these nodes, or of all that run. `wait` only says that they answer.
+
+        Each then has applied all earlier records, is recorded as a member, and has fetched the audit log that the others have.
+        With `saved`, the backup location also restores that record.
+        """
+        asked = list(nodes) or [node for node, process in self.nodes.items() if process.poll() is None]
+        for node in asked:
+            until(f"node {node} is recorded as a member", lambda node=node: self._is_recorded(node))
+        if len(asked) > 1:
+            until(f"nodes {asked} have the same audit log", lambda: len({self._first_record(node) for node in asked}) == 1)
+        if saved:
+            until(
+                f"record {saved} is restorable", lambda: (found := self.restorable(asked[0]))[0] == "pass" and found[1] >= saved
+            )
+
+    def indicator(self, name: str, node: int | None = None) -> dict[str, Any]:
+        """A health indicator of this node, or of the first."""
+        health = self._ask(node or self.ids[0], "cluster", "health")["nodes"][0]
+        return next((one for one in health.get("indicators", []) if one["name"] == name), {"status": "", "says": ""})
+
+    def restorable(self, node: int | None = None) -> tuple[str, int]:
+        """The status of the indicator `backup`, and the record that a new check calls restorable, or 0."""
+
+        def checked() -> tuple[str, int] | None:
+            # Frequent health requests cause no check, but a listing always does.
+            self._ask(node or self.ids[0], "snapshot", "list")
+            backup = self.indicator("backup", node)
+            found = re.search(r"restorable up to record (\d+)|nothing can be restored", backup["says"])
+            return (backup["status"], int(found[1] or 0)) if found and "previous check" not in backup["says"] else None
+
+        return until("health has checked the backup location", checked) or ("", 0)
 
     def wait(self, *nodes: int) -> None:
         """Waits until each of these nodes, or each of all, accepts the root token."""
@@ -126,17 +154,34 @@ class Cluster:
             process.kill()
             process.wait()
 
+    @contextmanager
+    def suspended(self) -> Generator[None]:
+        """No node runs during the block, so it can change several of their files as if at once."""
+        for process in self.nodes.values():
+            process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)
+        try:
+            yield
+        finally:
+            for process in self.nodes.values():
+                process.send_signal(signal.SIGCONT)
+
     def stop(self) -> None:
         self.kill(*self.nodes)
 
-    def _has_features(self) -> bool:
-        try:
-            return bool(json.loads(self.run("audit", "query", "--operation", "level.raised", "-o", "json"))["records"])
-        except RuntimeError as error:
-            # A test may set a rate limit that this polling exceeds.
-            if "exceeded the rate limit" in str(error):
-                return False
-            raise
+    def _ask(self, node: int, *arguments: str) -> dict[str, Any]:
+        """The JSON answer of one node, whatever the exit code. Empty if there is none."""
+        # An environment would filter audit queries.
+        variables = {name: value for name, value in self.variables.items() if name != "HOLDFAST_ENV"}
+        command = ["holdfast", "--addr", f"https://{self.address(node)}", *arguments, "-o", "json"]
+        return json.loads(subprocess.run(command, env=variables, input="", capture_output=True, text=True).stdout or "{}")
+
+    def _is_recorded(self, node: int) -> bool:
+        records = self._ask(node, "audit", "query", f"--subject=node-{node}", "--actor=holdfast").get("records", [])
+        return {"member.seen", "member.announced"} <= {record["operation"] for record in records}
+
+    def _first_record(self, node: int) -> int:
+        return self._ask(node, "cluster", "status")["journal_first_seq"]
 
     def _answers(self, node: int) -> bool:
         assert node not in self.nodes or self.nodes[node].poll() is None, f"node {node} has exited"

@@ -25,6 +25,7 @@ class Regions:
         try:
             self.cluster.start()
             self.add_standbys(self.standbys)
+            self.cluster.settled()
         except BaseException:
             self.__exit__()
             raise
