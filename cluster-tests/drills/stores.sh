@@ -20,6 +20,7 @@ case ${1:-long} in
             test_example.Example
             test_conformance
             test_accounts
+            test_totals
             test_faults.OracleCanFail
             test_reports.Vault.test_a_second_run_without_changes_writes_nothing_and_reads_no_value
             test_reports.Aws.test_only_what_holdfast_created_is_ever_deleted

@@ -212,6 +212,27 @@ class LostChanges(Case):
         self.assertRaises(RuntimeError, run, new, spent)
         run(new, unspent)
 
+    def test_destinations_stay_deleted_or_paused_and_sinks_are_listed_for_review(self):
+        old = self.cluster(f"journal.stream_directory={self.home}/streams")
+        old.put("stores/bao", "token")
+        old.run("put", "db/admin", "-", "--json", stdin='{"username": "admin", "password": "unused"}')
+        for name in ("doomed", "kept"):
+            run(old, f"store put {name} --kind vault --endpoint URL --credential stores/bao")
+            run(old, f"route put {name} --prefix {name}/ --to {name}")
+        run(old, f"connection put doomed --kind postgres --address {old.address(1)} --admin db/admin --unchecked")
+        run(old, "creds role put doomed --connection doomed --rights-of readers")
+        run(old, "alert sink put chat --webhook URL --secret-stdin", "audit stream put siem --file audit.log")
+        kinds = ["route", "store", "creds role", "connection"]
+        run(old, "snapshot save --name before", *(f"{kind} delete doomed" for kind in kinds), "route pause kept")
+        run(old, "alert sink delete chat", "audit stream delete siem", "snapshot save")
+        old.lose()
+
+        new = self.restore(old, "--name", "before")
+        for kind in kinds:
+            self.assertNotIn("doomed", new.run(*kind.split(), "list"), kind)
+        self.assertRaisesRegex(RuntimeError, "route resume kept", run, new, "route check kept")
+        self.assertEqual({operation for operation, _ in listed(new, "to_review")}, {"sink.delete", "audit-stream.delete"})
+
     def test_in_place_a_destroyed_value_returns_only_on_request(self):
         cluster = self.cluster()
         paths = ["deleted", "destroyed", "pruned"]
