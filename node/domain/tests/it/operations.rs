@@ -17,6 +17,21 @@ fn the_feature_level_that_an_operation_needs_never_drifts() {
     assert_golden("levels", &lines.collect::<Vec<_>>());
 }
 
+/// A changed line can widen a break-glass grant or a held pipeline run.
+#[test]
+fn the_effect_of_an_operation_never_drifts() {
+    let line = |operation: &Operation| {
+        let flags = [
+            (operation.is_allowed_on_hold(), " on-hold"),
+            (operation.is_replayed_for_access(), " replayed"),
+            (operation.creates_key(), " creates-key"),
+        ];
+        let flags: String = flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)).collect();
+        (operation.word().to_owned(), format!("{:?} {:?}{flags}", operation.effect(), operation.grant_class()))
+    };
+    assert_golden("effects", &Operation::ALL.iter().map(line).collect::<Vec<_>>());
+}
+
 #[test]
 fn an_operation_is_encoded_by_its_number_so_that_the_table_can_grow_in_the_middle() {
     for operation in Operation::ALL {

@@ -9,6 +9,7 @@ mod audit_streams;
 mod break_glass;
 mod conditions;
 mod disclosure;
+mod effects;
 mod environments;
 mod founding;
 pub(crate) mod guard;

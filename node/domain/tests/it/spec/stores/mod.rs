@@ -4,6 +4,7 @@ mod definitions;
 mod golden;
 mod pulling;
 mod pushing;
+mod restore;
 
 use super::world::HOME;
 use super::*;

@@ -1,0 +1,65 @@
+//! A restore keeps routes deleted or paused, and never gives a secret a new destination.
+
+use super::*;
+use node_domain::decide::after_restore::{AfterRestore, Restore};
+
+/// Makes the requests, and restores to before them. Also returns the operations to review.
+fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Vec<&'static str>) {
+    let (mut live, mut new, mut to_review) = (point.clone(), point.clone(), Vec::new());
+    for request in requests {
+        let asked = live.when("root", request);
+        for event in &asked.decision.events {
+            let restore =
+                Restore { restored: &point.state, current: &new.state, epoch: point.state.epoch(), is_promotion: false };
+            match restore.assess(event) {
+                AfterRestore::Reapply(revocation) => {
+                    to_review.extend((!revocation.is_whole).then(|| event.operation().word()));
+                    new = new.recorded(vec![*revocation.event]);
+                }
+                AfterRestore::Review => to_review.push(event.operation().word()),
+                AfterRestore::Lost | AfterRestore::Ignore => {}
+            }
+        }
+        live = asked.then_is_done();
+    }
+    (new, to_review)
+}
+
+fn route<'a>(world: &'a World, called: &str) -> &'a Route {
+    home(world).routes.get(called).unwrap()
+}
+
+#[test]
+fn a_deleted_route_and_its_store_stay_deleted() {
+    let (new, to_review) = restored(&given([routes()]), [change("apps", RouteAction::Delete), delete_store("bao")]);
+    assert!(!home(&new).routes.contains_key("apps") && !home(&new).stores.contains_key("bao") && to_review.is_empty());
+}
+
+#[test]
+fn a_restore_removes_no_copies_from_a_store() {
+    let (new, to_review) = restored(&given([routes()]), [change("apps", RouteAction::Remove)]);
+    assert_eq!((home(&new).routes.contains_key("apps"), to_review), (false, vec!["route.delete"]));
+}
+
+#[test]
+fn a_pause_brings_no_later_settings_and_a_store_in_use_stays() {
+    let (pause, resume) = (change("apps", RouteAction::Pause), change("apps", RouteAction::Resume));
+    let (new, to_review) =
+        restored(&given([routes()]), [put_route(push("apps", "app/", "spare")), pause, resume, delete_store("bao")]);
+    assert_eq!((route(&new, "apps").store.as_str(), route(&new, "apps").status.is_paused), ("bao", true));
+    assert_eq!(to_review, ["route.put", "route.resume", "store.delete"]);
+}
+
+#[test]
+fn a_resume_undoes_only_a_pause_from_after_the_restore_point() {
+    let (pause, resume) = (|| change("apps", RouteAction::Pause), || change("apps", RouteAction::Resume));
+    assert!(!route(&restored(&given([routes()]), [pause(), resume()]).0, "apps").status.is_paused);
+    assert!(route(&restored(&given([routes(), done(pause())]), [resume()]).0, "apps").status.is_paused);
+}
+
+#[test]
+fn a_deleted_route_is_paused_if_a_wider_one_would_get_its_secrets() {
+    let point = given([routes(), done(put_route(push("cards", "app/cards/", "spare")))]);
+    let (new, to_review) = restored(&point, [change("cards", RouteAction::Delete)]);
+    assert_eq!((route(&new, "cards").status.is_paused, to_review), (true, vec!["route.delete"]));
+}
