@@ -8,7 +8,7 @@ OBJECTS = [
     ("cert-role", "put $APP --common-name $APP --policy $APP", "$APP"),
     ("machine", "create $APP --policy $APP", "$APP"),
     ("rule", "put $APP --path $APP/none --max-ttl 90d", "$APP"),
-    ("rotate schedule", "create $APP/ --never --generate token --value-prefix sk_", "$APP/"),
+    ("rotate schedule", "create staging:$APP/ --never --generate token --value-prefix sk_", "staging:$APP/"),
 ]
 
 
@@ -19,7 +19,7 @@ class Spellings(Case):
             self.sh(f"holdfast {group} {create}")
             entry = self.json(f"holdfast {group} get {name}")
             self.assertEqual(entry.pop("schema"), "holdfast/v1")
-            [entries] = [value for value in self.json(f"holdfast {group} list").values() if isinstance(value, list)]
+            [entries] = [value for value in self.json(f"holdfast {group} list -e staging").values() if isinstance(value, list)]
             self.assertIn(entry, entries)
             self.assertIn(self.app, self.sh(f"holdfast {group} show {name}"))
             self.fails(3, f"holdfast {group} list", f"holdfast {group} rm {name} --yes && holdfast {group} get {name}")
@@ -29,7 +29,9 @@ class Spellings(Case):
         self.fails(6, "exists", "printf three | holdfast add $APP/a -")
         self.sh("holdfast rollback $APP/a 1 && holdfast mv $APP/a $APP/b && holdfast del $APP/b && holdfast undelete $APP/b")
         self.assertEqual(self.sh("holdfast cat $APP/b"), "one")
-        self.assertEqual(self.json("holdfast history $APP/b")["versions"], self.json("holdfast secret history $APP/b")["versions"])
+        self.assertEqual(
+            self.json("holdfast history $APP/b")["versions"], self.json("holdfast secret history $APP/b")["versions"]
+        )
         self.assertIn(f"{self.app}/b", self.sh("holdfast status -q && holdfast search $APP"))
         self.sh("holdfast policy create $APP --allow development:a:read")
         self.fails(6, "", "holdfast policy create $APP --allow development:b:read")

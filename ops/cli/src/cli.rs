@@ -191,6 +191,9 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
         _ => Session::new(cli.globals.clone(), &variable)?,
     };
     session.out.entry.clone_from(&cli.entry);
+    if let Some(environment) = session.out.entry.as_mut().and_then(Entry::take_environment) {
+        session = session.with_environment(&environment);
+    }
     Ok(session)
 }
 

@@ -16,8 +16,7 @@ use crate::{exit::Failure, numbers, settings::Session};
 /// Secrets that change by themselves.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Set which secrets are rotated, when and how. If several schedules match, the secret's own applies, then that of its longest folder,
-    /// then that of its type.
+    /// Create a schedule, or change the given options of an existing one.
     Schedule(Box<schedule::Put>),
     /// List the schedules of an environment.
     #[command(

@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::{Output, table, time};
-use crate::exit::{Exit, Failure};
+use crate::{
+    commands::may_be_environment,
+    exit::{Exit, Failure},
+};
 
 /// The entry that was asked for.
 #[derive(Clone)]
@@ -17,6 +20,15 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    /// Splits the environment off a name such as `production:db/orders`, if entries are named by a secret's path.
+    pub(crate) fn take_environment(&mut self) -> Option<String> {
+        let (environment, path) =
+            self.name.split_once(':').filter(|(name, _)| self.keys.contains(&"path") && may_be_environment(name))?;
+        let (environment, path) = (environment.to_owned(), path.to_owned());
+        self.name = path;
+        Some(environment)
+    }
+
     /// `list` is the document of the `list` command.
     pub(super) fn show(&self, out: &Output, list: &Value) -> Result<(), Failure> {
         let entries = || list.as_object().into_iter().flat_map(|fields| fields.values()).filter_map(Value::as_array).flatten();

@@ -16,7 +16,9 @@ pub(crate) fn with_standard_flags(declared: Command) -> Command {
 pub(crate) fn standard_tree(declared: Command) -> Command {
     let declared = with_flags(declared, &|flag, standard, declared| flag.alias(None).long(standard).alias(declared));
     let mut root = declared.clone();
-    for (_, path) in RENAMED.iter().chain(SUPERSEDED) {
+    // The help of a hidden group still lists its commands.
+    let is_in_hidden_group = |path: &str| SUPERSEDED.iter().any(|(_, group)| *group == split(path).0);
+    for (_, path) in RENAMED.iter().chain(SUPERSEDED).filter(|(_, path)| !is_in_hidden_group(path)) {
         root = edit(root, path, &|command| command.hide(true));
     }
     for (path, about) in GROUPS {

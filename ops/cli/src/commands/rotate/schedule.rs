@@ -27,6 +27,7 @@ Examples:
   holdfast rotate schedule create rds/main -e production --every monthly --by-store
   holdfast rotate schedule create db/orders -e production --every weekly --unset window
 
+If several schedules match, the secret's own applies, then that of its longest folder, then that of its type.
 An existing schedule keeps the options that you omit. --unset removes them.
 
 Without --connection, the schedule of a folder or type rotates only values that Holdfast generated. Add --generate to have it
