@@ -19,7 +19,7 @@ pub(crate) enum Command {
   holdfast cert-role put ci --san-glob '*.ci.example.org' --policy deploy --ttl 20m
   holdfast cert-role put backup --common-name backup.example.org --role backup")]
     Put {
-        /// Name of the role; the journal records its logins as cert/NAME/….
+        /// Name of the role; the audit log records its logins as cert/NAME/….
         name: String,
         /// Match certificates with this subject alternative name; * matches one label or part of it.
         #[arg(long = "san-glob", value_name = "NAME", value_delimiter = ',')]

@@ -25,7 +25,7 @@ pub(crate) enum Command {
     /// Add or update an issuer (identity provider) whose JWTs can log in, and set their policies.
     #[command(after_help = PUT_EXAMPLES)]
     Put {
-        /// Name of the issuer; the journal records its logins as jwt/NAME/….
+        /// Name of the issuer; the audit log records its logins as jwt/NAME/….
         name: String,
         /// The issuer URL, which the `iss` claim must equal.
         #[arg(long, value_name = "URL")]

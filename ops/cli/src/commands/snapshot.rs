@@ -80,6 +80,7 @@ Without keys it checks that nothing changed since it was signed; with them it al
 `holdfast snapshot list` prints the signer to compare with.")]
     Verify {
         /// A directory, file:///path, s3://bucket/prefix, or a file saved by `vault operator raft snapshot save`.
+        #[arg(value_name = "LOCATION")]
         place: String,
         /// Report on the timeline of this epoch (default: the live one).
         #[arg(long)]
