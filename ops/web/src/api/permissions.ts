@@ -15,6 +15,10 @@ export interface Viewer {
   mayUse(capability: string, prefix: string): boolean;
   /** Whether a listing of the environment is sure to be complete. The cluster leaves out the paths that the caller may not list. */
   listsAll(environment: string): boolean;
+  /** Whether a listing is sure to contain this path if it exists. */
+  lists(environment: string, path: string): boolean;
+  /** Whether some rule allows reading this path, and none denies it. */
+  reads(environment: string, path: string): boolean;
 }
 
 async function rulesOf(token: Token): Promise<Rule[] | "all"> {
@@ -28,6 +32,19 @@ async function rulesOf(token: Token): Promise<Rule[] | "all"> {
   const policies = await Promise.all([...names].map((name) => get<Policy>(api`/policies/${name}`).catch(() => null)));
   return policies.flatMap((policy) => policy?.rules ?? []);
 }
+
+/** In a rule, `+` is one segment and a final `*` is any text. */
+function matches(pattern: string, path: string): boolean {
+  const [isOpen, wanted, found] = [pattern.endsWith("*"), pattern.replace(/\*$/, "").split("/"), path.split("/")];
+  const fits = (segment: string, at: number) =>
+    segment === "+" || (isOpen && at === wanted.length - 1 ? found[at]?.startsWith(segment) : found[at] === segment);
+  return (isOpen ? found.length >= wanted.length : found.length === wanted.length) && wanted.every(fits);
+}
+
+const isUnconditional = ({ conditions }: Rule): boolean =>
+  !Object.values(conditions ?? {})
+    .flat()
+    .some(Boolean);
 
 /** The usual stages come first, in the order in which values are promoted. */
 function stage(environment: Environment): number {
@@ -51,7 +68,15 @@ export async function loadViewer(token: Token): Promise<Viewer> {
     const listing = about("list", environment);
     return rules === "all" || (listing.some(({ path }) => path === "*") && !listing.some(({ deny }) => deny));
   }
-  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, mayUse, listsAll };
+  function lists(environment: string, path: string) {
+    const matching = about("list", environment).filter((rule) => matches(rule.path, path));
+    return listsAll(environment) || (matching.some(isUnconditional) && !matching.some(({ deny }) => deny));
+  }
+  function reads(environment: string, path: string) {
+    const matching = about("read", environment).filter((rule) => matches(rule.path, path));
+    return rules === "all" || (matching.length > 0 && !matching.some(({ deny }) => deny));
+  }
+  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, mayUse, listsAll, lists, reads };
 }
 
 export const mayWrite = (may: Viewer["may"], environment: string): boolean =>

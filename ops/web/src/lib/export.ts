@@ -8,7 +8,7 @@ const CONTROLS_PROGRAMS = new RegExp(
     "((DY)?LD_|LUA_INIT|P?NPM_CONFIG_).*)$",
 );
 
-const variableName = (name: string) => name.replaceAll(/\W/gu, "_").replace(/^\d/, "_$&").toUpperCase();
+export const variableName = (name: string): string => name.replaceAll(/\W/gu, "_").replace(/^\d/, "_$&").toUpperCase();
 
 /** The value as a shell reads it, and whether the dotenv libraries of Node and Python read the same. */
 function quoted(text: string): [written: string, isPortable: boolean] {

@@ -1,4 +1,5 @@
 // Reads dotenv and JSON. Where dotenv parsers disagree about a line, it is refused: `holdfast import` knows more forms.
+import { variableName } from "./export";
 import { isObject, parseObject } from "./json";
 import type { Value } from "./values";
 
@@ -23,7 +24,8 @@ export async function readText(file: File): Promise<string> {
 }
 
 export function parseImport(source: string): Map<string, Value> {
-  const text = source.replace(/^\uFEFF/, "").replaceAll(/\r\n?/g, "\n");
+  // In a file with Unix line endings, a carriage return in quotes belongs to the value.
+  const text = (/(?<!\r)\n/.test(source) ? source : source.replaceAll(/\r\n?/g, "\n")).replace(/^\uFEFF/, "");
   const secrets = text.trimStart().startsWith("{") ? parseJson(text) : parseDotenv(text);
   if (secrets.size === 0) throw new Error("There is nothing to import. Write one NAME=value on each line.");
   if (secrets.size > IMPORT_SECRETS_MAX) {
@@ -32,6 +34,16 @@ export function parseImport(source: string): Map<string, Value> {
     );
   }
   return secrets;
+}
+
+/** A download writes `api-key` as `API_KEY`. This gives such variables the names of their secrets again, as `holdfast import` does. */
+export function withExistingNames(secrets: Map<string, Value>, existing: Set<string>): [name: string, value: Value][] {
+  const others = [...existing].filter((name) => !secrets.has(name) && secrets.has(variableName(name)));
+  return Array.from(secrets, ([name, value]) => {
+    const origins = existing.has(name) ? [] : others.filter((other) => variableName(other) === name);
+    if (origins.length > 1) throw new Error(`${name} is the variable of ${origins.join(" and ")}. Write the name that you mean.`);
+    return [origins[0] ?? name, value];
+  });
 }
 
 function parseJson(text: string): Map<string, Value> {
@@ -45,7 +57,7 @@ function parseJson(text: string): Map<string, Value> {
 function parseDotenv(text: string): Map<string, Value> {
   const secrets = new Map<string, Value>();
   const entry =
-    /[ \t]*(?:#.*|(?:export[ \t]+)?([\w./-]+)[ \t]*=(?:[ \t]*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[ \t]*(#.*)?|([^\n]*)))?(?:\n|$)/y;
+    /[ \t]*(?:#.*|(?:export[ \t]+)?([\w./-]+)[ \t]*=(?:[ \t]*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[ \t]*(#.*)?|([^\r\n]*)))?(?:\r\n?|\n|$)/y;
   while (entry.lastIndex < text.length) {
     const start = entry.lastIndex;
     const fail = (why: string) => new Error(`Line ${text.slice(0, start).split("\n").length}: ${why}`);

@@ -126,6 +126,33 @@ scenario("files are imported as people save them, or refused with the cause", as
   await assert.rejects(cluster.read("development", "utf8/NEW"), /404/);
 });
 
+scenario("quick: a folder is downloaded, edited, imported and compared by a user who has only that folder", async (open) => {
+  const values = { "api-key": "old", "db/login": { port: 5432, user: "app" }, "ca.pem": "one\r\ntwo\r\n", odd: "it's $A \\n #" };
+  for (const [name, value] of Object.entries(values)) await cluster.put("development", `trip/${name}`, value);
+  const capabilities = ["read", "list", "create", "update"];
+  const rules = ["development", "staging"].map((environment) => ({ environment, path: "trip/*", capabilities }));
+  rules.push({ environment: "staging", path: "trip/+/login", capabilities, deny: true });
+  await cluster.api("PUT /policies/trip", { rules });
+  const tab = await open(null);
+  await tab.logIn({
+    Token: (await cluster.api("POST /tokens", { principal: "trip", policies: ["trip"], ttl_ms: 600_000 })).token,
+  });
+  await tab.go("secrets/development?folder=trip/");
+  await tab.click("Download .env");
+  const buffer = Buffer.from((await tab.download("Download")).replace("API_KEY=old", "API_KEY=new"));
+  await tab.click("Import");
+  await tab.page.locator("input[type=file]").setInputFiles({ name: ".env", mimeType: "text/plain", buffer });
+  await tab.page.getByLabel("Add a new version").check();
+  await tab.submit("Import");
+  await tab.sees("Imported 1 secret; 3 unchanged.");
+  for (const [name, value] of Object.entries({ ...values, "api-key": "new" }))
+    assert.deepEqual(await cluster.read("development", `trip/${name}`), value);
+  await tab.go("compare");
+  await tab.sees("4 paths");
+  assert.match(await tab.page.getByRole("row", { name: /^trip\/api-key/ }).innerText(), /missing$/);
+  assert.match(await tab.page.getByRole("row", { name: /^trip\/db\/login/ }).innerText(), /not visible$/);
+});
+
 scenario("a generated value can be rotated without a schedule", async (open) => {
   const tab = await open("developer");
   await tab.go("secrets/development");

@@ -39,7 +39,7 @@ interface Props extends Place {
 }
 
 export function BatchCell({ title, environment, path, version, edit, onChange }: Props) {
-  const [action, { may, listsAll }] = [useAction(), useViewer()];
+  const [action, { may, lists }] = [useAction(), useViewer()];
   const [base, about] = [{ environment, path, version }, `${path} in ${environment}`];
   async function reveal() {
     const { value, version: newest } = await readSecret(environment, path, 0);
@@ -64,7 +64,7 @@ export function BatchCell({ title, environment, path, version, edit, onChange }:
         <span>
           {title}{" "}
           <span class="muted">
-            {version ? `v${edit?.version || version}` : !edit && (listsAll(environment) ? "missing" : "not visible")}
+            {version ? `v${edit?.version || version}` : !edit && (lists(environment, path) ? "missing" : "not visible")}
           </span>{" "}
           {edit && isChange(edit) && <Badge>{isDeletion(edit) ? "removed" : edit.version ? "changed" : "new"}</Badge>}
         </span>

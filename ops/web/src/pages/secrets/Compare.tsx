@@ -52,11 +52,11 @@ function useMatrix(environments: string[]): Matrix | undefined {
   return matrix;
 }
 
-function Cell({ environment, secret, listing }: { environment: string; secret?: Secret; listing?: Listing }) {
-  const { listsAll } = useViewer();
+function Cell({ environment, path, secret, listing }: { environment: string; path: string; secret?: Secret; listing?: Listing }) {
+  const { lists } = useViewer();
   if (!secret) {
     if (listing?.state !== "complete") return <Badge>unknown</Badge>;
-    return listsAll(environment) ? <Badge tone="warn">missing</Badge> : <Badge>not visible</Badge>;
+    return lists(environment, path) ? <Badge tone="warn">missing</Badge> : <Badge>not visible</Badge>;
   }
   return (
     <>
@@ -89,7 +89,9 @@ export function Compare() {
   }, [matrix, search, onlyMissing]);
   const columns: Columns<Row> = { Secret: ({ path }) => <span class="path">{path}</span> };
   for (const name of environments)
-    columns[name] = (row) => <Cell environment={name} secret={row.secrets.get(name)} listing={matrix?.listings.get(name)} />;
+    columns[name] = (row) => (
+      <Cell environment={name} path={row.path} secret={row.secrets.get(name)} listing={matrix?.listings.get(name)} />
+    );
   return (
     <Page
       title="Compare environments"
@@ -99,7 +101,7 @@ export function Compare() {
           <PlanDialog />
         </DialogButton>
       }
-      command="holdfast promote plan --from staging --to production --prefix app"
+      command="holdfast diff staging production"
     >
       {environments.map((name) => (
         <Problem key={name} error={matrix?.listings.get(name)?.error} />

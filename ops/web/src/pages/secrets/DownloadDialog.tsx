@@ -1,15 +1,13 @@
-import { api, get, request } from "../../api/client";
+import { api, get } from "../../api/client";
 import { warn } from "../../api/warnings";
 import { FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
 import { formatDotenv } from "../../lib/export";
 import { count, number } from "../../lib/format";
-import { parseExact } from "../../lib/json";
 import { download, type Value } from "../../lib/values";
+import { readMany } from "./read-many";
 
 const DOWNLOAD_SECRETS_MAX = 1000;
-/** The most that the API reads in one request. */
-const READS_AT_ONCE = 256;
 
 async function downloadFolder(environment: string, folder: string): Promise<string> {
   const { entries, next_cursor } = await get<{ entries: { path: string }[]; next_cursor: string }>(
@@ -20,17 +18,12 @@ async function downloadFolder(environment: string, folder: string): Promise<stri
       `There are more than ${number(DOWNLOAD_SECRETS_MAX)} secrets. Choose a smaller folder, or use holdfast export.`,
     );
   const [secrets, refusals] = [[] as [string, Value][], [] as string[]];
-  for (let start = 0; start < entries.length; start += READS_AT_ONCE) {
-    const items = entries.slice(start, start + READS_AT_ONCE).map(({ path }) => ({ path }));
-    const response = await request("POST", api`/api/v1/environments/${environment}/read`, { body: { items } });
-    const { results } = parseExact(await response.text()) as {
-      results: { found?: { value: Value }; refused?: { detail: string } }[];
-    };
-    for (const [index, { path }] of items.entries()) {
-      const { found, refused } = results[index] ?? {};
-      if (found) secrets.push([path.slice(folder.length), found.value]);
-      else refusals.push(`${path} was left out: ${refused?.detail}`);
-    }
+  const paths = entries.map(({ path }) => path);
+  const results = await readMany(environment, paths);
+  for (const [index, path] of paths.entries()) {
+    const { found, refused } = results[index] ?? {};
+    if (found) secrets.push([path.slice(folder.length), found.value]);
+    else refusals.push(`${path} was left out: ${refused?.detail}`);
   }
   const { lines, remarks } = formatDotenv(secrets);
   if (lines.length === 0) throw new Error(`There is nothing to download. ${refusals[0] ?? remarks[0] ?? ""}`);

@@ -1,33 +1,62 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { api, change } from "../../api/client";
+import { useViewer } from "../../api/session";
 import { FormDialog } from "../../components/Dialog";
 import { Checkbox, Field, formValues, type FormValues } from "../../components/Form";
 import { Tags } from "../../components/Text";
 import { count } from "../../lib/format";
-import { parseImport, readText } from "../../lib/import";
+import { parseImport, readText, withExistingNames } from "../../lib/import";
 import type { Value } from "../../lib/values";
+import { loadListing, type Listing } from "./listing";
+import { readMany } from "./read-many";
 
-async function read(form: FormValues): Promise<{ path: string; value: Value }[]> {
+interface Imported {
+  path: string;
+  value: Value;
+  exists: boolean;
+}
+
+async function existingPaths(environment: string): Promise<string[]> {
+  let last: Listing | undefined;
+  await loadListing(environment, false, new AbortController().signal, (listing) => (last = listing));
+  if (last?.state !== "complete")
+    throw last?.error ?? new Error(`${environment} is too large for this page. Use holdfast import.`);
+  return last.entries.map(({ secret }) => secret.path);
+}
+
+async function read(form: FormValues, existing: string[]): Promise<Imported[]> {
   const file = form.file("file");
   if (file && form.text("text")) throw new Error("Choose a file or paste text, not both.");
   const prefix = form.text("folder").replace(/([^/])$/, "$1/");
-  return Array.from(parseImport(file ? await readText(file) : form.raw("text")), ([name, value]) => ({
-    path: prefix + name,
-    value,
-  }));
+  const names = new Set(existing.filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length)));
+  const secrets = withExistingNames(parseImport(file ? await readText(file) : form.raw("text")), names);
+  return secrets.map(([name, value]) => ({ path: prefix + name, value, exists: names.has(name) }));
+}
+
+async function unchangedAmong(environment: string, secrets: Imported[]): Promise<Imported[]> {
+  const paths = secrets.map(({ path }) => path);
+  const stored = await readMany(environment, paths);
+  return secrets.filter(({ value }, index) => JSON.stringify(stored[index]?.found?.value) === JSON.stringify(value));
 }
 
 export function ImportDialog({ environment, folder }: { environment: string; folder: string }) {
   const [paths, setPaths] = useState<string[]>([]);
+  const { may, reads } = useViewer();
+  const list = async () => (may("list", environment) ? existingPaths(environment) : []);
+  const listed = useRef<Promise<string[]> | undefined>(undefined);
   async function preview(form: HTMLFormElement | null) {
-    const secrets = form ? await read(formValues(form)).catch(() => []) : [];
+    const existing = await (listed.current ??= list().catch(() => []));
+    const secrets = form ? await read(formValues(form), existing).catch(() => []) : [];
     setPaths(secrets.map(({ path }) => path));
   }
   async function submit(form: FormValues) {
     const expect = form.has("overwrite") ? undefined : { absent: true };
-    const items = (await read(form)).map(({ path, value }) => ({ path, expect, put: { value } }));
-    await change("POST", api`/environments/${environment}/transactions`, { items });
-    return `Imported ${count(items.length, "secret")}.`;
+    const secrets = await read(form, await list());
+    const comparable = secrets.filter(({ path, exists }) => exists && !expect && reads(environment, path));
+    const unchanged = await unchangedAmong(environment, comparable);
+    const items = secrets.filter((one) => !unchanged.includes(one)).map(({ path, value }) => ({ path, expect, put: { value } }));
+    if (items.length > 0) await change("POST", api`/environments/${environment}/transactions`, { items });
+    return `Imported ${count(items.length, "secret")}${unchanged.length > 0 ? `; ${unchanged.length} unchanged` : ""}.`;
   }
   return (
     <FormDialog title={`Import into ${environment}`} submit="Import" environment={environment} onSubmit={submit}>
@@ -40,7 +69,7 @@ export function ImportDialog({ environment, folder }: { environment: string; fol
         />
         <Field label="Or paste its text" name="text" rows={5} placeholder="DATABASE_URL=postgres://…" />
         <Field label="Folder" name="folder" initial={folder} placeholder="app/" />
-        <Checkbox name="overwrite">Add a new version where a secret exists</Checkbox>
+        <Checkbox name="overwrite">Add a new version where a secret has another value</Checkbox>
       </div>
       {paths.length > 0 && (
         <p>
