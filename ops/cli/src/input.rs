@@ -3,6 +3,7 @@
 //! This is the one place that reads text from people, however it was saved ([`proto_text`]). Bytes stay as they are.
 
 mod generate;
+pub(crate) mod terminal;
 
 pub(crate) use generate::Generate;
 
@@ -15,6 +16,7 @@ use std::{
 use proto_text::{at_home, called, has_mark, unseen};
 use zeroize::Zeroizing;
 
+use self::terminal::Accept;
 use crate::{
     documents::{
         ends_with_break, json,
@@ -29,7 +31,7 @@ use crate::{
 /// The most that a value may be; more is refused before it is sent.
 const VALUE_BYTES_MAX: u64 = 1 << 20;
 /// The most that a document with many values may be.
-const DOCUMENT_BYTES_MAX: u64 = 256 << 20;
+pub(crate) const DOCUMENT_BYTES_MAX: u64 = 256 << 20;
 
 /// One `-`, `@file`, `name=-`, `name=@file` or `name=?` of a command line.
 #[derive(Debug, PartialEq, Eq)]
@@ -183,9 +185,10 @@ pub(crate) fn bytes_from(argument: &str, prompt: &str) -> Result<Zeroizing<Vec<u
     Source::parse(argument).ok_or_else(inline_value)?.read(prompt)
 }
 
-/// Asks for a value, twice, without echo. Nothing is no answer.
+/// Asks for a value without echo: twice, unless several lines are pasted. An empty one is refused.
 fn ask(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
-    let answer = ask_twice(prompt)?;
+    let first = ask_hidden(prompt, Accept::Paste)?;
+    let answer = if first.contains('\n') { first } else { repeated(first, prompt, Accept::Paste)? };
     if answer.is_empty() {
         let next = "to store an empty value on purpose: printf '' | holdfast … -";
         return Err(Failure::usage("no value was given", "nothing was typed, and nothing was sent", next));
@@ -195,8 +198,11 @@ fn ask(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
 
 /// Asks twice, without echo: for what is new.
 pub(crate) fn ask_twice(prompt: &str) -> Result<Zeroizing<String>, Failure> {
-    let first = ask_once(prompt)?;
-    if *ask_once(&format!("{prompt} again"))? != *first {
+    repeated(ask_once(prompt)?, prompt, Accept::OneLine)
+}
+
+fn repeated(first: Zeroizing<String>, prompt: &str, accept: Accept) -> Result<Zeroizing<String>, Failure> {
+    if *ask_hidden(&format!("{prompt} again"), accept)? != *first {
         let next = "try again; give a multi-line value in a file or on standard input";
         return Err(Failure::usage("the two values differ", "nothing was sent", next));
     }
@@ -205,12 +211,15 @@ pub(crate) fn ask_twice(prompt: &str) -> Result<Zeroizing<String>, Failure> {
 
 /// Asks without echo: for what is there already.
 pub(crate) fn ask_once(prompt: &str) -> Result<Zeroizing<String>, Failure> {
+    ask_hidden(prompt, Accept::OneLine)
+}
+
+fn ask_hidden(prompt: &str, accept: Accept) -> Result<Zeroizing<String>, Failure> {
     if !io::stdin().is_terminal() {
-        let next = "give it in a file, or on standard input: --help shows how";
+        let next = "name a file, or give - to read standard input: --help shows where";
         return Err(Failure::usage("cannot ask for the value", "there is no terminal", next));
     }
-    let answer = rpassword::prompt_password(format!("{prompt}: ")).map(Zeroizing::new);
-    answer.map_err(|error| match error.kind() {
+    terminal::read_hidden(prompt, accept).map_err(|error| match error.kind() {
         io::ErrorKind::UnexpectedEof => Failure::usage(
             "no value was given",
             "the input ended before an answer, and nothing was sent",
@@ -223,22 +232,25 @@ pub(crate) fn ask_once(prompt: &str) -> Result<Zeroizing<String>, Failure> {
 /// Puts the value of `secret put` together from its arguments.
 pub(crate) fn value(arguments: &[String], as_json: bool, out: &Output) -> Result<Plain, Failure> {
     let given: Vec<Given> = arguments.iter().map(|argument| Given::parse(argument)).collect::<Result<_, _>>()?;
-    match given.as_slice() {
-        [] => {
-            let typed = ask("value")?;
-            remark(&typed, "the value", out);
-            Ok(Plain::Bytes(typed))
-        }
-        [Given { field: None, source }] => {
-            let bytes = source.read("value")?;
-            if as_json {
-                return fields_of_json(&bytes);
-            }
-            remark(&bytes, "the value", out);
-            Ok(Plain::Bytes(bytes))
-        }
-        several => fields(several, out),
+    let bytes = match given.as_slice() {
+        [] if io::stdin().is_terminal() => ask("value")?,
+        [] => piped()?,
+        [Given { field: None, source }] => source.read("value")?,
+        several => return fields(several, out),
+    };
+    if as_json {
+        return fields_of_json(&bytes);
     }
+    remark(&bytes, "the value", out);
+    Ok(Plain::Bytes(bytes))
+}
+
+/// Standard input that no argument has named. If it is empty, the value was probably forgotten.
+fn piped() -> Result<Zeroizing<Vec<u8>>, Failure> {
+    Some(Source::Stdin.read("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
+        let next = "pipe the value in, or give @FILE; to store an empty value, give -";
+        Failure::usage("no value was given", "there is no terminal, and standard input is empty", next)
+    })
 }
 
 fn fields_of_json(bytes: &[u8]) -> Result<Plain, Failure> {

@@ -133,9 +133,7 @@ fn ask_for_notes(id: u64) -> Result<String, Failure> {
         return Err(Failure::usage("nothing was signed off", "a review needs your findings", next));
     }
     output::to_stderr(&format!("Read `holdfast break-glass report {id}` first. Your findings, in one line:"));
-    let mut notes = String::new();
-    io::stdin().read_line(&mut notes)?;
-    Ok(notes.trim().to_owned())
+    Ok(crate::input::terminal::read_visible()?.unwrap_or_default())
 }
 
 async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -> Result<(), Failure> {

@@ -55,7 +55,9 @@ fn ask_user(why: &str) -> Result<String, Failure> {
     let mut line = String::new();
     if io::stdin().is_terminal() {
         to_stderr("user name:");
-        io::stdin().read_line(&mut line).map_err(|error| Failure::io("cannot ask for the user name", &error))?;
+        line = input::terminal::read_visible()
+            .map_err(|error| Failure::io("cannot ask for the user name", &error))?
+            .unwrap_or_default();
     }
     let user = Some(line.trim().to_owned()).filter(|user| !user.is_empty());
     user.ok_or_else(|| Failure::usage("cannot log in", why, "give --user NAME"))

@@ -9,7 +9,10 @@ use zeroize::Zeroizing;
 
 use crate::{
     exit::{Doing, Exit, Failure},
-    input,
+    input::{
+        self,
+        terminal::{self, Accept},
+    },
     settings::Session,
 };
 
@@ -20,11 +23,10 @@ const BYTES_MAX: u64 = 4096;
 pub(crate) fn ask(prompt: &str) -> Result<Zeroizing<String>, Failure> {
     let failed = |error: &io::Error| Failure::io(format!("cannot ask for the {prompt}"), error);
     let text = if io::stdin().is_terminal() {
-        rpassword::prompt_password(format!("{prompt}: ")).map_err(|error| failed(&error))?
+        terminal::read_hidden(prompt, Accept::OneLine).map_err(|error| failed(&error))?
     } else {
-        line().map_err(|error| failed(&error))?
+        line().map(Zeroizing::new).map_err(|error| failed(&error))?
     };
-    let text = Zeroizing::new(text);
     // PowerShell begins what it pipes with a byte-order mark.
     let text = text.trim_start_matches('\u{feff}').trim();
     if text.is_empty() {
